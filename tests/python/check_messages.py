@@ -19,7 +19,7 @@ sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
-from redmutex import _info
+from redmutex import _busy, _wire
 
 
 def setUpModule():
@@ -62,10 +62,10 @@ class BusyLock(unittest.TestCase):
 
     def test_holder_on_another_host(self):
         for details, expected in (
-            ({}, "lock 'a' is held on another host"),
-            ({"host": "web1", "user": "bob", "held": 90000}, "lock 'a' has been held by bob on web1 for 1d1h"),
+            ("", "lock 'a' is held on another host"),
+            ("host=web1 user=bob held=90000000", "lock 'a' has been held by bob on web1 for 1d1h"),
         ):
-            self.assertEqual(_info.describe_busy(redmutex.Info("a", True, "elsewhere", 0, **details)), expected)
+            self.assertEqual(_busy.describe_busy("a", _wire.Reply(f"OK holder=elsewhere {details}")), expected)
 
 
 class Mistakes(unittest.TestCase):

@@ -111,7 +111,7 @@ with redmutex.lock("a"), redmutex.lock("a"):
         program = """
 import os, signal, redmutex, redmutex._sockets
 with redmutex.lock("a") as lock:
-    os.kill(redmutex._sockets.peer(lock._connection.sock)[0], signal.SIGKILL)
+    os.kill(redmutex._sockets.peer(lock._states[0].connection.transport.sock)[0], signal.SIGKILL)
     print(redmutex.exists("a"), lock.extend() > 0)
 """
         self.assertIn("True True\n", self.under_run(*PYTHON, program))

@@ -24,7 +24,7 @@ sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
 
 import redmutex
 import redmutex.aio
-from redmutex import _errors, _info, _options, _session, _wire
+from redmutex import _errors, _info, _lock_state, _options, _session, _wire
 
 SECTIONS = """
 [defaults]
@@ -394,7 +394,7 @@ class WithLocks(Base):
     def test_client_that_is_dropped_closes_its_connection(self):
         client = redmutex.Client()
         client.ping()
-        sock = client._connection.sock
+        sock = client._pool.current().transport.sock
         del client
         self.assertEqual(sock.fileno(), -1)
 
@@ -457,7 +457,7 @@ class WithLocks(Base):
                 self.client.acquire("a", wait=0)
         finally:
             self.daemon.signal(signal.SIGCONT)
-        until("the answer", lambda: not self.client._connection.session.abandoned)
+        until("the answer", lambda: not self.client._pool.current().session.abandoned)
         until("the release", lambda: not self.other.exists("a"))
 
     def test_hanging_daemon_raises_timed_out(self):
@@ -563,7 +563,7 @@ class WithLocks(Base):
 
     def test_descriptors_do_not_pass_exec(self):
         self.client.ping()
-        fd = self.client._connection.sock.fileno()
+        fd = self.client._pool.current().transport.sock.fileno()
         self.assertFalse(os.get_inheritable(fd))
 
     def environment(self):
@@ -667,7 +667,7 @@ class WithLocks(Base):
     def test_async_loops_that_ended_are_forgotten(self):
         for _ in range(5):
             self.run_async(redmutex.aio.ping())
-        self.assertLessEqual(len(redmutex.aio.client()._connections), 1)
+        self.assertLessEqual(len(redmutex.aio.client()._pool.connections), 1)
 
     def test_async_end_of_the_loop_closes_the_connection(self):
         held = []
@@ -677,7 +677,7 @@ class WithLocks(Base):
 
         self.run_async(main())
         until("the release", lambda: not self.other.exists("a"))
-        self.assertEqual(held[0]._connection.sock.fileno(), -1)
+        self.assertEqual(held[0]._states[0].connection.transport.sock.fileno(), -1)
 
     def test_async_reconnects(self):
         async def main():
@@ -692,7 +692,7 @@ class WithLocks(Base):
     def test_async_client_of_the_parent_is_left_alone_by_a_child(self):
         async def main():
             async with redmutex.aio.lock("a") as lock:
-                self.assertTrue(in_child(lambda: self.assertRaises(redmutex.Forked, lock._raise_if_gone)))
+                self.assertTrue(in_child(lambda: self.assertRaises(redmutex.Forked, lock._states[0].raise_if_gone)))
                 self.assertGreater(await lock.extend(60), 50)
 
         self.run_async(main())
@@ -727,14 +727,14 @@ class WithLocks(Base):
         client.close()
 
     def test_lock_is_bound_to_a_process_though_the_connection_was_just_lost(self):
-        connect = self.client._connect
+        connection = self.client._pool.current()
 
-        async def connect_and_lose(connection):
-            self.client._connect = connect
-            await connect(connection)
+        def open_and_lose(*arguments):
+            del connection.open
+            connection.open(*arguments)
             connection.end(redmutex.Closed())
 
-        self.client._connect = connect_and_lose
+        connection.open = open_and_lose
         with self.client.lock("a", owner=os.getpid()) as lock:
             self.assertTrue(lock.held)
 
@@ -750,7 +750,7 @@ class WithLocks(Base):
             upgrades = self.client.stats()["redmutexd_upgrades_total"]
             self.daemon.signal(signal.SIGUSR2)
             until("the upgrade", lambda: self.client.stats()["redmutexd_upgrades_total"] > upgrades)
-            self.assertEqual(self.client._connection.session.n_ended, 0)
+            self.assertEqual(self.client._pool.current().session.n_ended, 0)
             self.assertGreater(lock.extend(60), 50)
             self.assertFalse(lock.lost)
 
@@ -770,7 +770,7 @@ class WithLocksInRedis(WithLocks):
 
     def test_renewed_lock_outlasts_its_first_lease(self):
         with self.client.lock("slow") as lock:
-            first = lock._until_ns
+            first = lock._states[0].until_ns
             until("the end of its first lease", lambda: lock.check() > 0 and _session.now_ns() > first)
             self.assertGreater(lock.check(), 0)
             self.assertFalse(lock.lost)
@@ -795,6 +795,11 @@ class WithLocksInRedis(WithLocks):
             self.redis.signal(signal.SIGSTOP)
         self.redis.signal(signal.SIGCONT)
         until("the release", lambda: self.redis.ask("GET", "python:impatient") is None)
+
+
+def new_lock(call):
+    options, is_bound = _options.LockOptions("a"), "owner" not in call.options
+    return _lock_state.LockState(unittest.mock.Mock(), None, options, call.reply, call.sent_ns, is_bound)
 
 
 class Alone(unittest.TestCase):
@@ -870,11 +875,11 @@ class Alone(unittest.TestCase):
     def test_abandoned_grant_is_released_without_a_cooldown(self):
         session, lock = self.session(), "A" * 43 + "="
         call = session.send(_session.Call("ACQUIRE", ["a"]))
-        call.new_lock = lambda call: _session.BaseLock(_options.LockOptions("a"), call)
+        call.new_lock = new_lock
         session.abandon(call)
         self.assertEqual(self.feed(session, f"@{call.tag} OK {lock} ttl=900000\n"), f"@4 RELEASE a {lock} rest=no\n")
         # Daemons of 0.1.0 reject rest=.
-        self.assertEqual(self.feed(session, "@4 ERR syntax there is no option rest\n"), f"@5 RELEASE a {lock}\n")
+        self.assertEqual(self.feed(session, '@4 ERR syntax option not taken here: "rest"\n'), f"@5 RELEASE a {lock}\n")
 
     def session(self):
         session = _session.Session()
@@ -893,25 +898,26 @@ class Alone(unittest.TestCase):
         """The grant may have been lying in the socket for most of the lease."""
         session, lock = self.session(), "A" * 43 + "="
         call = session.send(_session.Call("ACQUIRE", ["a"]))
-        call.new_lock = lambda call: _session.BaseLock(_options.LockOptions("a"), call)
+        call.new_lock = new_lock
         call.sent_ns -= 1000 * 10**9
         self.assertEqual(self.feed(session, f"@2 OK {lock} ttl=900000\n"), f"@3 INFO a {lock}\n")
         # An event that has waited in the socket says nothing of the lease.
         self.feed(session, f"@3 OK ttl=100000\nEVENT EXPIRING a {lock} 500000\n")
-        self.assertLess(call.lock._until_ns, _session.now_ns() + 100 * 10**9)
+        self.assertLess(call.lock.until_ns, _session.now_ns() + 100 * 10**9)
 
     def leased(self, waited):
         """A session with a lock for 90 s, in simulated time. `self.warnings` gets the seconds that are left."""
         self.now_ns, self.warnings = 10**9, []
-        clock = unittest.mock.patch.object(_session, "now_ns", lambda: self.now_ns)
-        clock.start()
-        self.addCleanup(clock.stop)
+        for module in (_session, _lock_state):
+            clock = unittest.mock.patch.object(module, "now_ns", lambda: self.now_ns)
+            clock.start()
+            self.addCleanup(clock.stop)
         session = self.session()
         call = session.send(_session.Call("ACQUIRE", ["a"], {"owner": "none"}))
-        call.new_lock = lambda call: _session.BaseLock(_options.LockOptions("a"), call)
+        call.new_lock = new_lock
         self.now_ns += waited * 10**9
         self.feed(session, f"@2 OK {'A' * 43}= ttl=90000\n")
-        call.lock._expiring = self.warnings.append
+        call.lock.expiring = self.warnings.append
         return session, call.lock
 
     def advance(self, session, until_s, end_s=None):
@@ -919,7 +925,7 @@ class Alone(unittest.TestCase):
         while (left_ns := (until_s + 1) * 10**9 - self.now_ns) > 0:
             self.now_ns += min(left_ns, _session.PAUSE_NS)
             session.check_leases()
-            for tag, call in [*session._calls.items()] if end_s else ():
+            for tag, call in [*session.calls.items()] if end_s else ():
                 if call.verb in ("INFO", "EXTEND"):
                     self.feed(session, f"@{tag} OK ttl={((end_s + 1) * 10**9 - self.now_ns) // 10**6}\n")
 
@@ -930,9 +936,9 @@ class Alone(unittest.TestCase):
             self.advance(session, 43)
             self.advance(session, 44, end_s=110)  # counted from the request, the lease would end at 87 s
             self.advance(session, 89)
-            self.assertIsNone(lock._gone, verb)
+            self.assertIsNone(lock.gone, verb)
             self.advance(session, 91)
-            self.assertEqual(lock._gone.reason, "expired")
+            self.assertEqual(lock.gone.reason, "expired")
 
     def test_holder_is_warned_once_though_the_daemon_hangs(self):
         for hangs_s in (1, 50, 84):

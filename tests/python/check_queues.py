@@ -135,7 +135,7 @@ class Crowds(unittest.TestCase):
                 until("the next waiters", lambda: redmutex.info("crowd").waiters > 0)
             for waiter in patient:
                 waiter.result(WAIT_S)
-            self.assertEqual(client._connection.backlog, {})
+            self.assertEqual(client._pool.current().backlog, {})
 
 
 if __name__ == "__main__":

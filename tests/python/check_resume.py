@@ -60,7 +60,8 @@ class Base(unittest.TestCase):
         self.daemon.start()
 
     def until_resumed(self, lock):
-        until("RESUME", lambda: lock.held and lock._n_ended == lock._connection.session.n_ended > 0)
+        (state,) = lock._states
+        until("RESUME", lambda: lock.held and state.n_ended == state.connection.session.n_ended > 0)
 
     def start_holder(self, before_wait=""):
         """Start a process that holds "a" and makes no calls until it reads a line."""
@@ -180,7 +181,7 @@ class InMemory(Base):
                 for index, client in enumerate(clients):
                     waiters.append(pool.submit(wait, index, client))
                     until("the waiter", lambda: self.other.info("a").waiters == len(waiters))
-                connecting.enter_context(clients[0]._connection.connecting)  # the first waiter comes back last
+                connecting.enter_context(clients[0]._pool.current().connecting)  # the first waiter comes back last
                 self.restart(number)
                 until("the later waiters", lambda: self.other.info("a").waiters == 3)
                 connecting.close()

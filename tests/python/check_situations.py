@@ -28,6 +28,7 @@ import sys
 import threading
 import time
 import unittest
+import unittest.mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
@@ -300,15 +301,15 @@ class Restarts(Base):
     def test_new_event_loop_waits_for_the_next_daemon_too(self):
         pauses = []
 
-        class Client(redmutex.aio.Client):
-            async def _pause(_, seconds):
-                pauses.append(seconds)
-                self.daemon.start()
+        async def sleep(_, seconds):
+            pauses.append(seconds)
+            self.daemon.start()
 
-        client = Client()
+        client = redmutex.aio.Client()
         self.run_async(client.ping())
         self.daemon.kill()
-        self.run_async(client.ping())
+        with unittest.mock.patch("redmutex._loop.LoopConnection.sleep", sleep):
+            self.run_async(client.ping())
         self.assertEqual(len(pauses), 1)
 
     def test_lock_of_a_process_outlives_the_daemon(self):

@@ -172,10 +172,9 @@ print([job.get(60) for job in [gevent.spawn(work, number) for number in range(5)
         self.addCleanup(process.end)
         waits = threading.Event()
 
-        class Client(redmutex.Client):
-            async def _pause(self, seconds):
-                waits.set()
-                await super()._pause(seconds)
+        async def sleep(seconds):
+            waits.set()
+            time.sleep(seconds)
 
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(process.path)
@@ -200,7 +199,8 @@ print([job.get(60) for job in [gevent.spawn(work, number) for number in range(5)
             threading.Thread(target=serve, daemon=True).start()
             for one in crowd:
                 one.close()
-            with Client(process.path, connect_timeout=WAIT_S) as client:
+            with redmutex.Client(process.path, connect_timeout=WAIT_S) as client:
+                client._pool.current().sleep = sleep
                 client.ping()
 
     def test_scan_that_reports_progress_outlasts_the_timeout(self):
@@ -230,7 +230,7 @@ print([job.get(60) for job in [gevent.spawn(work, number) for number in range(5)
         async def main():
             async with redmutex.aio.Client() as client:
                 await client.ping()
-                session = client._connection.session
+                session = client._pool.current().session
                 feed = session.feed
 
                 def feed_and_cancel():

@@ -72,7 +72,7 @@ class UserDaemon(unittest.TestCase):
         program = f"""
 import os, signal, redmutex, redmutex._sockets
 redmutex.ping()
-os.kill(redmutex._sockets.peer(redmutex.client()._connection.sock)[0], signal.SIGKILL)
+os.kill(redmutex._sockets.peer(redmutex.client()._pool.current().transport.sock)[0], signal.SIGKILL)
 {SYNC}
 """
         self.assertEqual(self.run_program(program), "gpu True\n")
@@ -143,7 +143,7 @@ with redmutex.lock("cards"):
 import os, signal, redmutex, redmutex._sockets
 with redmutex.lock("gpu") as lock, redmutex.Client() as other:
     for _ in range(2):
-        os.kill(redmutex._sockets.peer(lock._connection.sock)[0], signal.SIGKILL)
+        os.kill(redmutex._sockets.peer(lock._states[0].connection.transport.sock)[0], signal.SIGKILL)
         print(other.lock("gpu").acquire(False), redmutex.lock("gpu").acquire(False), lock.held)
 """
         self.assertEqual(self.run_program(program), "False False True\n" * 2)
@@ -152,7 +152,7 @@ with redmutex.lock("gpu") as lock, redmutex.Client() as other:
         program = """
 import socket, redmutex
 with redmutex.lock("gpu") as lock, redmutex.Client() as other:
-    lock._connection.sock.shutdown(socket.SHUT_RDWR)
+    lock._states[0].connection.transport.sock.shutdown(socket.SHUT_RDWR)
     other.ping()
     print(other.lock("gpu").acquire(False))
 print(redmutex.exists("gpu"))

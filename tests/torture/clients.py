@@ -148,7 +148,7 @@ class Python(Client):
                 self.connect()
             raise Refused(error.code) from None
         return {"lock": self.lock.string, "fence": self.lock.fence, "slot": self.lock.slot,
-                "ttl": max(0, self.lock._ttl_ns)}  # fmt: skip
+                "ttl": max(0, self.lock._states[0].ttl_ns)}  # fmt: skip
 
     def work(self, wish):
         if wish.extend:

@@ -108,7 +108,7 @@ class Passwords(UrlCase):
             import pickle, redmutex
             client = pickle.loads(pickle.dumps(redmutex.Client(url={URL!r})))
             with client.lock("a") as lock:
-                print(vars(client), vars(client._connection), lock)"""
+                print(vars(client), vars(client._pool.current()), lock)"""
         output = subprocess.check_output([sys.executable, "-c", program], text=True)
         self.assertNotIn(PASSWORD, output)
 

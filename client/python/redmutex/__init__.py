@@ -16,13 +16,13 @@ from __future__ import annotations
 
 import typing as _typing
 
+from ._address import DEFAULT_SOCKET
 from ._client import Client, Guard, Lock, Locks, Lost, _shared
 from ._errors import (
     AlreadyLocked, Cancelled, Closed, ConnectFailed, Deadlock, Denied, Error, Forked, Internal, Invalid,
     Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
     UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
 )  # fmt: skip
-from ._sockets import DEFAULT_SOCKET
 from ._version import __version__
 
 __all__ = [

@@ -3,31 +3,29 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Optional
+from typing import Optional
 
+from ._connection import Connection
 from ._errors import AlreadyLocked
 from ._session import Call
-
-if TYPE_CHECKING:
-    from ._connection import BaseConnection
 
 OPEN_MAX = 768  # three quarters of the daemon's default limit; the rest is for other names and held locks
 
 
-def may_be_needed(connection: BaseConnection) -> bool:
+def may_be_needed(connection: Connection) -> bool:
     session = connection.session
-    return bool(connection.backlog) or session.ended is not None or len(session._calls) >= OPEN_MAX
+    return bool(connection.backlog) or session.ended is not None or len(session.calls) >= OPEN_MAX
 
 
-def is_crowded(connection: BaseConnection, name: str) -> bool:
+def is_crowded(connection: Connection, name: str) -> bool:
     """Whether a request has to stay in the client. The first for a name never does: a holder may be waiting for it."""
-    calls = connection.session._calls.values()
+    calls = connection.session.calls.values()
     return len(calls) >= OPEN_MAX and any(
         call.verb == "ACQUIRE" and call.words[0] == name and not call.abandoned for call in calls
     )
 
 
-async def await_turn(connection: BaseConnection, name: str, timeout: Optional[float]) -> None:
+async def await_turn(connection: Connection, name: str, timeout: Optional[float]) -> None:
     """Return when an ACQUIRE may be sent. When that has ended, the caller must call pass_turn()."""
     with connection.mutex:
         if name not in connection.backlog and not is_crowded(connection, name):
@@ -46,7 +44,7 @@ async def await_turn(connection: BaseConnection, name: str, timeout: Optional[fl
         raise
 
 
-def pass_turn(connection: BaseConnection, name: str) -> None:
+def pass_turn(connection: Connection, name: str) -> None:
     """An ACQUIRE has ended. Let the next one for its name proceed, if there is room."""
     with connection.mutex:
         if name in connection.backlog and not is_crowded(connection, name):
@@ -57,7 +55,7 @@ def pass_turn(connection: BaseConnection, name: str) -> None:
                 turn.wake()
 
 
-def _remove(connection: BaseConnection, name: str, turn: Call) -> None:
+def _remove(connection: Connection, name: str, turn: Call) -> None:
     del connection.backlog[name][turn]
     if not connection.backlog[name]:
         del connection.backlog[name]

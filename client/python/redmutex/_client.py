@@ -4,89 +4,98 @@
 from __future__ import annotations
 
 import functools
-import os
 import sys
-import time
-from typing import TYPE_CHECKING, Any, Callable, Literal, Optional, Sequence, TypeVar, Union, cast, overload
+from typing import TYPE_CHECKING, Any, Callable, List, Literal, Optional, Sequence, TypeVar, Union, cast, overload
 
-from . import _base_client, _guard, _locks, _verbs
-from ._base_client import AnyClient
-from ._blocking import blocking, run_blocking
+from . import _acquire, _held, _verbs
+from ._acquire import How
+from ._base_client import AnyClient, BaseClient
+from ._blocking import run_blocking
 from ._callers import Caller
-from ._connection import BaseConnection
 from ._deadlock import Block
-from ._errors import Error, Invalid
+from ._errors import Invalid
 from ._fields import with_fields_of
-from ._guard import How, T
+from ._guard import BaseGuard, T
+from ._locks import BaseLock, BaseLocks, BaseLost, Held
 from ._options import LockOptions, Seconds, in_seconds
-from ._threads import Connection
+from ._threads import ThreadConnection
+
+# Annotations name `Info` through the package, which imports it on demand.
+if TYPE_CHECKING:
+    import redmutex
+else:
+    redmutex = sys.modules[__package__]
 
 F = TypeVar("F", bound=Callable[..., Any])
 H = TypeVar("H", bound="Blocks")
 
 
-class Lost(_locks.BaseLost):
+class Lost(BaseLost):
     """A read-only `threading.Event` that is set when a lock is lost."""
 
     def wait(self, timeout: Optional[Seconds] = None) -> bool:
         """Wait until the lock is lost. Return False if `timeout` seconds pass first."""
-        connection = self._locks._all()[-1]._connection
         seconds = None if timeout is None else in_seconds(timeout, "timeout")
-        return bool(self) or run_blocking(connection.wait(self._locks._reason, seconds))
+        return run_blocking(_held.await_loss(self._states, seconds))
 
 
-class Blocks(_locks.Held):
+class Blocks(Held):
     """The methods that `Lock` and `Locks` share."""
 
     @property
     def lost(self) -> Lost:
         """An event that is set when the lock is lost. It has `is_set()`, `wait()` and `reason`."""
-        return Lost(self)
+        return Lost(self._states)
 
-    check = blocking(_locks.check)
-    extend = blocking(_locks.extend)
-    release = blocking(_locks.release)
+    def check(self) -> float:
+        """Return the remaining lease time in seconds, or raise `LockLost` if the lock was lost.
+
+        This is cheap enough to call between the steps of a job. It blocks only if the lease appears to have expired.
+        """
+        return run_blocking(_held.check(self._states))
+
+    def extend(self, ttl: Optional[Seconds] = None) -> float:
+        """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
+        return run_blocking(_held.extend(self._states, ttl))
+
+    def release(self, rest: bool = True) -> None:
+        """Release the lock and wait for the daemon to confirm it.
+
+        With `rest=False`, a lock with `hold=` skips its cooldown.
+
+        Raises `LockLost` if the lock was lost earlier. Raises `Unavailable` if the store is unreachable; the daemon
+        then releases the lock as soon as it can.
+        """
+        run_blocking(_held.release(self._states, rest))
 
     def __enter__(self: H) -> H:
-        _locks.enter_block(self, Caller(), Block(sys._getframe().f_back))
+        _held.enter_block(self._states, Caller(), Block(sys._getframe().f_back))
         return self
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
-        run_blocking(_locks.leave_block(self, kind is not None))
+        run_blocking(_held.leave_block(self._states, kind is not None))
 
 
-class Lock(Blocks, _locks.ClientLock):
+class Lock(Blocks, BaseLock):
     """An acquired lock. Call `release()`, or use it in a `with` statement, which releases it.
 
     Its attributes are `name`, `token`, `fence`, `slot`, `slots` and `shared`. Once it is lost, `check()`, `extend()`
     and `release()` raise `LockLost`.
     """
 
-    _connection: Connection
 
-    def __init__(self, *arguments: Any) -> None:
-        super().__init__(*arguments)
-        if self._options.on_lost or self._options.on_expiring:
-            self._connection.watched.add(self.token)
-            self._connection.keep_reading()
-
-    def _end(self, error: Error) -> None:
-        super()._end(error)
-        if self.token in self._connection.watched:
-            self._connection.watched.discard(self.token)
-            self._connection.session.wake_all()
-
-
-class Locks(Blocks, _locks.ClientLocks[Lock]):
+class Locks(Blocks, BaseLocks[Lock]):
     """A group of acquired locks, sorted by name. Supports indexing by position or by name."""
 
 
-class Guard(_guard.BaseGuard[T]):
+class Guard(BaseGuard[T]):
     """The reusable lock object that `lock()` returns. Each `with` block acquires and releases the lock.
 
     It also has `acquire()`, `release()` and `locked()`, like a `threading.Lock`. It can be shared between threads,
     pickled for another process, and used as a decorator.
     """
+
+    _lock_class, _locks_class = Lock, Locks
 
     def __init__(self, client: AnyClient, requests: Sequence[LockOptions], several: bool) -> None:
         super().__init__(client, requests, several)
@@ -113,21 +122,30 @@ class Guard(_guard.BaseGuard[T]):
         With either argument, this returns False if the lock is busy, like `threading.Lock.acquire()`. With neither, it
         uses the `wait` passed to `lock()`, and raises `AlreadyLocked` on timeout.
         """
-        return run_blocking(_guard.acquire(self, Caller(), blocking, timeout)) or False
+        return run_blocking(self._acquire_with(Caller(), blocking, timeout)) or False
 
-    release = blocking(_guard.release)
-    locked = blocking(_guard.locked)
+    def release(self, rest: bool = True) -> None:
+        """Release the lock most recently acquired by this thread or task or, failing that, by any other.
+
+        Raises `UnlockFail` if no lock is held, or if the caller holds no lock and its last `acquire()` failed.
+        With `rest=False`, a lock with `hold=` skips its cooldown.
+        """
+        run_blocking(_held.release(self._pop_to_release().states, rest))
+
+    def locked(self) -> bool:
+        """Return whether the lock (or any lock in the group) is held on any host."""
+        return run_blocking(self._locked())
 
     def __enter__(self) -> T:
         me = Caller()
-        locks = run_blocking(self._acquire(me, self._options.time_limit, How.BLOCK))
-        _locks.enter_block(locks, me, Block(sys._getframe().f_back))
-        return locks
+        grant = run_blocking(self._acquire(me, self._options.time_limit, How.BLOCK))
+        _held.enter_block(grant.states, me, Block(sys._getframe().f_back))
+        return grant.locks
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
-        locks = self._pop(in_block=True)
-        if locks is not None:
-            run_blocking(_locks.leave_block(locks, kind is not None))
+        grant = self._pop(in_block=True)
+        if grant is not None:
+            run_blocking(_held.leave_block(grant.states, kind is not None))
 
     if not TYPE_CHECKING:  # type checkers report the mistake themselves
 
@@ -155,7 +173,7 @@ class Guard(_guard.BaseGuard[T]):
         return cast(F, functools.update_wrapper(wrapper, function))
 
 
-class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
+class Client(BaseClient[Guard[Lock], Guard[Locks]]):
     """A client of redmutexd. It connects on first use, and reconnects when the connection is lost.
 
     socket: The daemon's socket, or "user" for the per-user daemon.
@@ -176,29 +194,24 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     locks. Do not use a client in a signal handler.
     """
 
-    _classes = _base_client.Classes(Lock, Locks, Guard, Connection)
-    _blocks_thread = True
+    _guard_class = Guard
+    _connection_class = ThreadConnection
 
     # ---- connections
 
-    connect = blocking(_base_client.connect)
-    close = blocking(_base_client.close)
+    def connect(self) -> None:
+        """Connect now, without retrying. Optional: the client otherwise connects on first use."""
+        run_blocking(self._channel().connect())
+
+    def close(self) -> None:
+        """Close the connection and release its locks, except those acquired with a different `owner`."""
+        run_blocking(self._channel().close())
 
     def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    def _scope(self) -> object:
-        return os.getpid()
-
-    async def _connect(self, connection: BaseConnection) -> None:
-        with connection.connecting:
-            await self._open(connection)
-
-    async def _pause(self, seconds: float) -> None:
-        time.sleep(seconds)
 
     # ---- calls
 
@@ -211,18 +224,67 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
         """Acquire several locks now and return them. The caller must release them. See `lock_all()`."""
         return self.lock_all(*names, **options).acquire()
 
-    release = blocking(_verbs.release)
-    extend = blocking(_verbs.extend)
-    exists = blocking(_verbs.exists)
-    wait = blocking(_verbs.wait)
-    info = blocking(_verbs.info)
-    list = blocking(_verbs.list_locks)
-    stats = blocking(_verbs.stats)
-    break_ = blocking(_verbs.break_)
-    queue = blocking(_verbs.queue)
-    dequeue = blocking(_verbs.dequeue)
-    set_slots = blocking(_verbs.set_slots)
-    ping = blocking(_verbs.ping)
+    def release(self, name: str, string: str, *, rest: bool = True) -> None:
+        """Release a lock by its token (`string`), even if another client acquired it."""
+        run_blocking(_verbs.release(self._channel(), name, string, rest))
+
+    def extend(self, name: str, string: str, ttl: Optional[Seconds] = None) -> float:
+        """Extend a lock, given its token (`string`), to `ttl` seconds from now. Return the remaining time."""
+        return run_blocking(_verbs.extend(self._channel(), name, string, ttl))
+
+    def exists(self, name: str) -> bool:
+        """Return whether the lock is held on any host."""
+        return run_blocking(_verbs.exists(self._channel(), name))
+
+    def wait(self, name: str, timeout: Optional[Seconds] = None) -> bool:
+        """Wait until the lock is free, without acquiring it. Return False if `timeout` seconds pass first.
+
+        Another client may have acquired the lock by the time this returns.
+        """
+        return run_blocking(_acquire.wait_until_free(self._channel(), name, timeout))
+
+    def info(self, name: str) -> redmutex.Info:
+        """Return the state of a lock and its holder."""
+        return run_blocking(_verbs.info(self._channel(), name))
+
+    def list(self, pattern: Optional[str] = None, *, all_hosts: Optional[bool] = None) -> List[redmutex.Info]:
+        """List the configured and active locks that this user can access. In `pattern`, * matches any text.
+
+        all_hosts: Include locks used only on other hosts. This scans all keys in each store. It is the default with a
+            URL.
+        """
+        return run_blocking(_verbs.list_locks(self._channel(), pattern, all_hosts))
+
+    def stats(self) -> dict[str, float]:
+        """Return the daemon's metrics, by name."""
+        return run_blocking(_verbs.stats(self._channel()))
+
+    def break_(self, name: str, slot: Optional[int] = None) -> None:
+        """Forcibly release a lock. Only root, the daemon's user and members of `admin_group` may do this."""
+        run_blocking(_verbs.break_(self._channel(), name, slot))
+
+    def queue(self, name: str, *, all_hosts: Optional[bool] = None) -> List[redmutex.Info]:
+        """List a lock's waiters on this host, in the order in which they will be served.
+
+        all_hosts: Include waiters on other hosts, ordered by wait time. Their `place` is None. This requires
+            `announce = yes`. It is the default with a URL.
+        """
+        return run_blocking(_verbs.queue(self._channel(), name, all_hosts))
+
+    def dequeue(self, name: str, place: int) -> redmutex.Info:
+        """Remove and return the waiter at the given position in `queue()` (1-based). The waiter gets `Cancelled`.
+
+        Only an administrator can remove another user's waiter.
+        """
+        return run_blocking(_verbs.dequeue(self._channel(), name, place))
+
+    def set_slots(self, name: str, slots: int) -> None:
+        """Set how many callers can hold a lock at once. This requires a per-user daemon, which saves the setting."""
+        run_blocking(_verbs.set_slots(self._channel(), name, slots))
+
+    def ping(self) -> None:
+        """Check that the daemon responds, and raise an exception if it does not."""
+        run_blocking(_verbs.ping(self._channel()))
 
 
 _shared = Client()

@@ -1,27 +1,27 @@
 # SPDX-License-Identifier: MIT
-"""A session and its socket: the I/O that the blocking client and the asyncio client share."""
+"""A session and its transport: the I/O that the blocking client and the asyncio client share."""
 
 from __future__ import annotations
 
 import atexit
-import contextlib
-import itertools
 import os
-import select
-import socket
-import struct
+import sys
 import threading
 import weakref
-from socket import MSG_CMSG_CLOEXEC, MSG_NOSIGNAL, SCM_RIGHTS, SOL_SOCKET
-from typing import Any, Callable, Coroutine, Optional
+from abc import ABC, abstractmethod
+from typing import Any, Callable, ClassVar, Coroutine, Optional, TypeVar
 
+from ._address import Url
+from ._clock import monotonic, now_ns
 from ._errors import Closed, Error, TimedOut
-from ._session import BaseLock, Call, Output, Session, now_ns
-from ._sockets import RETRY, Url, is_in_other_namespace
+from ._lock_state import LockState, released
+from ._log import logger
+from ._realm import Realm
+from ._session import Call, Session
+from ._transport import READ_SIZE, RETRY, Output, Transport
 
-READ_SIZE = 65536
-DESCRIPTOR = struct.Struct("i")
-ANCILLARY_SIZE = socket.CMSG_LEN(DESCRIPTOR.size)
+R = TypeVar("R")
+
 IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
 LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
@@ -29,38 +29,18 @@ CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled reque
 QUIT_TIMEOUT = 5.0
 
 
-def append_result(results: list[Any], function: Callable[..., object], *args: object) -> None:
-    """Like results.append(function(*args)), but no signal handler can run between the call and the append."""
-    results.extend(itertools.starmap(function, [args]))
+class Connection(ABC):
+    """A client's connection in one process or event loop. It gets a new transport after the daemon restarts."""
 
+    blocks_thread: ClassVar[bool]  #: whether a waiting call also stops the thread's other tasks
+    transport: Transport  #: the current one, or the last one
 
-def is_ready(sock: socket.socket, event: int, timeout: float = 0) -> bool:
-    poll = select.poll()
-    poll.register(sock, event)
-    return bool(poll.poll(timeout * 1000))
-
-
-def close_all(descriptors: set[int]) -> None:
-    while descriptors:
-        os.close(descriptors.pop())
-
-
-class BaseConnection:
-    """A client's connection in one process or event loop. It gets a new socket after the daemon restarts.
-
-    With each socket comes a proof: a descriptor whose file lock shows the next daemon that this process is still alive.
-    """
-
-    sock: socket.socket  #: the current socket, or the last one; non-blocking
-
-    def __init__(self) -> None:
-        self.pid = os.getpid()
+    def __init__(self, realm: Realm) -> None:
+        self.realm = realm
         self.mutex = threading.RLock()  # protects the session; never held while waiting
         self.session = Session()
         self.address = ""  # a socket path, "user", or a Url
-        self.needs_pidfd = False  # our pids mean nothing to the daemon
-        self.proofs: set[int] = set()  # the current socket's, if it has one
-        self.old_proofs: set[int] = set()  # those of earlier sockets, until their locks are resumed
+        self.old_transports: list[Transport] = []  # their proofs of life stay open until their locks are resumed
         self.is_broken = False  # a write to the current socket has failed
         self.closed = False  # the program has called close()
         self.reconnecting = False  # a background thread or task is reconnecting
@@ -69,52 +49,65 @@ class BaseConnection:
         self.failure = ""  # the store's error in the last reply to it
         connections.add(self)
 
-    def __del__(self) -> None:
-        if hasattr(self, "sock"):
-            self.sock.close()
-        close_all(self.proofs)
-        close_all(self.old_proofs)
-
-    # ---- implemented by each client
+    # ---- implemented for threads and for asyncio
 
     connecting: Any  #: a lock, held during an attempt to connect
 
+    @staticmethod
+    def current_loop() -> object:
+        """The caller's event loop, if each loop needs a connection of its own."""
+
+    @abstractmethod
+    async def connect(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Call the function with `connecting` held."""
+
+    @abstractmethod
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
         """Wait until done() is true; return False on timeout. It is checked when `call` ends or a lock changes."""
-        raise NotImplementedError
 
     async def wait_without_reading(self, call: Call, timeout: Optional[float]) -> bool:
         """Like wait(), for a call that another thread or task completes, rather than a reply."""
         return await self.wait(lambda: call.done, timeout, call)
 
-    def update(self, lock: BaseLock) -> None:
-        """Bring a lock up to date with the daemon's messages and the clock."""
-        raise NotImplementedError
+    @abstractmethod
+    async def sleep(self, seconds: float) -> None:
+        """Pause the calling thread or task."""
+
+    @abstractmethod
+    async def call_blocking(self, function: Callable[..., R], *args: object) -> R:
+        """Call a blocking function without stopping an event loop."""
+
+    @abstractmethod
+    def call_back(self, function: Callable[..., Any], *args: object) -> None:
+        """Schedule one of the program's callbacks, in a context where it may use the client."""
+
+    @abstractmethod
+    def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Run the function in a new thread or task."""
 
     def catch_up(self) -> None:
         """Read what has arrived, unless update() does that."""
 
-    def call_back(self, function: Callable[..., Any], *args: object) -> None:
-        """Schedule one of the program's callbacks, in a context where it may use the client."""
-        raise NotImplementedError
-
-    def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Run the function in a new thread or task."""
-        raise NotImplementedError
-
     def keep_reading(self) -> None:
-        """Read the socket while `session.abandoned` is not empty, even if the program makes no more calls."""
+        """Read while `session.abandoned` is not empty, even if the program makes no more calls."""
 
-    def close_socket(self) -> None:
+    def close_if_obsolete(self) -> bool:
+        """If no caller can use the connection again, close it and return True."""
+        return False
+
+    @abstractmethod
+    def _update(self, lock: LockState) -> None:
+        """See update()."""
+
+    @abstractmethod
+    def _close_transport(self) -> None:
         """Called with the mutex held, after the session has ended."""
-        raise NotImplementedError
 
     # ---- reading and writing
 
-    def open(self, sock: socket.socket, address: str) -> None:
+    def open(self, transport: Transport, address: str) -> None:
         with self.mutex:
-            self.sock, self.address, self.is_broken = sock, address, False
-            self.needs_pidfd = is_in_other_namespace(sock)
+            self.transport, self.address, self.is_broken = transport, address, False
             self.session.open()
             if self.session.n_ended > 0:  # the first HELLO goes out with the first request
                 self.flush()
@@ -122,7 +115,7 @@ class BaseConnection:
     def tick(self, is_readable: bool = True) -> bool:
         """Read once, check the leases, and send. Return whether anything was read.
 
-        is_readable: False if poll() has just found no input. That is cheaper than a read that fails.
+        is_readable: False if the transport has just reported that it has no input.
         """
         with self.mutex:
             try:
@@ -135,54 +128,35 @@ class BaseConnection:
         session, size, got_proof = self.session, -1, False
         try:
             if session.ended is None and (is_readable or session.received):
-                try:
-                    append_result(session.received, self.sock.recvmsg, READ_SIZE, ANCILLARY_SIZE, MSG_CMSG_CLOEXEC)
-                    size = len(session.received[-1][0])
-                except BlockingIOError:
-                    pass
+                size = self.transport.receive(session.received)
                 if session.received:
-                    got_proof = not session.has_proof and self._take_proof()
+                    if not session.has_proof:
+                        session.has_proof = got_proof = self.transport.take_proof(session.received)  # it ends a read
                     session.feed()
                 if size == 0:
                     self.end(Closed())
-        except ConnectionError:
-            self.end(Closed())
         except Error as error:
             self.end(error)
         if size < READ_SIZE and not got_proof:  # otherwise the reply to a lease query may still be unread
             session.check_leases()
         if session.out:
             self.flush()
-        if self.old_proofs:
+        if self.old_transports:
             self.close_old_proofs()
         return size > 0
-
-    def _take_proof(self) -> bool:
-        """Keep a descriptor that came with the received data, and return whether there was one. A read ends at it."""
-        found = False
-        for message in self.session.received:
-            for _, kind, data in message[1]:
-                if kind == SCM_RIGHTS and len(data) == DESCRIPTOR.size:
-                    self.proofs.update(DESCRIPTOR.unpack(data))
-                    self.session.has_proof = found = True
-        return found
 
     def close_old_proofs(self) -> None:
         """Called with the mutex held. This also frees any lock whose grant never reached us."""
         if not self.session.needs_old_proofs():
-            close_all(self.old_proofs)
+            while self.old_transports:
+                self.old_transports.pop().close_proof()
 
     def flush(self, descriptor: Optional[int] = None) -> bool:
         """Send as much as the socket accepts, with the mutex held. Return whether everything was sent."""
         out = self.session.out
         try:
-            while self.session.ended is None and (start := sum(out.sent)) < len(out):
-                if descriptor is None:
-                    append_result(out.sent, self.sock.send, out[start:], MSG_NOSIGNAL)
-                else:
-                    rights = [(SOL_SOCKET, SCM_RIGHTS, DESCRIPTOR.pack(descriptor))]
-                    append_result(out.sent, self.sock.sendmsg, [out[start:]], rights, MSG_NOSIGNAL)
-                    descriptor = None
+            if self.session.ended is None:
+                self.transport.send(out, descriptor)
         except BlockingIOError:
             return False
         except ConnectionError:
@@ -197,24 +171,23 @@ class BaseConnection:
             return RETRY
         return min(max(0, self.session.due_ns - now_ns()) / 1e9, LEASE_PAUSE if self.session.locks else IDLE_PAUSE)
 
-    def _send(self, call: Call, descriptor: Optional[int]) -> bool:
+    def _send(self, call: Call) -> bool:
         """Return False if the call has to wait: a descriptor must be sent with the first byte of its line."""
         with self.mutex:
             if call.wants_proof and not self.session.asked_for_proof:
                 self.session.ask_for_proof()
-            if descriptor is not None and self.session.ended is None:
-                os.fstat(descriptor)  # a bad descriptor would make sendmsg() fail for all requests
-                if not (self.flush() and is_ready(self.sock, select.POLLOUT)):
+            if call.descriptor is not None and self.session.ended is None:
+                if not (self.flush() and self.transport.is_ready_for(call.descriptor)):
                     return False
             self.session.send(call)
-            self.flush(descriptor)
+            self.flush(call.descriptor)
             call.is_written = not self.is_broken
             return True
 
-    async def ask(self, call: Call, timeout: Optional[float], descriptor: Optional[int] = None) -> None:
+    async def ask(self, call: Call, timeout: Optional[float]) -> None:
         """Send a request and wait for its outcome, which may be `call.error`."""
         try:
-            while not self._send(call, descriptor):
+            while not self._send(call):
                 await self.wait(lambda: False, RETRY)
             waited, pause = 0.0, LONG_WAIT
             while call.options.get("wait", "0") != "0" and (timeout is None or waited + pause < timeout):
@@ -242,9 +215,7 @@ class BaseConnection:
             previous = self.failure
             self.store_query, self.failure = None, "" if query.error else query.reply.decoded("failure") or ""
             if self.failure not in ("", previous):
-                import logging  # slow to import
-
-                logging.getLogger("redmutex").warning("still waiting for lock %r: %s", name, self.failure)
+                logger().warning("still waiting for lock %r: %s", name, self.failure)
 
         with self.mutex:
             if self.session.ended is None and self.store_query is None:  # one query serves a crowd of waiters
@@ -252,9 +223,34 @@ class BaseConnection:
                 query.wake = report
                 self.flush()
 
-    async def refresh(self, lock: BaseLock) -> None:
+    # ---- locks
+
+    def track(self, lock: LockState) -> None:
+        """Called with the mutex held, when the lock is granted."""
+        self.realm.add(lock)
+
+    def untrack(self, lock: LockState) -> None:
+        """Called with the mutex held, when the lock has ended."""
+        self.realm.discard(lock)
+
+    def update(self, lock: LockState) -> None:
+        """Bring a lock up to date with the daemon's messages and the clock."""
+        if self.realm.pid == os.getpid():
+            self._update(lock)
+        else:
+            self.leave_to_parent()  # after a fork that bypassed Python's hooks
+
+    def give_up(self, lock: LockState, rest: bool) -> None:
+        """Release a lock that is still held, without waiting for the reply."""
+        if lock.gone is None:
+            with self.mutex:
+                self.session.give_up(lock, released(lock.name), rest)
+                self.flush()
+                self.close_old_proofs()
+
+    async def refresh(self, lock: LockState) -> None:
         """If the known lease has ended, wait until the lock is renewed or lost."""
-        await self.wait(lambda: now_ns() < lock._until_ns or lock._gone or lock._releasing, None)
+        await self.wait(lambda: now_ns() < lock.until_ns or lock.gone or lock.is_releasing, None)
 
     # ---- closing
 
@@ -263,16 +259,15 @@ class BaseConnection:
         with self.mutex:
             if self.session.ended is None:
                 self.session.end(error)
-                self.close_socket()
-                while self.proofs:
-                    self.old_proofs.add(self.proofs.pop())
+                self._close_transport()
+                self.old_transports.append(self.transport)
             self.close_old_proofs()
 
     def close_now(self, reason: str) -> None:
         """End the socket and its locks at the program's request, which does not count as a loss."""
         with self.mutex:
             for lock in [*self.session.locks.values()]:
-                if lock._options.ends_with_client and (lock._detached or not lock._bound):
+                if lock.options.ends_with_client and (lock.is_unconfirmed or not lock.is_bound):
                     self.session.release(lock)
                 self.session.forget(lock, Closed(f"lock {lock.name!r} is no longer usable: {reason}"))
             self.flush()
@@ -281,10 +276,13 @@ class BaseConnection:
 
     def quit_if_init(self) -> None:
         """As pid 1, wait until a private daemon has released our locks. The kernel kills it when we exit."""
-        if self.pid == 1 and isinstance(self.address, Url) and self.session.ended is None:
-            with contextlib.suppress(OSError, ValueError):
-                self.sock.send(b"QUIT\n", MSG_NOSIGNAL)
-                is_ready(self.sock, select.POLLRDHUP, QUIT_TIMEOUT)
+        if self.realm.pid == 1 and isinstance(self.address, Url) and self.session.ended is None:
+            with self.mutex:
+                call, deadline = self.session.start("QUIT"), monotonic() + QUIT_TIMEOUT
+                self.flush()
+                while not call.done and (left := deadline - monotonic()) > 0:
+                    self.transport.wait_for_input(left)
+                    self._tick(True)
 
     async def close(self, reason: str) -> None:
         """Like close_now(), but first release locks granted to cancelled requests, if they would outlive the socket."""
@@ -298,12 +296,15 @@ class BaseConnection:
     def leave_to_parent(self) -> None:
         """In a forked child: close the inherited socket and proofs. The daemon does not notice."""
         if self.session.ended is None:
-            self._take_proof()
-        self.__del__()
+            self.transport.take_proof(self.session.received)
+            self.old_transports.append(self.transport)
+        for transport in self.old_transports:
+            transport.close()
+            transport.close_proof()
         self.session.fork()
 
 
-connections: "weakref.WeakSet[BaseConnection]" = weakref.WeakSet()
+connections: "weakref.WeakSet[Connection]" = weakref.WeakSet()
 
 
 def _after_fork_in_child() -> None:
@@ -312,7 +313,8 @@ def _after_fork_in_child() -> None:
     connections.clear()
 
 
-os.register_at_fork(after_in_child=_after_fork_in_child)
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_after_fork_in_child)
 
 
 def _at_exit() -> None:

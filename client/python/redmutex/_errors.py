@@ -75,10 +75,6 @@ class ShuttingDown(ProtocolError, code="shutting_down", exit_status=75):
 class Syntax(ProtocolError, code="syntax", exit_status=64):
     """The daemon rejected the request as malformed."""
 
-    def _is_about_unknown_option(self) -> bool:
-        """Whether the daemon has said that it does not know an option. The phrase never changes."""
-        return "option not taken here:" in str(self)
-
 
 class UnknownCommand(ProtocolError, code="unknown_command", exit_status=70):
     """The daemon is too old for this request."""

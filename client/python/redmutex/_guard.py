@@ -3,29 +3,18 @@
 
 from __future__ import annotations
 
-import enum
 import threading
-from typing import TYPE_CHECKING, Any, Generic, Optional, Sequence, TypeVar
+from typing import Any, ClassVar, Generic, Optional, Sequence, TypeVar
 
-from . import _locks, _verbs
+from . import _held, _verbs
+from ._acquire import How, acquire_all
+from ._base_client import AnyClient
 from ._callers import Caller, current_job
 from ._errors import AlreadyLocked, Deadlock, Error, Invalid, UnlockFail
 from ._locks import Held, class_name
 from ._options import LockOptions, Seconds, checked_wait, in_seconds
 
-if TYPE_CHECKING:
-    from ._base_client import AnyClient
-
 T = TypeVar("T", bound=Held)
-
-
-class How(enum.Enum):
-    """The ways to acquire a lock."""
-
-    BLOCK = enum.auto()  #: a `with` statement
-    PLAIN = enum.auto()  #: acquire(), which raises AlreadyLocked
-    QUIET = enum.auto()  #: acquire(blocking=...), which returns False instead
-    TIMED = enum.auto()  #: acquire(timeout=...), which also waits for the caller's own locks, like a threading.Lock
 
 
 class Grant(Generic[T]):
@@ -33,9 +22,13 @@ class Grant(Generic[T]):
 
     def __init__(self, caller: Caller, in_block: bool, locks: T) -> None:
         self.caller, self.in_block, self.locks = caller, in_block, locks
+        self.states = locks._states
 
 
 class BaseGuard(Generic[T]):
+    _lock_class: ClassVar[type[Any]]
+    _locks_class: ClassVar[type[Any]]
+
     def __init__(self, client: AnyClient, requests: Sequence[LockOptions], several: bool) -> None:
         self._client, self._requests, self._several = client, requests, several
         self._options = requests[0]  # the others differ only in their names
@@ -59,14 +52,34 @@ class BaseGuard(Generic[T]):
         me = Caller()
         return any(grant.caller.is_same(me) for grant in self._grants)
 
-    async def _acquire(self, me: Caller, wait: Optional[float], how: How) -> T:
-        locks: Sequence[Any] = []
-        if me.at_prompt and how in (How.PLAIN, How.QUIET) and wait != 0:
-            # A notebook cell that runs again reuses the locks of its previous run.
-            own = [await self._client._own_lock(request.name, me, request.take) for request in self._requests]
-            locks = own if all(lock and lock._block is None for lock in own) else []
+    async def _locked(self) -> bool:
+        for request in self._requests:
+            if await _verbs.exists(self._client._channel(), request.name):
+                return True
+        return False
+
+    async def _acquire_with(self, me: Caller, blocking: Optional[bool], timeout: Optional[Seconds]) -> Optional[T]:
+        """Return None if the lock is busy and the caller passed `blocking` or `timeout`."""
+        wait, how = self._options.time_limit, How.PLAIN if blocking is None else How.QUIET
+        if blocking is not None and not blocking:
+            if timeout not in (None, -1):
+                raise Invalid("timeout cannot be used with blocking=False")
+            wait = 0
+        elif timeout is not None:
+            if in_seconds(timeout, "timeout") > threading.TIMEOUT_MAX:
+                raise OverflowError("timeout is too large")
+            wait, how = None if timeout == -1 else checked_wait("timeout", timeout), How.TIMED
         try:
-            locks = locks or await self._client._acquire(self._requests, wait, me, how)
+            return (await self._acquire(me, wait, how)).locks
+        except AlreadyLocked as error:
+            has_time_limit = how is How.TIMED and wait is not None
+            if how is How.PLAIN or (isinstance(error, Deadlock) and not has_time_limit):
+                raise
+            return None
+
+    async def _acquire(self, me: Caller, wait: Optional[float], how: How) -> Grant[T]:
+        try:
+            locks = await acquire_all(self._client._channel(), self._requests, wait, me, how, self._lock_class)
         except BaseException as error:
             self._failed[me.key(self._failed.pop)] = current_job()
             if isinstance(error, Error):
@@ -77,12 +90,12 @@ class BaseGuard(Generic[T]):
             self._failed.pop(me.key(), None)
         # Drop the grants that were released directly, and the caller's own lost ones.
         for grant in [*self._grants]:
-            ended = all(lock._gone for lock in grant.locks._all())
-            if ended and not grant.in_block and (grant.caller.is_same(me) or not grant.locks._reason()):
+            ended = all(lock.gone for lock in grant.states)
+            if ended and not grant.in_block and (grant.caller.is_same(me) or not _held.first_lost(grant.states)):
                 self._remove(grant)
-        acquired: T = self._client._classes.locks(locks) if self._several else locks[0]
-        self._grants.append(Grant(me, how is How.BLOCK, acquired))
-        return acquired
+        grant = Grant(me, how is How.BLOCK, self._locks_class(locks) if self._several else locks[0])
+        self._grants.append(grant)
+        return grant
 
     def _remove(self, grant: Grant[T]) -> bool:
         """Return False if another thread removed the grant first."""
@@ -99,13 +112,21 @@ class BaseGuard(Generic[T]):
         me = Caller()
         return self._failed.pop(me.key(), None) == current_job() and not self._is_owned()
 
-    def _pop(self, in_block: bool) -> Optional[T]:
+    def _pop(self, in_block: bool) -> Optional[Grant[T]]:
         """Remove and return the locks to release: those of the same call, task or thread, or else the newest."""
         while grants := self._grants[::-1]:
             grant = grants[0] if len(grants) == 1 else closest(grants, Caller(), in_block)
             if self._remove(grant):
-                return grant.locks
+                return grant
         return None
+
+    def _pop_to_release(self) -> Grant[T]:
+        if self._is_cleaning_up_failure():
+            raise UnlockFail(f"cannot release {self._names()!r}: the preceding acquire() failed")
+        grant = self._pop(in_block=False)
+        if grant is None:
+            raise UnlockFail(f"cannot release {self._names()!r}: not acquired through this object, or already released")
+        return grant
 
 
 def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
@@ -113,48 +134,3 @@ def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
         return in_block and grant.caller.frame == me.frame, grant.caller.is_same(me), grant.in_block == in_block
 
     return max(grants, key=likeness)
-
-
-# ---- the methods of Guard
-
-
-async def acquire(guard: BaseGuard[T], me: Caller, blocking: Optional[bool], timeout: Optional[Seconds]) -> Optional[T]:
-    """Return None if the lock is busy and the caller passed `blocking` or `timeout`."""
-    wait, how = guard._options.time_limit, How.PLAIN if blocking is None else How.QUIET
-    if blocking is not None and not blocking:
-        if timeout not in (None, -1):
-            raise Invalid("timeout cannot be used with blocking=False")
-        wait = 0
-    elif timeout is not None:
-        if in_seconds(timeout, "timeout") > threading.TIMEOUT_MAX:
-            raise OverflowError("timeout is too large")
-        wait, how = None if timeout == -1 else checked_wait("timeout", timeout), How.TIMED
-    try:
-        return await guard._acquire(me, wait, how)
-    except AlreadyLocked as error:
-        has_time_limit = how is How.TIMED and wait is not None
-        if how is How.PLAIN or (isinstance(error, Deadlock) and not has_time_limit):
-            raise
-        return None
-
-
-async def release(guard: BaseGuard[T], rest: bool = True) -> None:
-    """Release the lock most recently acquired by this thread or task or, failing that, by any other.
-
-    Raises `UnlockFail` if no lock is held, or if the caller holds no lock and its last `acquire()` failed.
-    With `rest=False`, a lock with `hold=` skips its cooldown.
-    """
-    if guard._is_cleaning_up_failure():
-        raise UnlockFail(f"cannot release {guard._names()!r}: the preceding acquire() failed")
-    locks = guard._pop(in_block=False)
-    if locks is None:
-        raise UnlockFail(f"cannot release {guard._names()!r}: not acquired through this object, or already released")
-    await _locks.release(locks, rest)
-
-
-async def locked(guard: BaseGuard[T]) -> bool:
-    """Return whether the lock (or any lock in the group) is held on any host."""
-    for request in guard._requests:
-        if await _verbs.exists(guard._client, request.name):
-            return True
-    return False

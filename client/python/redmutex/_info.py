@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import heapq
-import pwd
 from dataclasses import dataclass, fields
 from typing import Any, Callable, Optional, Sequence
 
@@ -87,50 +86,6 @@ def merge_waiters(here: Sequence[Info], elsewhere: Sequence[Info]) -> list[Info]
         return -(waiter.waited or 0)
 
     return list(heapq.merge(here, sorted(elsewhere, key=seniority), key=seniority))
-
-
-def describe_busy(info: Info) -> Optional[str]:
-    """Say why a lock is not available. Return None if the daemon does not know, or if it has become free."""
-    if info.slots is not None:
-        return f"lock {info.name!r} has {info.taken} of {info.slots} slots in use" if info.taken else None
-    if info.resting is not None:
-        return f"lock {info.name!r} is cooling down for another {duration(info.resting)}"
-    if info.holder not in ("here", "elsewhere"):
-        return None
-    text = f"lock {info.name!r} {'is' if info.held is None else 'has been'} held"
-    if user := info.user or (None if info.uid is None else user_name(info.uid)):
-        text += f" by {user}"
-    if info.holder == "elsewhere":
-        text += f" on {info.host or 'another host'}"
-    if details := ", ".join(filter(None, [info.note or info.comm, f"pid {info.pid}" if info.pid else ""])):
-        text += f" ({details})"
-    if info.held is not None:
-        text += f" for {duration(info.held)}"
-    if info.silent is not None:
-        text += f", but its host has not renewed it for {duration(info.silent)}"
-    if info.holders is not None and info.holders > 1:
-        text += f", shared by {info.holders} holders"
-    # Another user chose the note, and the message may end up in a terminal.
-    return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text)
-
-
-def user_name(uid: int) -> str:
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return f"uid {uid}"
-
-
-def duration(seconds: float) -> str:
-    """Format a time in its two largest units, such as 3h59m."""
-    minutes, seconds = divmod(int(seconds), 60)
-    hours, minutes = divmod(minutes, 60)
-    days, hours = divmod(hours, 24)
-    if days:
-        return f"{days}d{hours}h"
-    if hours:
-        return f"{hours}h{minutes}m"
-    return f"{minutes}m{seconds}s" if minutes else f"{seconds}s"
 
 
 def infos_of_list(items: Sequence[Reply]) -> list[Info]:

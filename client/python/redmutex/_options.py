@@ -6,16 +6,20 @@ from __future__ import annotations
 import functools
 import math
 import re
-from typing import TYPE_CHECKING, Any, Callable, Literal, Mapping, Optional, Sequence, Union, cast
+from typing import Any, Callable, Literal, Mapping, Optional, Protocol, Sequence, Union, cast
 
 from ._errors import Invalid
 from ._fields import record
 from ._wire import percent_encode
 
-if TYPE_CHECKING:
-    from datetime import timedelta
 
-Seconds = Union[float, "timedelta"]
+class Timedelta(Protocol):
+    """A `datetime.timedelta`, whose module is slow to import."""
+
+    def total_seconds(self) -> float: ...
+
+
+Seconds = Union[float, Timedelta]
 
 NAME_MAX = 255
 NOTE_MAX = 256

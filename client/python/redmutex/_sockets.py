@@ -1,86 +1,144 @@
 # SPDX-License-Identifier: MIT
-"""Connects to a daemon's socket, and identifies the process at its other end."""
+"""The transport to a real daemon: a Unix socket on Linux."""
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import functools
+import itertools
 import os
+import select
 import socket
 import struct
-import time
-from socket import SO_PEERCRED, SOL_SOCKET
-from typing import TYPE_CHECKING, Optional
+import sys
+from typing import TYPE_CHECKING, Any, Callable, Optional
 
+from ._address import Url  # noqa: F401 (the pickles of release 0.6.0 expect it here)
 from ._errors import ConnectFailed, Denied, Error, TimedOut
+from ._transport import READ_SIZE, Input, Output, Transport
 
 if TYPE_CHECKING:
-    from ._base_client import AnyClient
+    from asyncio import AbstractEventLoop
 
-DEFAULT_SOCKET = "/run/redmutexd/redmutexd.sock"
+assert sys.platform == "linux"
+
 SYS_PIDFD_OPEN = 434  # on all architectures but Alpha and MIPS
-RETRY = 0.01  # seconds between two attempts to use a full socket
+DESCRIPTOR = struct.Struct("i")
+ANCILLARY_SIZE = socket.CMSG_LEN(DESCRIPTOR.size)
 
 
-class Url(str):
-    """The address of a private daemon: the URL of its server, which may contain a password."""
-
-    def __repr__(self) -> str:
-        return "<URL>"  # error reports often show the values of variables
+def append_result(results: list[Any], function: Callable[..., object], *args: object) -> None:
+    """Like results.append(function(*args)), but no signal handler can run between the call and the append."""
+    results.extend(itertools.starmap(function, [args]))
 
 
-def daemon_address(path: Optional[str]) -> str:
-    """The daemon to use: the path of its socket, "user" for the user's own daemon, or a Url."""
-    if isinstance(path, Url):
-        return path
-    if not path and "REDMUTEX_URL" in os.environ:
-        return Url(os.environ["REDMUTEX_URL"])
-    address = path or os.environ.get("REDMUTEX_SOCKET") or DEFAULT_SOCKET
-    return Url(address) if "://" in str(address) else address
+def is_ready(sock: socket.socket, timeout: float, for_writing: bool = False) -> bool:
+    """Wait with what `select` offers now. gevent replaces its poll() at any time, and eventlet removes it."""
+    if not hasattr(select, "poll"):
+        readers, writers = ([], [sock]) if for_writing else ([sock], [])
+        return any(select.select(readers, writers, [], timeout))
+    poll = select.poll()
+    poll.register(sock, select.POLLOUT if for_writing else select.POLLIN)
+    return bool(poll.poll(timeout * 1000))
 
 
-async def connected_socket(client: AnyClient, address: str) -> socket.socket:
-    """Return a connected, non-blocking socket, or raise ConnectFailed, Denied or TimedOut.
-
-    A blocking connect(2) would wait while the daemon's backlog is full, but Python reports success if a signal
-    interrupts it. So this retries a non-blocking one.
-    """
-    if isinstance(address, Url):
-        from ._url import url_socket
-
-        url = address
-        return await client._in_thread(lambda: url_socket(url))
-    if address == "user":
-        from ._user import user_socket
-
-        return await client._in_thread(lambda: user_socket(is_first=not client._was_connected))
-    deadline = time.monotonic() + client.connect_timeout
-    sock = None
-    try:
-        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # close-on-exec
+class SocketTransport(Transport):
+    def __init__(self, sock: socket.socket) -> None:
+        self.sock = sock
+        self._proofs: set[int] = set()
+        self._probe = None  # the system's own poll object; a replacement would switch to other greenlets
+        if hasattr(select, "poll") and select.poll.__module__ == "select":
+            self._probe = select.poll()
+            self._probe.register(sock, select.POLLIN)
         sock.setblocking(False)
-        while True:
-            try:
-                sock.connect(address)
-                return sock
-            except BlockingIOError:
-                if time.monotonic() > deadline:
-                    raise TimedOut(f"cannot connect to {address}: too many pending connections") from None
-            await client._pause(RETRY)
-    except BaseException as error:
-        if sock is not None:
-            sock.close()
-        if not isinstance(error, OSError) or isinstance(error, TimedOut):
-            raise
-        raise connect_error(address, error) from None
+        self._needs_pidfd = is_in_other_namespace(sock)  # our pids mean nothing to the daemon
+
+    def __del__(self) -> None:
+        self.close()
+        self.close_proof()
+
+    def send(self, out: Output, descriptor: Optional[int]) -> None:
+        while (start := sum(out.sent)) < len(out):
+            if descriptor is None:
+                append_result(out.sent, self.sock.send, out[start:], socket.MSG_NOSIGNAL)
+            else:
+                rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, DESCRIPTOR.pack(descriptor))]
+                append_result(out.sent, self.sock.sendmsg, [out[start:]], rights, socket.MSG_NOSIGNAL)
+                descriptor = None
+
+    def receive(self, received: Input) -> int:
+        try:
+            append_result(received, self.sock.recvmsg, READ_SIZE, ANCILLARY_SIZE, socket.MSG_CMSG_CLOEXEC)
+        except BlockingIOError:
+            return -1
+        except ConnectionError:
+            return 0
+        return len(received[-1][0])
+
+    def may_have_input(self) -> bool:
+        return self._probe is None or bool(self._probe.poll(0))
+
+    def wait_for_input(self, timeout: float) -> None:
+        is_ready(self.sock, timeout)
+
+    def add_reader(self, loop: AbstractEventLoop, callback: Callable[[], object]) -> None:
+        loop.add_reader(self.sock, callback)
+
+    def remove_reader(self, loop: AbstractEventLoop) -> None:
+        loop.remove_reader(self.sock)
+
+    def hang_up(self) -> None:
+        with contextlib.suppress(OSError):
+            self.sock.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        self.sock.close()
+
+    def take_proof(self, received: Input) -> bool:
+        for message in received:
+            for _, kind, data in message[1]:
+                if kind == socket.SCM_RIGHTS and len(data) == DESCRIPTOR.size:
+                    self._proofs.update(DESCRIPTOR.unpack(data))
+        return bool(self._proofs)
+
+    def close_proof(self) -> None:
+        while self._proofs:
+            os.close(self._proofs.pop())
+
+    def can_name_processes(self) -> bool:
+        return not self._needs_pidfd or has_pidfds()
+
+    def open_pidfd(self, pid: int) -> Optional[int]:
+        try:
+            return pidfd_open(pid) if self._needs_pidfd else None
+        except OSError as error:
+            raise Denied(f"cannot use process {pid} as the lock's owner: {error.strerror}") from None
+
+    def is_ready_for(self, descriptor: int) -> bool:
+        os.fstat(descriptor)  # a bad descriptor would make sendmsg() fail for all requests
+        return is_ready(self.sock, 0, for_writing=True)
 
 
-def was_stopped(address: str) -> bool:
-    """Whether connecting would make systemd start a service that was stopped on purpose."""
-    return not isinstance(address, Url) and os.path.exists(f"{address}.stopped")
+def connect(path: str) -> SocketTransport:
+    """Raises ConnectFailed or Denied, or TimedOut at once if the daemon's backlog is full.
+
+    A blocking connect(2) would wait for room, but Python reports success if a signal interrupts it.
+    """
+    try:
+        with contextlib.ExitStack() as on_failure:
+            sock = on_failure.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))  # close-on-exec
+            sock.setblocking(False)
+            sock.connect(path)
+            on_failure.pop_all()
+        return SocketTransport(sock)
+    except OSError as error:
+        raise connect_error(path, error) from None
 
 
 def connect_error(address: str, error: OSError) -> Error:
+    if error.errno == errno.EAGAIN:
+        return TimedOut(f"cannot connect to {address}: too many pending connections")
     if error.errno == errno.ENOENT:
         hint = "start the service, or set REDMUTEX_SOCKET=user for per-user locks"
         return ConnectFailed(f"redmutexd is not running (no socket at {address})\nhint: {hint}")
@@ -99,7 +157,7 @@ def connect_error(address: str, error: OSError) -> Error:
 
 def peer(sock: socket.socket) -> tuple[int, int]:
     """The pid and uid at the other end."""
-    pid, uid, _ = struct.unpack("3i", sock.getsockopt(SOL_SOCKET, SO_PEERCRED, struct.calcsize("3i")))
+    pid, uid, _ = struct.unpack("3i", sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i")))
     return pid, uid
 
 
@@ -142,10 +200,3 @@ def has_pidfds() -> bool:
     except OSError as error:
         return error.errno not in (errno.ENOSYS, errno.EPERM)
     return True
-
-
-def open_pidfd(pid: int) -> int:
-    try:
-        return pidfd_open(pid)
-    except OSError as error:
-        raise Denied(f"cannot use process {pid} as the lock's owner: {error.strerror}") from None

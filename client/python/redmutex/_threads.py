@@ -3,10 +3,7 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
-import select
-import socket
 import sys
 import threading
 import time
@@ -14,8 +11,12 @@ from collections import deque
 from typing import Any, Callable, Coroutine, Optional
 
 from ._blocking import run_blocking
-from ._connection import BaseConnection
-from ._session import BaseLock, Call, now_ns
+from ._clock import monotonic, now_ns
+from ._connection import Connection, R
+from ._lock_state import LockState
+from ._realm import Realm
+from ._session import Call
+from ._transport import Transport
 
 WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
 WATCHER_IDLE = 1.0  # it exits after this long without work
@@ -47,38 +48,49 @@ class Bell:
         return self.silent.acquire(True, -1 if timeout is None else min(timeout, threading.TIMEOUT_MAX))
 
 
-class Connection(BaseConnection):
+class ThreadConnection(Connection):
     """No thread is dedicated to reading. One of the waiting threads, the leader, reads for all of them.
 
     While locks with callbacks are held, an extra thread, the watcher, waits like any other and runs the callbacks.
     """
 
-    def __init__(self) -> None:
-        super().__init__()
+    blocks_thread = True
+
+    def __init__(self, realm: Realm) -> None:
+        super().__init__(realm)
         self.connecting = threading.Lock()
         self.leader: Optional[Bell] = None
-        self.polled: Optional[socket.socket] = None  # the leader is polling it, and closes it if it has ended
-        self.poll: Optional[tuple[socket.socket, select.poll]] = None  # a socket and its poll object
+        self.polled: Optional[Transport] = None  # the leader is polling it, and closes it if it has ended
         self.watched: set[str] = set()  # the tokens of the locks with callbacks
         self.callbacks: deque[Callable[[], object]] = deque()
         self.watcher: Optional[threading.Thread] = None
         self.watcher_needed = Bell()
 
+    async def connect(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        with self.connecting:
+            await attempt()
+
+    async def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    async def call_blocking(self, function: Callable[..., R], *args: object) -> R:
+        return function(*args)
+
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
-        deadline = None if timeout is None else time.monotonic() + timeout
+        deadline = None if timeout is None else monotonic() + timeout
         bell = Bell()
         try:
             self.session.waiters[bell] = bell.ring
             if call is not None:
                 call.wake = bell.ring
             while not done():
-                left = None if deadline is None else deadline - time.monotonic()
+                left = None if deadline is None else deadline - monotonic()
                 if left is not None and left <= 0:
                     return False
                 with self.mutex:
                     self.leader = self.leader or bell
                     if self.leader is bell and self.polled is None and self.session.ended is None:
-                        self.polled = self.sock
+                        self.polled = self.transport
                 if self.leader is not bell:
                     bell.wait(left)
                 elif not done():  # the previous leader may have read the reply
@@ -100,21 +112,13 @@ class Connection(BaseConnection):
         if self.polled is None:
             bell.wait(timeout)
         else:
-            self.has_input(self.polled, timeout)
+            self.polled.wait_for_input(timeout)
         with self.mutex:
             self.stop_polling()
             self.tick()
 
-    def has_input(self, sock: socket.socket, timeout: float) -> bool:
-        """Called by the leader, or with the mutex held while there is none."""
-        if self.poll is None or self.poll[0] is not sock:
-            poll = select.poll()
-            poll.register(sock, select.POLLIN)
-            self.poll = sock, poll
-        return bool(self.poll[1].poll(timeout * 1000))
-
     def stop_polling(self) -> None:
-        if self.polled is not None and (self.polled is not self.sock or self.session.ended is not None):
+        if self.polled is not None and (self.polled is not self.transport or self.session.ended is not None):
             self.polled.close()
         self.polled = None
 
@@ -129,25 +133,36 @@ class Connection(BaseConnection):
                 for wake in [*self.session.waiters.values()][:1]:
                     wake()
 
-    def update(self, lock: BaseLock) -> None:
+    def _update(self, lock: LockState) -> None:
         with self.mutex:
             if self.leader is None:
-                while self.tick(self.session.ended is None and self.has_input(self.sock, 0)):
+                while self.tick(self.session.ended is None and self.transport.may_have_input()):
                     pass
-        if lock._until_ns <= now_ns():
+        if lock.until_ns <= now_ns():
             run_blocking(self.refresh(lock))
 
-    def close_socket(self) -> None:
+    def _close_transport(self) -> None:
         self.watcher_needed.ring()
-        with contextlib.suppress(OSError):
-            self.sock.shutdown(socket.SHUT_RDWR)  # wakes the leader
-        if self.polled is not self.sock:
-            self.sock.close()
+        self.transport.hang_up()
+        if self.polled is not self.transport:
+            self.transport.close()
 
     # ---- the package's own threads
 
     def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
         start_thread(lambda: run_blocking(function()))
+
+    def track(self, lock: LockState) -> None:
+        super().track(lock)
+        if lock.options.on_lost or lock.options.on_expiring:
+            self.watched.add(lock.token)
+            self.keep_reading()
+
+    def untrack(self, lock: LockState) -> None:
+        super().untrack(lock)
+        if lock.token in self.watched:
+            self.watched.discard(lock.token)
+            self.session.wake_all()
 
     def keep_reading(self) -> None:
         if self.needs_reader():

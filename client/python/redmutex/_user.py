@@ -11,11 +11,14 @@ import contextlib
 import os
 import socket
 import stat
+import sys
 from typing import Iterator, Mapping, Optional
+
+assert sys.platform == "linux"
 
 from ._errors import ConnectFailed
 from ._program import find_program, start_user_daemon
-from ._sockets import peer
+from ._sockets import SocketTransport, peer
 from ._version import __version__
 from ._wire import REPLY_MAX, Reply, version_numbers
 
@@ -32,7 +35,7 @@ def kernel_uid() -> int:
 
 def outer_uid(own: int) -> int:
     """The user ID outside any user namespace, as user_socket_uid() computes it."""
-    with contextlib.suppress(OSError), open("/proc/self/uid_map", encoding="ascii") as rows:
+    with contextlib.suppress(OSError), open("/proc/self/uid_map", "rb") as rows:
         ranges = (map(int, row.split()) for row in rows)
         uid = next((outside + own - inside for inside, outside, n in ranges if inside <= own < inside + n), 0)
         if uid != 0 or os.stat("/proc").st_uid == own:
@@ -74,9 +77,7 @@ def find() -> tuple[Optional[socket.socket], Mapping[str, str]]:
                 sock.settimeout(HELLO_TIMEOUT)
                 sock.connect(address)
                 if peer(sock)[1] == own and (hello := greet(sock)) is not None:
-                    found = sock.dup()
-                    found.setblocking(False)
-                    return found, hello
+                    return sock.dup(), hello
     return None, {}
 
 
@@ -94,8 +95,8 @@ def has_other_configuration(hello: Mapping[str, str]) -> bool:
     return False
 
 
-def user_socket(is_first: bool) -> socket.socket:
-    """Return a connected socket. This blocks while the daemon starts.
+def connect(is_first: bool) -> SocketTransport:
+    """This blocks while the daemon starts.
 
     is_first: check the daemon's version and configuration too. A reconnecting client must not be refused for those.
     """
@@ -103,7 +104,7 @@ def user_socket(is_first: bool) -> socket.socket:
         sock, hello = find()
         if sock is not None:
             if not (is_first and (has_other_configuration(hello) or (is_outdated(hello) and find_program()))):
-                return sock
+                return SocketTransport(sock)
             sock.close()
         start_user_daemon()
         is_first = False

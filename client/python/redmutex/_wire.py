@@ -81,6 +81,10 @@ class Reply:
         else:
             raise ValueError(f"line starts with {self.kind[:32]!r}")
 
+    def unknown_option(self) -> str:
+        """The option that the daemon says it does not know, or "". The phrase never changes."""
+        return self.text.partition('option not taken here: "')[2].partition('"')[0] if self.code == "syntax" else ""
+
     def number(self, key: str) -> Optional[int]:
         value = self.options.get(key)
         return int(value) if value and value.isdigit() and len(value) < 20 else None

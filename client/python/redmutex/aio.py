@@ -16,16 +16,12 @@ import asyncio
 import contextlib
 import functools
 import inspect
-import os
-import socket
-from typing import (
-    Any, AsyncContextManager, AsyncGenerator, Callable, Coroutine, Literal, Optional, TypeVar, Union, cast, overload,
-)  # fmt: skip
+from typing import Any, AsyncContextManager, Callable, List, Literal, Optional, Sequence, TypeVar, Union, cast, overload
 
-from . import _base_client, _guard, _locks, _verbs
-from ._blocking import R
+from . import _acquire, _held, _verbs
+from ._acquire import How
+from ._base_client import BaseClient
 from ._callers import Caller
-from ._connection import BaseConnection
 from ._deadlock import Block
 from ._errors import (
     AlreadyLocked, Cancelled, Closed, ConnectFailed, Deadlock, Denied, Error, Forked, Internal, Invalid,
@@ -33,10 +29,12 @@ from ._errors import (
     UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
 )  # fmt: skip
 from ._fields import with_fields_of
-from ._guard import How, T
+from ._guard import BaseGuard, T
 from ._info import Info
+from ._lock_state import LockState
+from ._locks import BaseLock, BaseLocks, BaseLost, Held
+from ._loop import LoopConnection
 from ._options import LockOptions, Seconds
-from ._session import BaseLock, Call, now_ns
 
 __all__ = [
     "AlreadyLocked", "Cancelled", "Client", "Closed", "ConnectFailed",
@@ -48,121 +46,26 @@ __all__ = [
 ]  # fmt: skip
 
 F = TypeVar("F", bound=Callable[..., Any])
-running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
 
 
-class Connection(BaseConnection):
-    """A connection whose socket and timers are watched by the event loop."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.connecting = asyncio.Lock()
-        self.loop = asyncio.get_running_loop()
-        self.timer: Optional[asyncio.TimerHandle] = None
-        self.timer_due = 0.0
-        self.end_of_loop: Optional[AsyncGenerator[None, None]] = None
-
-    async def close_with_the_loop(self) -> AsyncGenerator[None, None]:
-        """Runs when asyncio.run() closes asynchronous generators, which is its only hook after the last task."""
-        try:
-            yield
-        finally:
-            self.end_of_loop = None
-            await self.close("the event loop was closed")
-
-    def open(self, sock: socket.socket, address: str) -> None:
-        super().open(sock, address)
-        self.loop.add_reader(sock, self.tick)
-
-    def tick(self, is_readable: bool = True) -> bool:
-        more = super().tick(is_readable)
-        now = self.loop.time()
-        due = now + self.next_tick()
-        if self.session.ended is not None and not self.session.locks:
-            return more
-        if self.timer_due <= now or due < self.timer_due:
-            if self.timer is not None:
-                self.timer.cancel()
-            self.timer, self.timer_due = self.loop.call_at(due, self.on_timer), due
-        return more
-
-    def on_timer(self) -> None:
-        self.timer_due = 0  # a timer can fire slightly early
-        self.tick()
-
-    async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
-        end = None if timeout is None else self.loop.time() + timeout
-        while not done():
-            if end is not None and self.loop.time() >= end:
-                return False
-            answer: "asyncio.Future[None]" = self.loop.create_future()
-            wake = functools.partial(settle, answer)
-            self.session.waiters[answer] = wake
-            if call is not None:
-                call.wake = wake
-            timer = None if end is None else self.loop.call_at(end, wake)
-            try:
-                await answer
-            finally:
-                del self.session.waiters[answer]
-                if timer is not None:
-                    timer.cancel()
-        return True
-
-    def update(self, lock: BaseLock) -> None:
-        if lock._until_ns <= now_ns():  # the loop was blocked
-            self.tick()
-
-    def catch_up(self) -> None:
-        if self.loop is asyncio.get_running_loop() and self.pid == os.getpid():
-            while self.tick():  # a block that never yields has missed the events about its lock
-                pass
-
-    def close_socket(self) -> None:
-        if self.timer is not None:
-            self.timer.cancel()
-        self.timer_due = 0
-        if not self.loop.is_closed():
-            self.loop.remove_reader(self.sock)
-        self.sock.close()
-
-    def call_back(self, function: Callable[..., Any], *args: object) -> None:
-        self.loop.call_soon(self.call, function, *args)
-
-    def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        self.call_back(function)
-
-    def call(self, function: Callable[..., Any], *args: object) -> None:
-        result = function(*args)
-        if inspect.isawaitable(result):
-            task = asyncio.ensure_future(result)
-            running.add(task)
-            task.add_done_callback(running.discard)
-
-
-def settle(future: "asyncio.Future[None]") -> None:
-    if not future.done():
-        future.set_result(None)
-
-
-class Lost(_locks.BaseLost):
+class Lost(BaseLost):
     """A read-only `asyncio.Event` that is set when a lock is lost."""
 
     async def wait(self) -> bool:
         """Wait until the lock is lost."""
-        return bool(self) or await self._locks._all()[-1]._connection.wait(self._locks._reason, None)
+        return await _held.await_loss(self._states, None)
 
 
 class Interruption:
     """Cancels the task when one of its locks is lost, in the way that `asyncio.timeout()` does."""
 
-    def __init__(self, locks: _locks.Held) -> None:
+    def __init__(self, locks: Sequence[LockState]) -> None:
         self.task: Any = asyncio.current_task()
         self.others = self.task.cancelling() if hasattr(self.task, "cancelling") else 0  # Python 3.11
         self.over = self.cancelled = False
-        for lock in locks._all():
-            lock._interrupt = self.cancel
-        if locks._reason():
+        for lock in locks:
+            lock.interrupt = self.cancel
+        if _held.first_lost(locks):
             asyncio.get_running_loop().call_soon(self.cancel)
 
     def cancel(self) -> None:
@@ -180,7 +83,7 @@ class Interruption:
 H = TypeVar("H", bound="Blocks")
 
 
-class Blocks(_locks.Held):
+class Blocks(Held):
     """The methods that `Lock` and `Locks` share."""
 
     _interruption: Optional[Interruption] = None
@@ -188,43 +91,54 @@ class Blocks(_locks.Held):
     @property
     def lost(self) -> Lost:
         """An event that is set when the lock is lost. It has `is_set()`, `wait()` and `reason`."""
-        return Lost(self)
+        return Lost(self._states)
 
-    check = _locks.check
-    extend = _locks.extend
-    release = _locks.release
+    async def check(self) -> float:
+        """Return the remaining lease time in seconds, or raise `LockLost` if the lock was lost."""
+        return await _held.check(self._states)
+
+    async def extend(self, ttl: Optional[Seconds] = None) -> float:
+        """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
+        return await _held.extend(self._states, ttl)
+
+    async def release(self, rest: bool = True) -> None:
+        """Release the lock and wait for the daemon to confirm it."""
+        await _held.release(self._states, rest)
 
     async def __aenter__(self: H) -> H:
         return self._enter(Caller())
 
     def _enter(self: H, caller: Caller) -> H:
-        _locks.enter_block(self, caller, Block(None))  # its task ends it
-        if self._all()[0]._options.cancel:
-            self._interruption = Interruption(self)
+        _held.enter_block(self._states, caller, Block(None))  # its task ends it
+        if self._states[0].options.cancel:
+            self._interruption = Interruption(self._states)
         return self
 
     async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
         interrupted = self._interruption is not None and self._interruption.ended(kind)
-        await _locks.leave_block(self, kind is not None)
-        loss = self._loss()
-        if interrupted and loss is not None:
+        lost = _held.first_lost(self._states) if interrupted else None
+        loss = lost.take_error() if lost else None
+        await _held.leave_block(self._states, kind is not None)
+        if loss is not None:
             raise loss from error
 
 
-class Lock(Blocks, _locks.ClientLock):
+class Lock(Blocks, BaseLock):
     """An acquired lock, like `redmutex.Lock`. Its methods are coroutines."""
 
 
-class Locks(Blocks, _locks.ClientLocks[Lock]):
+class Locks(Blocks, BaseLocks[Lock]):
     """A group of acquired locks, sorted by name. Supports indexing by position or by name."""
 
 
-class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
+class Guard(BaseGuard[T], AsyncContextManager[T]):
     """The reusable lock object that `lock()` returns. Each `async with` block acquires and releases the lock.
 
     It also has `acquire()`, `release()` and `locked()`, like an `asyncio.Lock`. It can be shared between tasks, and
     used as a decorator on an `async def`.
     """
+
+    _lock_class, _locks_class = Lock, Locks
 
     @overload
     async def acquire(self) -> T: ...
@@ -234,21 +148,26 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
 
     async def acquire(self, blocking: Optional[bool] = None, timeout: Optional[Seconds] = None) -> Any:
         """Acquire the lock; see `redmutex.Guard.acquire()`."""
-        return await _guard.acquire(self, Caller(), blocking, timeout) or False
+        return await self._acquire_with(Caller(), blocking, timeout) or False
 
-    release = _guard.release
-    locked = _guard.locked
+    async def release(self, rest: bool = True) -> None:
+        """Release the lock most recently acquired by this thread or task or, failing that, by any other."""
+        await _held.release(self._pop_to_release().states, rest)
+
+    async def locked(self) -> bool:
+        """Return whether the lock (or any lock in the group) is held on any host."""
+        return await self._locked()
 
     async def __aenter__(self) -> T:
         me = Caller()
-        locks = await self._acquire(me, self._options.time_limit, How.BLOCK)
+        locks = (await self._acquire(me, self._options.time_limit, How.BLOCK)).locks
         cast(Blocks, locks)._enter(me)
         return locks
 
     async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
-        locks: Any = self._pop(in_block=True)
-        if locks is not None:
-            await locks.__aexit__(kind, error, trace)
+        grant = self._pop(in_block=True)
+        if grant is not None:
+            await cast(Blocks, grant.locks).__aexit__(kind, error, trace)
 
     def __call__(self, function: F) -> F:
         """Decorate a function so that each call holds the lock. A generator holds it until it finishes."""
@@ -276,7 +195,7 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
         return cast(F, functools.update_wrapper(call, function))
 
 
-class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
+class Client(BaseClient[Guard[Lock], Guard[Locks]]):
     """A client with one connection for each event loop. It takes the same arguments as `redmutex.Client`.
 
     Callbacks run in the loop, and may be async functions. A task that is cancelled while it waits for a lock leaves the
@@ -287,38 +206,24 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     parent's locks.
     """
 
-    _classes = _base_client.Classes(Lock, Locks, Guard, Connection)
-    _blocks_thread = False
+    _guard_class = Guard
+    _connection_class = LoopConnection
 
     # ---- connections
 
-    connect = _base_client.connect
-    close = _base_client.close
+    async def connect(self) -> None:
+        """Connect now, without retrying. Optional: the client otherwise connects on first use."""
+        await self._channel().connect()
+
+    async def close(self) -> None:
+        """Close the connection and release its locks, except those acquired with a different `owner`."""
+        await self._channel().close()
 
     async def __aenter__(self) -> Client:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
-
-    def _scope(self) -> object:
-        for (pid, loop), connection in [*self._connections.items()]:
-            if pid == os.getpid() and loop.is_closed() and self._connections.pop((pid, loop), None):
-                connection.close_now("the event loop was closed")
-        return os.getpid(), asyncio.get_running_loop()
-
-    async def _connect(self, connection: Any) -> None:
-        async with connection.connecting:
-            await self._open(connection)
-            if connection.end_of_loop is None:
-                connection.end_of_loop = connection.close_with_the_loop()
-                await connection.end_of_loop.__anext__()
-
-    async def _pause(self, seconds: float) -> None:
-        await asyncio.sleep(seconds)
-
-    async def _in_thread(self, function: Callable[[], R]) -> R:
-        return await asyncio.get_running_loop().run_in_executor(None, function)
 
     # ---- calls
 
@@ -331,18 +236,53 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
         """Acquire several locks now and return them. The caller must release them. See `lock_all()`."""
         return await self.lock_all(*names, **options).acquire()
 
-    release = _verbs.release
-    extend = _verbs.extend
-    exists = _verbs.exists
-    wait = _verbs.wait
-    info = _verbs.info
-    list = _verbs.list_locks
-    stats = _verbs.stats
-    break_ = _verbs.break_
-    queue = _verbs.queue
-    dequeue = _verbs.dequeue
-    set_slots = _verbs.set_slots
-    ping = _verbs.ping
+    async def release(self, name: str, string: str, *, rest: bool = True) -> None:
+        """Release a lock by its token (`string`), even if another client acquired it."""
+        await _verbs.release(self._channel(), name, string, rest)
+
+    async def extend(self, name: str, string: str, ttl: Optional[Seconds] = None) -> float:
+        """Extend a lock, given its token (`string`), to `ttl` seconds from now. Return the remaining time."""
+        return await _verbs.extend(self._channel(), name, string, ttl)
+
+    async def exists(self, name: str) -> bool:
+        """Return whether the lock is held on any host."""
+        return await _verbs.exists(self._channel(), name)
+
+    async def wait(self, name: str, timeout: Optional[Seconds] = None) -> bool:
+        """Wait until the lock is free, without acquiring it. Return False if `timeout` seconds pass first."""
+        return await _acquire.wait_until_free(self._channel(), name, timeout)
+
+    async def info(self, name: str) -> Info:
+        """Return the state of a lock and its holder."""
+        return await _verbs.info(self._channel(), name)
+
+    async def list(self, pattern: Optional[str] = None, *, all_hosts: Optional[bool] = None) -> List[Info]:
+        """List the configured and active locks that this user can access. In `pattern`, * matches any text."""
+        return await _verbs.list_locks(self._channel(), pattern, all_hosts)
+
+    async def stats(self) -> dict[str, float]:
+        """Return the daemon's metrics, by name."""
+        return await _verbs.stats(self._channel())
+
+    async def break_(self, name: str, slot: Optional[int] = None) -> None:
+        """Forcibly release a lock. Only root, the daemon's user and members of `admin_group` may do this."""
+        await _verbs.break_(self._channel(), name, slot)
+
+    async def queue(self, name: str, *, all_hosts: Optional[bool] = None) -> List[Info]:
+        """List a lock's waiters on this host, in the order in which they will be served."""
+        return await _verbs.queue(self._channel(), name, all_hosts)
+
+    async def dequeue(self, name: str, place: int) -> Info:
+        """Remove and return the waiter at the given position in `queue()` (1-based). The waiter gets `Cancelled`."""
+        return await _verbs.dequeue(self._channel(), name, place)
+
+    async def set_slots(self, name: str, slots: int) -> None:
+        """Set how many callers can hold a lock at once. This requires a per-user daemon, which saves the setting."""
+        await _verbs.set_slots(self._channel(), name, slots)
+
+    async def ping(self) -> None:
+        """Check that the daemon responds, and raise an exception if it does not."""
+        await _verbs.ping(self._channel())
 
 
 _shared = Client()

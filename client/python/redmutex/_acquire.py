@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: MIT
+"""Acquires locks or waits for them, unless the caller would wait for itself."""
+
+from __future__ import annotations
+
+import enum
+from typing import Any, Callable, Optional, Sequence, Union
+
+from . import _backlog, _verbs
+from ._busy import describe_busy
+from ._callers import Caller
+from ._channel import Channel, Request, time_left
+from ._clock import monotonic
+from ._deadlock import is_stuck
+from ._errors import AlreadyLocked, Deadlock, Error
+from ._held import release_each
+from ._lock_state import LockState
+from ._options import LockOptions, Seconds, checked_name, checked_wait
+from ._waits import Acquire, Wait
+
+
+class How(enum.Enum):
+    """The ways to acquire a lock."""
+
+    BLOCK = enum.auto()  #: a `with` statement
+    PLAIN = enum.auto()  #: acquire(), which raises AlreadyLocked
+    QUIET = enum.auto()  #: acquire(blocking=...), which returns False instead
+    TIMED = enum.auto()  #: acquire(timeout=...), which also waits for the caller's own locks, like a threading.Lock
+
+
+async def acquire_all(
+    channel: Channel,
+    wanted: Sequence[LockOptions],
+    wait: Optional[float],
+    me: Caller,
+    how: How,
+    new_handle: Callable[..., Any],
+) -> list[Any]:
+    """Acquire all of the locks or none, and return their handles."""
+    if me.at_prompt and how in (How.PLAIN, How.QUIET) and wait != 0:
+        # A notebook cell that runs again reuses the locks of its previous run.
+        own = [await own_lock(channel, options.name, me, options.take) for options in wanted]
+        reused = [lock.handle for lock in own if lock and lock.block is None]
+        if len(reused) == len(wanted) and all(reused):
+            return reused
+    start, locks, handles = monotonic(), [], []
+    try:
+        for options in wanted:
+            request = Acquire(channel, options, time_left(wait, start), me, new_handle)
+            await acquire(channel, request, how)
+            locks.append(request.lock)
+            handles.append(request.handle)
+        for lock in locks[:-1]:
+            lock.raise_if_gone()
+    except BaseException:
+        await release_each(locks, rest=False)
+        raise
+    return handles
+
+
+async def acquire(channel: Channel, request: Acquire, how: How) -> None:
+    connection, name, own = channel.connection, request.wanted.name, None
+    if name in connection.realm.locks and how is not How.TIMED and request.wait != 0:
+        own = await own_lock(channel, name, request.caller, request.wanted.take)
+    if own:
+        request.wait = 0  # still try once, because both locks may be shared
+        if own.is_nested:
+            request.options = {"nest": "yes", **request.options}  # a single try would not nest by default
+    if _backlog.may_be_needed(connection) and request.wait != 0 and request.wanted.keeps_order:
+        start = monotonic()
+        await channel.ensure_connected(request.wait)  # the tasks that wait for this must not all pass at once
+        await _backlog.await_turn(connection, name, request.wait)
+        request.wait = time_left(request.wait, start)
+    try:
+        await channel.send(request)
+    except Deadlock:
+        raise
+    except AlreadyLocked as error:
+        if own:
+            raise Deadlock(own.held_here()) from None
+        if how in (How.BLOCK, How.PLAIN):  # otherwise nobody sees the message
+            error.args = (await describe_holder(channel, name) or str(error),)
+        raise
+    finally:
+        request.close()
+        if connection.backlog:
+            _backlog.pass_turn(connection, name)
+
+
+async def wait_until_free(channel: Channel, name: str, timeout: Optional[Seconds]) -> bool:
+    name, wait = checked_name(name), checked_wait("timeout", timeout)
+    own = None if wait == 0 else await own_lock(channel, name, Caller())
+    if own and await _verbs.exists(channel, name):
+        raise Deadlock(own.held_here())
+    try:
+        await channel.send(Wait(channel, name, wait))
+        return True
+    except AlreadyLocked as error:
+        if isinstance(error, Deadlock) and wait is None:
+            raise
+        return False
+
+
+async def own_lock(channel: Channel, name: str, me: Caller, take: Union[int, str] = 1) -> Optional[LockState]:
+    """Return a lock of the caller's that cannot end while the caller waits for the same name."""
+    own = [
+        lock
+        for lock in channel.held_by_process(name)
+        if is_stuck(lock.caller, lock.block, me, channel.connection.blocks_thread) and lock.left() > 0
+    ]
+    if own and own[0].slots and not own[0].is_nested and isinstance(take, int):
+        slots = (await channel.send(Request("INFO", [name]))).reply.number("slots")
+        if slots is None or sum(len(lock.slots) for lock in own) + take <= slots:
+            return None  # enough slots are free, or others may release them
+    return own[-1] if own else None
+
+
+async def describe_holder(channel: Channel, name: str) -> Optional[str]:
+    if here := channel.held_by_process(name):
+        return here[-1].held_here()
+    try:
+        return describe_busy(name, (await channel.send(Request("INFO", [name]), reconnect=False)).reply)
+    except Error:
+        return None

@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: MIT
+"""Gets a request to the daemon: connects, reconnects, and repeats the request after a restart."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Mapping, Optional, Protocol, Sequence
+
+from ._address import Url, daemon_address, was_stopped
+from ._clock import monotonic
+from ._connect import connect_to_daemon
+from ._connection import Connection
+from ._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut
+from ._lock_state import LockState
+from ._realm import current_realm
+from ._session import Call
+from ._transport import RETRY
+
+RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
+RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
+RETRY_MAX = 0.05  # the longest pause between two attempts to connect; a new daemon waits 250 ms for its waiters
+OUTAGE = 15.0  # after this long without a daemon, the background attempts slow down
+OUTAGE_RETRY = 1.0
+WAIT_MIN = 0.001  # a wait of 0 would be a single try, which does not nest
+
+
+class Settings(Protocol):
+    """The attributes of a client. The program may change them at any time."""
+
+    socket: Optional[str]
+    timeout: float
+    connect_timeout: float
+    reconnect: Optional[float]
+
+
+class Pool:
+    """A client's connections: one for each process, and with asyncio one for each event loop."""
+
+    def __init__(self, kind: type[Connection]) -> None:
+        self.kind = kind
+        self.connections: dict[object, Connection] = {}
+        self.was_connected = False  # if so, forked children and later event loops also wait for a restart
+
+    def current(self) -> Connection:
+        realm = current_realm()
+        scope = realm, self.kind.current_loop()
+        connection = self.connections.get(scope) or self.connections.setdefault(scope, self.kind(realm))
+        if len(self.connections) > 1:
+            for key, other in [*self.connections.items()]:
+                if other.close_if_obsolete():
+                    self.connections.pop(key, None)
+        return connection
+
+
+class Request:
+    """What a caller wants from the daemon. Each attempt to get it is a `Call`."""
+
+    wait: Optional[float] = 0  #: how long the daemon may wait for a lock
+    is_repeated = False  #: a daemon has exited without answering it
+
+    def __init__(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> None:
+        self.verb, self.words, self.options = verb, words, options
+
+    @property
+    def patience(self) -> Optional[float]:
+        """How long the caller is prepared to wait for a daemon, if there is a limit."""
+        return RECONNECT_MAX
+
+    def new_call(self, left: Optional[float]) -> Call:
+        """left: what remains of `wait`."""
+        return Call(self.verb, self.words, self.options)
+
+
+def time_left(wait: Optional[float], start: float) -> Optional[float]:
+    """What remains of a wait that began at `start`. It never turns into a single try."""
+    return wait and max(WAIT_MIN, start + wait - monotonic())
+
+
+class Channel:
+    """A client as one caller uses it: its settings, and its connection for the caller's process or event loop."""
+
+    def __init__(self, settings: Settings, pool: Pool) -> None:
+        self.settings, self.pool, self.connection = settings, pool, pool.current()
+
+    def for_caller(self) -> Channel:
+        """The same client's channel for the current caller, which may be in another event loop."""
+        return self if self.connection.blocks_thread else Channel(self.settings, self.pool)
+
+    def address(self) -> str:
+        return daemon_address(self.settings.socket)
+
+    def held_by_process(self, name: str) -> list[LockState]:
+        """The locks of this name that any client in this process holds at the same daemon, oldest first."""
+        locks = self.connection.realm.locks.get(name)
+        if not locks:
+            return []
+        address = self.address()
+        return [lock for lock in [*locks.values()] if lock.connection.address == address]
+
+    # ---- requests
+
+    async def send(self, request: Request, *, repeat: bool = True, reconnect: bool = True) -> Call:
+        """Return the answered call, or raise its error.
+
+        repeat: If the daemon restarts before it replies, send the request again, even if it may have been carried out.
+        reconnect: If False, use only the current transport.
+        """
+        connection, session, start = self.connection, self.connection.session, monotonic()
+        while True:
+            if reconnect and (session.ended is not None or request.is_repeated):
+                await self._prepare(request, start)
+            n_ended, left = session.n_ended, time_left(request.wait, start)
+            call = request.new_call(left)
+            try:
+                await connection.ask(call, None if left is None else left + self.settings.timeout)
+                if call.error is None:
+                    return call
+                if not call.was_too_new:
+                    raise call.error
+            except (Closed, ShuttingDown):
+                if not (reconnect and (repeat or not call.is_written) and await self._await_end(n_ended)):
+                    raise
+                request.is_repeated = True
+                await connection.sleep(RETRY)
+
+    async def _prepare(self, request: Request, start: float) -> None:
+        """Get the connection ready for the request's next attempt."""
+        await self.ensure_connected(request.patience)
+        if request.is_repeated:
+            # The last daemon may have granted this request. That lock ends when the old proof is closed.
+            await self._await_resumed()
+            if time_left(request.wait, start) == WAIT_MIN:
+                raise AlreadyLocked(f"timed out waiting for lock {request.words[0]!r} while the daemon was restarting")
+
+    async def _await_end(self, n_ended: int) -> bool:
+        """Wait until a stopping daemon has closed the connection. Return whether to try the next daemon."""
+        session = self.connection.session
+        return self._may_reconnect() and await self.connection.wait(
+            lambda: session.n_ended > n_ended or session.ended, self.settings.timeout
+        )
+
+    async def _await_resumed(self) -> None:
+        await self.connection.wait(lambda: not self.connection.session.resuming, self.settings.timeout)
+
+    # ---- connecting
+
+    async def connect(self) -> None:
+        """Try once to connect, even after close()."""
+        self.connection.closed = False
+        await self.connection.connect(self._open)
+
+    async def ensure_connected(self, wait: Optional[float]) -> None:
+        """Connect, with retries, for a call that would wait `wait` seconds for a lock."""
+        connection, patience = self.connection, self.settings.reconnect
+        if patience is None:
+            usual = RECONNECT_MAX if wait is None else min(max(wait, RECONNECT_MIN), RECONNECT_MAX)
+            patience = usual if self.pool.was_connected else 0
+        deadline, pause = monotonic() + patience, RETRY
+        while connection.session.ended is not None:
+            if connection.closed or (self.settings.reconnect == 0 and connection.session.n_ended > 0):
+                raise Closed("the client was closed" if connection.closed else "")
+            try:
+                await connection.connect(self._open)
+                return
+            except (ConnectFailed, TimedOut):
+                left = deadline - monotonic()
+                if left <= 0:
+                    raise
+            await connection.sleep(min(pause, left))
+            pause = min(2 * pause, RETRY_MAX)
+
+    def reconnect_in_background(self) -> None:
+        """Reconnect for the locks that have outlived a transport, even if the program makes no calls."""
+        if not self.connection.reconnecting:
+            self.connection.reconnecting = True
+            self.connection.in_background(self._reconnect)
+
+    async def _reconnect(self) -> None:
+        connection, session, outage = self.connection, self.connection.session, monotonic() + OUTAGE
+        while True:
+            await connection.sleep(RETRY)
+            with connection.mutex:
+                needed = session.ended is not None and (session.locks or session.unreleased)
+                connection.reconnecting = bool(needed) and self._may_reconnect()
+                if not connection.reconnecting:
+                    return
+            if was_stopped(connection.address):
+                await connection.sleep(OUTAGE_RETRY)
+                continue
+            try:
+                await connection.connect(self._open)
+                await self._await_resumed()
+            except Error:
+                # If clients start the daemon, each attempt has run a program that could not start it.
+                starts_daemon = connection.address == "user" or isinstance(connection.address, Url)
+                is_outage = starts_daemon or monotonic() > outage
+                await connection.sleep(OUTAGE_RETRY if is_outage else RETRY_MAX)
+
+    def _may_reconnect(self) -> bool:
+        return not self.connection.closed and self.settings.reconnect != 0
+
+    async def _open(self) -> None:
+        if self.connection.session.ended is not None:
+            address, is_first = self.address(), not self.pool.was_connected
+            transport = await connect_to_daemon(self.connection, address, self.settings.connect_timeout, is_first)
+            self.connection.open(transport, address)
+            self.pool.was_connected = True
+
+    async def close(self) -> None:
+        connection, session = self.connection, self.connection.session
+        if session.locks:
+            connection.tick()
+            if session.ended is not None and session.locks and self._may_reconnect():
+                with contextlib.suppress(Error):
+                    await connection.connect(self._open)  # the daemon was restarted, and the next one has the locks
+        connection.closed = True
+        await connection.close("the client was closed")

@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: MIT
+"""Checks, extends and releases locks that were acquired together."""
+
+from __future__ import annotations
+
+import copy
+from typing import Optional, Sequence
+
+from . import _verbs
+from ._callers import Caller
+from ._channel import Request
+from ._clock import now_ns
+from ._deadlock import Block
+from ._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
+from ._lock_state import LockState
+from ._options import Seconds
+
+
+def left(locks: Sequence[LockState]) -> float:
+    return min(lock.left() for lock in locks)
+
+
+def first_lost(locks: Sequence[LockState]) -> Optional[LockState]:
+    return next((lock for lock in locks if lock.loss), None)
+
+
+async def await_loss(locks: Sequence[LockState], timeout: Optional[float]) -> bool:
+    left(locks)
+    return bool(first_lost(locks)) or await locks[-1].connection.wait(lambda: first_lost(locks), timeout)
+
+
+async def check(locks: Sequence[LockState]) -> float:
+    for lock in locks:
+        if lock.left() <= 0:
+            await lock.connection.refresh(lock)
+            lock.raise_if_gone()
+    return left(locks)
+
+
+async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
+    leases = []
+    for lock in locks:
+        lock.left()
+        lock.raise_if_gone()
+        try:
+            leases.append(await _verbs.extend(lock.channel.for_caller(), lock.name, lock.token, ttl))
+        except UnlockFail as error:
+            lock.raise_if_gone()
+            raise LockLost(lock.name, "expired") from error
+    return min(leases)
+
+
+async def release(locks: Sequence[LockState], rest: bool) -> None:
+    for error in await release_each(locks, rest):
+        raise error
+
+
+def enter_block(locks: Sequence[LockState], caller: Caller, block: Block) -> None:
+    for lock in locks:
+        lock.caller, lock.block = caller, block
+
+
+async def leave_block(locks: Sequence[LockState], failed: bool) -> None:
+    """Release at the end of a `with` block. If the block `failed` with an exception, raise no other."""
+    for error in await release_each(locks, rest=True, leaving=True):
+        if not failed and not isinstance(error, (Unavailable, TimedOut)):  # the daemon releases it later
+            raise error
+
+
+async def release_each(locks: Sequence[LockState], rest: bool, leaving: bool = False) -> list[Error]:
+    """Return the errors. If the wait is interrupted, release the remaining locks without waiting.
+
+    leaving: skip the locks that were released inside their block, and those of the parent process.
+    """
+    errors = []
+    try:
+        for lock in reversed(locks):
+            lock.block = None
+            lock.connection.catch_up()
+            was_held = lock.left() > 0
+            if lock.gone is None or not leaving or lock.loss:
+                try:
+                    await _release_one(lock, was_held, rest)
+                except Error as error:
+                    errors.append(error)
+    except BaseException:
+        for lock in locks:
+            lock.connection.give_up(lock, rest)
+        raise
+    return errors
+
+
+async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
+    session = lock.connection.session
+    # A stopping daemon keeps others out for one more second, so a block that ends by then was protected.
+    if not was_held and not (lock.loss and lock.loss.reason == "shutdown" and lock.n_ended == session.n_ended):
+        lock.raise_if_gone()
+    # A blocked event loop has not kept up with the renewals. Then only the daemon's reply shows that the lock was held.
+    is_overdue = not was_held and lock.gone is None
+    lock.is_releasing = True
+    reconnect = not lock.ends_with_socket()
+    channel = lock.channel.for_caller() if reconnect else lock.channel
+    request = Request("RELEASE", [lock.name, lock.token], {} if rest else {"rest": "no"})
+    try:
+        await channel.send(request, reconnect=reconnect)
+    except UnlockFail:
+        # The lock was not lost if its lease ended while the daemon hung, or if an earlier attempt released it.
+        if is_overdue or not (lock.is_release_unanswered or (was_held and lock.until_ns < now_ns())):
+            raise _lose(lock, "expired" if lock.n_ended == session.n_ended else "disconnected") from None
+    except (Closed, ConnectFailed, TimedOut) as error:
+        if is_overdue:
+            lock.connection.give_up(lock, rest)
+            raise _lose(lock, "expired") from error
+        if isinstance(error, TimedOut) or not lock.is_bound:  # a bound lock ends with the socket and its proof
+            raise
+        if not reconnect and was_held and not lock.is_release_unanswered and not lock.connection.closed:
+            # A blocked event loop had not noticed that yet.
+            raise _lose(lock, "disconnected") from None
+    finally:
+        if lock.is_releasing:  # the daemon has not refused
+            lock.connection.give_up(lock, rest)
+
+
+def _lose(lock: LockState, reason: str) -> LockLost:
+    """Record a loss that came to light during the release."""
+    lock.gone = LockLost(lock.name, reason)
+    return copy.copy(lock.gone)

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: MIT
+"""Everything that the client knows about one granted lock."""
+
+from __future__ import annotations
+
+import copy
+import functools
+from typing import TYPE_CHECKING, Any, Callable, Optional
+
+from ._callers import Caller
+from ._clock import MS_NS, NEVER_NS, now_ns
+from ._deadlock import Block
+from ._errors import Error, LockLost, UnlockFail
+from ._options import LockOptions
+from ._wire import Reply
+
+if TYPE_CHECKING:
+    from ._channel import Channel
+
+PAUSE_NS = 10 * MS_NS  # minimum interval between two checks of all leases
+POLL_NS = 1000 * MS_NS  # interval between queries for a lock that gets no events
+NOTICE_NS = 5000 * MS_NS  # EVENT EXPIRING comes this long before a lease ends, or a third of the lease if that is less
+# How long the daemon has to answer a query for a lease that has already ended by our clock:
+LAST_ANSWER_NS = 100 * MS_NS  # if the lease had not been renewed just before its end
+ANSWER_NS = 1000 * MS_NS  # if this process was stopped or busy, so that the lease may have been renewed
+
+
+class LockState:
+    """The session updates it, with the connection's mutex held. The program sees it through a `Lock`."""
+
+    handle: Any = None  # that `Lock`, while the lock is held
+    block: Optional[Block] = None  # the `with` block that will release it
+    interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
+    gone: Optional[Error] = None  # why the lock is no longer held
+    is_releasing = False
+    is_release_unanswered = False  # a daemon exited without answering its RELEASE, and may have carried it out
+    is_resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
+    is_polled = False  # acquired over an earlier socket and not resumed, so the daemon sends no events for it
+    is_unconfirmed = False  # its socket has ended, and no daemon has confirmed the lock since
+    n_ended = 0  # Session.n_ended when the lock was last granted or resumed
+    warned = ""  # the source of this lease's expiry warning: "clock" or "daemon"
+
+    def __init__(
+        self, channel: Channel, caller: Caller, options: LockOptions, grant: Reply, sent_ns: int, is_bound: bool
+    ) -> None:
+        ttl_ms = grant.number("ttl")
+        if not grant.words or ttl_ms is None:
+            raise ValueError("missing token or ttl in the reply")
+        self.channel = channel
+        self.connection = channel.connection
+        self.caller = caller
+        self.options = options
+        self.name = options.name
+        self.token = grant.words[0]
+        self.fence = grant.number("fence")
+        self.slots = grant.slot_list()
+        self.is_nested = "depth" in grant.options
+        self.is_bound = is_bound  # the connection owns the lock
+        self.ttl_ns = ttl_ms * MS_NS
+        self.until_ns = sent_ns + self.ttl_ns
+        self.set_lease(self.until_ns, sent_ns)
+        # After a long wait the lease's start is unknown. Estimate it until the first query is answered.
+        now = now_ns()
+        if now - sent_ns > self.ttl_ns // 16:
+            self.until_ns = now + self.ttl_ns * 15 // 16
+
+    def ends_with_socket(self) -> bool:
+        return self.is_bound and not self.is_resumable
+
+    def held_here(self) -> str:
+        """The message for a caller that cannot get the lock because its own process holds it."""
+        return f"lock {self.name!r} is already held by this process (acquired at {self.caller.line})"
+
+    # ---- the lease
+
+    def left(self) -> float:
+        """Bring the lock up to date, and return the seconds left of its lease. Called without the mutex."""
+        if self.gone is None:
+            self.connection.update(self)
+        if self.gone is not None or self.is_releasing:
+            return 0.0
+        return max(0, self.until_ns - now_ns()) / 1e9
+
+    def set_lease(self, until_ns: int, sent_ns: int) -> None:
+        """Record the end of the lease, and schedule the next query halfway there."""
+        pause_ns = max((until_ns - sent_ns) // 2, PAUSE_NS)
+        if until_ns > self.until_ns + self.ttl_ns // 8:  # two answers about the same lease differ slightly
+            self.warned = ""
+        self.until_ns = self.certain_ns = until_ns
+        self.query_ns = sent_ns + (min(pause_ns, POLL_NS) if self.is_polled else pause_ns)
+        self.answer_by_ns = 0  # while a query is open: when the lock counts as lost
+        self.warn_ns = NEVER_NS  # when to warn the holder if the daemon does not
+        notice_ns = self._notice_ns()
+        if sent_ns < notice_ns:
+            self.query_ns = min(self.query_ns, notice_ns)  # the daemon may hang before it warns
+        elif self.is_polled:
+            self.warn_ns = sent_ns
+
+    def _notice_ns(self) -> int:
+        """When the daemon sends EVENT EXPIRING, unless it renews the lease."""
+        return self.until_ns - min(self.ttl_ns // 3, NOTICE_NS)
+
+    def confirm_lease(self, sent_ns: int, ttl_ns: int) -> None:
+        """Apply the reply to a request that cannot shorten the lease.
+
+        The daemon measured the ttl at some point between the request and now, so a late reply understates the lease.
+        The end that was already certain still counts, as far as the reply allows.
+        """
+        self.set_lease(max(sent_ns + ttl_ns, min(self.certain_ns, now_ns() + ttl_ns + MS_NS)), sent_ns)
+
+    def await_answer(self, now: int, grace_ns: int) -> None:
+        self.answer_by_ns = self.until_ns if now < self.until_ns else now + grace_ns
+        if now > self.query_ns + LAST_ANSWER_NS:  # we ask late, so the lease has probably been renewed
+            self.answer_by_ns = max(self.answer_by_ns, now + LAST_ANSWER_NS)
+        # Give the daemon a moment to report a renewal before warning the holder.
+        silent_ns = now + min((self.until_ns - now) // 8, LAST_ANSWER_NS)
+        self.warn_ns = min(self.warn_ns, max(self._notice_ns(), silent_ns))
+
+    def expiring(self, left: float) -> None:
+        """Tell the holder that the lease is about to expire."""
+        if self.options.on_expiring is not None:
+            self.connection.call_back(self.options.on_expiring, self.handle, left)
+
+    # ---- the end
+
+    @property
+    def loss(self) -> Optional[LockLost]:
+        return self.gone if isinstance(self.gone, LockLost) else None
+
+    def take_error(self) -> Error:
+        """The exception for a caller that uses the lock although it is no longer held."""
+        return copy.copy(self.gone or released(self.name))
+
+    def raise_if_gone(self) -> None:
+        if self.gone is not None or self.is_releasing:
+            raise self.take_error()
+
+    def end(self, error: Error) -> None:
+        """The lock is no longer held. If `error` is a LockLost, tell the holder."""
+        self.gone = error
+        if isinstance(error, LockLost) and self.handle is not None:
+            if self.interrupt is not None:
+                self.connection.call_back(self.interrupt)
+            if self.options.on_lost is not None:
+                self.connection.call_back(self.options.on_lost, self.handle)
+        self.connection.untrack(self)
+        self.handle = None
+
+
+@functools.lru_cache(maxsize=256)
+def released(name: str) -> Error:
+    """The `gone` of a released lock. Locks share it, so raise only a copy."""
+    return UnlockFail(f"lock {name!r} was already released")

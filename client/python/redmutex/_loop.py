@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: MIT
+"""The asyncio client's connection, which the tasks of one event loop share."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import inspect
+import os
+from typing import Any, AsyncGenerator, Callable, Coroutine, Optional
+
+from ._clock import now_ns
+from ._connection import Connection, R
+from ._lock_state import LockState
+from ._realm import Realm
+from ._session import Call
+from ._transport import Transport
+
+running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
+
+
+class LoopConnection(Connection):
+    """A connection whose transport and timers are watched by the event loop."""
+
+    blocks_thread = False
+
+    def __init__(self, realm: Realm) -> None:
+        super().__init__(realm)
+        self.connecting = asyncio.Lock()
+        self.loop = asyncio.get_running_loop()
+        self.timer: Optional[asyncio.TimerHandle] = None
+        self.timer_due = 0.0
+        self.end_of_loop: Optional[AsyncGenerator[None, None]] = None
+
+    @staticmethod
+    def current_loop() -> object:
+        return asyncio.get_running_loop()
+
+    async def connect(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        async with self.connecting:
+            await attempt()
+            if self.end_of_loop is None:
+                self.end_of_loop = self.close_with_the_loop()
+                await self.end_of_loop.__anext__()
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    async def call_blocking(self, function: Callable[..., R], *args: object) -> R:
+        return await self.loop.run_in_executor(None, function, *args)
+
+    def close_if_obsolete(self) -> bool:
+        if not self.loop.is_closed() or self.realm.pid != os.getpid():
+            return super().close_if_obsolete()
+        self.close_now("the event loop was closed")
+        return True
+
+    async def close_with_the_loop(self) -> AsyncGenerator[None, None]:
+        """Runs when asyncio.run() closes asynchronous generators, which is its only hook after the last task."""
+        try:
+            yield
+        finally:
+            self.end_of_loop = None
+            await self.close("the event loop was closed")
+
+    def open(self, transport: Transport, address: str) -> None:
+        super().open(transport, address)
+        transport.add_reader(self.loop, self.tick)
+
+    def tick(self, is_readable: bool = True) -> bool:
+        more = super().tick(is_readable)
+        now = self.loop.time()
+        due = now + self.next_tick()
+        if self.session.ended is not None and not self.session.locks:
+            return more
+        if self.timer_due <= now or due < self.timer_due:
+            if self.timer is not None:
+                self.timer.cancel()
+            self.timer, self.timer_due = self.loop.call_at(due, self.on_timer), due
+        return more
+
+    def on_timer(self) -> None:
+        self.timer_due = 0  # a timer can fire slightly early
+        self.tick()
+
+    async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
+        end = None if timeout is None else self.loop.time() + timeout
+        while not done():
+            if end is not None and self.loop.time() >= end:
+                return False
+            answer: "asyncio.Future[None]" = self.loop.create_future()
+            wake = functools.partial(settle, answer)
+            self.session.waiters[answer] = wake
+            if call is not None:
+                call.wake = wake
+            timer = None if end is None else self.loop.call_at(end, wake)
+            try:
+                await answer
+            finally:
+                del self.session.waiters[answer]
+                if timer is not None:
+                    timer.cancel()
+        return True
+
+    def _update(self, lock: LockState) -> None:
+        if lock.until_ns <= now_ns():  # the loop was blocked
+            self.tick()
+
+    def catch_up(self) -> None:
+        if self.loop is asyncio.get_running_loop() and self.realm.pid == os.getpid():
+            while self.tick():  # a block that never yields has missed the events about its lock
+                pass
+
+    def _close_transport(self) -> None:
+        if self.timer is not None:
+            self.timer.cancel()
+        self.timer_due = 0
+        if not self.loop.is_closed():
+            self.transport.remove_reader(self.loop)
+        self.transport.hang_up()
+        self.transport.close()
+
+    def call_back(self, function: Callable[..., Any], *args: object) -> None:
+        if not self.loop.is_closed():
+            self.loop.call_soon(self.call, function, *args)
+
+    def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self.call_back(function)
+
+    def call(self, function: Callable[..., Any], *args: object) -> None:
+        result = function(*args)
+        if inspect.isawaitable(result):
+            task = asyncio.ensure_future(result)
+            running.add(task)
+            task.add_done_callback(running.discard)
+
+
+def settle(future: "asyncio.Future[None]") -> None:
+    if not future.done():
+        future.set_result(None)

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: MIT
+"""Builds the two requests that can wait for a lock: WAIT and ACQUIRE."""
+
+from __future__ import annotations
+
+import functools
+import os
+from typing import Any, Callable, Mapping, Optional, Sequence
+
+from ._callers import Caller
+from ._channel import Channel, Request
+from ._clock import now_ns
+from ._lock_state import LockState
+from ._log import logger
+from ._nesting import add_parents
+from ._options import LockOptions, to_ms
+from ._session import Call
+
+
+class Wait(Request):
+    verb = "WAIT"
+    options: Mapping[str, str] = {}
+
+    def __init__(self, channel: Channel, name: str, wait: Optional[float]) -> None:
+        self.channel, self.words, self.wait = channel, [name], wait
+
+    def new_call(self, left: Optional[float]) -> Call:
+        options = {**self.options, "wait": "forever" if left is None else str(to_ms(left))}
+        call = Call(self.verb, self.words, options)
+        self._complete(call, options)
+        add_parents(call)
+        if left != 0 and (here := self.channel.held_by_process(self.words[0])):
+            call.on_long_wait = functools.partial(warn_if_still_held, here)
+        return call
+
+    def _complete(self, call: Call, options: dict[str, str]) -> None:
+        """Add what depends on the daemon and on earlier attempts."""
+
+    @property
+    def patience(self) -> Optional[float]:
+        return self.wait
+
+
+class Acquire(Wait):
+    """The caller must call close()."""
+
+    verb = "ACQUIRE"
+    lock: LockState  #: once it is granted
+    handle: Any  #: the same lock, as the program sees it
+    _since_ns = 0  # when the request was first sent
+    _id = ""
+    _pidfd: Optional[int] = None
+
+    def __init__(
+        self, channel: Channel, wanted: LockOptions, wait: Optional[float], me: Caller, new_handle: Callable[..., Any]
+    ) -> None:
+        super().__init__(channel, wanted.name, wait)
+        self.wanted, self.caller, self._new_handle = wanted, me, new_handle
+        self.options = {**wanted.encoded, "newest": str(now_ns() // 1000)} if wanted.newest else wanted.encoded
+
+    def close(self) -> None:
+        if self._pidfd is not None:
+            pidfd, self._pidfd = self._pidfd, None
+            os.close(pidfd)
+
+    def _complete(self, call: Call, options: dict[str, str]) -> None:
+        call.new_lock = self._new_lock
+        call.wants_proof = self.channel.settings.reconnect != 0
+        call.descriptor = self.wanted.owner_pidfd
+        if isinstance(self.wanted.owner, int):
+            self._set_owner(call, options, self.wanted.owner)
+        elif self.channel.connection.address == "user" and call.wants_proof:
+            self._survive_exec(call, options)
+        # After a crash, the lock may be granted already. One with reclaim= is found without an id.
+        if self._id or ("owner" in options and "reclaim" not in options):
+            options["id"] = self._id = self._id or str(int.from_bytes(os.urandom(7), "big") + 1)
+        self._since_ns = self._since_ns or call.sent_ns
+        if self.is_repeated and (self._id or (self.wait != 0 and self.channel.connection.session.had_proof)):
+            options["since"] = str(self._since_ns // 1000)
+
+    def _survive_exec(self, call: Call, options: dict[str, str]) -> None:
+        """Tie the lock to this process rather than the connection, unless the caller has chosen an owner."""
+        connection, wanted = self.channel.connection, self.wanted
+        if wanted.owner is None and wanted.ends_with_client and connection.transport.can_name_processes():
+            self._set_owner(call, options, connection.realm.pid)
+            options["stoppable"] = "yes"
+            # The new program reclaims it. That must never hit a lock that only lacks a connection at the moment.
+            others = self.channel.held_by_process(wanted.name)
+            if all(lock.connection is connection and lock.is_resumable for lock in others):
+                options["reclaim"] = "yes"
+
+    def _set_owner(self, call: Call, options: dict[str, str], pid: int) -> None:
+        self.close()
+        call.descriptor = self._pidfd = self.channel.connection.transport.open_pidfd(pid)
+        options["owner"] = f"pid:{pid}" if self._pidfd is None else "pidfd"
+
+    def _new_lock(self, call: Call) -> LockState:
+        is_bound = "owner" not in call.options
+        self.lock = lock = LockState(self.channel, self.caller, self.wanted, call.reply, call.sent_ns, is_bound)
+        self.handle = lock.handle = self._new_handle(lock)
+        lock.connection.track(lock)
+        return lock
+
+
+def warn_if_still_held(locks: Sequence[LockState], seconds: float) -> None:
+    """Report a long wait behind this process's own locks, which may be a deadlock that is_stuck() cannot prove."""
+    for lock in [lock for lock in locks if lock.gone is None][-1:]:
+        logger().warning(
+            "possible deadlock: waited %gs for lock %r, which this process acquired at %s",
+            seconds, lock.name, lock.caller.line,
+        )  # fmt: skip
