@@ -739,7 +739,8 @@ void slot_end_lock(struct lock *lock)
 	if (lock->placeholder)
 		placeholder_reservation_ended(lock);
 	table_credit_lock(table, &lock->credentials, lock->owner,
-			  lock->parent ? 0 : slot->claim.hold_until_us);
+			  lock->parent || table->env.forgets_cooldowns ? 0
+								       : slot->claim.hold_until_us);
 	lock_untie(lock);
 	free(lock->note);
 	free(lock);

@@ -791,7 +791,7 @@ struct mutex *table_cursor_next(struct table_cursor *cursor)
 		mutex = cursor->next;
 		if (mutex)
 			table_cursor_move(cursor, TAILQ_NEXT(mutex, entry));
-	} while (mutex && mutex_is_idle(mutex));
+	} while (mutex && mutex_is_idle(mutex) && !mutex_is_cooling_down(mutex));
 	return mutex;
 }
 

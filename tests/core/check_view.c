@@ -266,6 +266,46 @@ START_TEST(a_failure_is_reported_until_a_waiter_is_served)
 	}
 END_TEST
 
+static void ignore_answer(struct lock_request *request)
+{
+	(void)request;
+}
+
+/* Acquires the mutex with a hold, and releases it. */
+static void start_cooldown(const char *name)
+{
+	struct mutex *mutex = table_find(table, name, strlen(name));
+	struct lock_request request = {
+		.done = ignore_answer, .owner = &a.holder, .options.hold_ms = 5000};
+
+	client_init(&a);
+	mutex_request(mutex, &request, REQUEST_ACQUIRE);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	table_drop_holder(table, &a.holder);
+	world_reply(STORE_COOLDOWN, STORE_OK);
+}
+
+START_TEST(a_table_that_forgets_cooldowns_lists_only_the_latest)
+	{
+		struct section *family = world_section("*", "{name}", &world_settings);
+		struct table_cursor cursor;
+		char name[16];
+
+		world_begin();
+		table->env.forgets_cooldowns = true;
+		table_configure(table, &family, 1);
+		for (int i = 0; i < TABLE_IDLE_MAX + 100; i++) {
+			snprintf(name, sizeof(name), "%d", i);
+			start_cooldown(name);
+		}
+		ck_assert_uint_eq(table_n_mutexes(table), TABLE_IDLE_MAX);
+		table_cursor_open(table, &cursor);
+		ck_assert_str_eq(mutex_name(table_cursor_next(&cursor)), "100");
+		table_cursor_close(&cursor);
+		world_end();
+	}
+END_TEST
+
 static Suite *suite(void)
 {
 	Suite *suite = suite_create("core/view");
@@ -283,6 +323,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_quiet_lock_keeps_no_command_in_memory);
 	tcase_add_test(tc, a_failure_is_reported_until_a_renewal_succeeds);
 	tcase_add_test(tc, a_failure_is_reported_until_a_waiter_is_served);
+	tcase_add_test(tc, a_table_that_forgets_cooldowns_lists_only_the_latest);
 	suite_add_tcase(suite, tc);
 	return suite;
 }

@@ -258,4 +258,7 @@ void footprints_end(const struct round *round)
 		round->value_footprint->ending = round->value_footprint->dead = true;
 	if (round->next_is_dead && round->next_footprint)
 		round->next_footprint->ending = round->next_footprint->dead = true;
+	/* A cooldown ends by itself, so footprint_sweep() need not wait for that. */
+	if (round->ask.verb == STORE_COOLDOWN && round->granted && round->next_footprint)
+		round->next_footprint->until_us = 0;
 }
