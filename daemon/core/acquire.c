@@ -703,6 +703,17 @@ static bool is_taken_here(const struct mutex *mutex, const struct lock_request *
 	return lock->slot->writer_elsewhere || !TAILQ_EMPTY(&mutex->pending->queue.alone);
 }
 
+void mutex_refuse_hopeless_tries(struct mutex *mutex)
+{
+	struct lock_request *request;
+
+	/* Under a shared claim, slot_share_out() decides. */
+	while (!mutex->first_slot.claim.shared &&
+	       (request = TAILQ_FIRST(&mutex->pending->queue.tries)) &&
+	       is_taken_here(mutex, request))
+		request_answer(request, OUTCOME_ALREADY_LOCKED);
+}
+
 void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
 {
 	/* A request with keep= needs a place in the queue, so it waits for a moment at least. */

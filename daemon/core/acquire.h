@@ -50,5 +50,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 void mutex_enqueue(struct mutex *mutex, struct lock_request *request);
 /* Handles request_hang_up() for an ACQUIRE. */
 void waiter_hung_up(struct lock_request *request);
+/* Answers the queued tries for which the locks of local clients leave no slot. */
+void mutex_refuse_hopeless_tries(struct mutex *mutex);
 
 #endif

@@ -584,6 +584,8 @@ static void finish_event(struct mutex *mutex)
 				slot_share_out(slot);
 	if (!TAILQ_EMPTY(&mutex->pending->queue.enclosed))
 		take_refuse_deadlocked(mutex);
+	if (mutex->pending->queue.n_tries > 0)
+		mutex_refuse_hopeless_tries(mutex);
 	/* These calls may have emptied the queue, so check it again. */
 	if (mutex->pending->queue.n > 0)
 		mutex_acquire_next(mutex);

@@ -390,7 +390,6 @@ START_TEST(a_try_for_another_slot_is_answered_when_a_reload_leaves_none)
 		ck_assert(!rb.done);
 		world_settings.n_slots = 1;
 		world_reload("key");
-		world_pass_ms(world_settings.command_timeout_ms);
 		OUTCOME(rb, OUTCOME_ALREADY_LOCKED);
 		table_drop_holder(table, &a.holder);
 		while (world_n_open())
