@@ -344,12 +344,13 @@ static void check_extend(struct sim_request *request)
 static bool has_outlasted_its_ttl(const struct sim_request *request)
 {
 	const struct lock_request *asked = &request->request;
-	const struct lease lease = lease_make(asked->arrived_us, asked->options.ttl_ms * MS);
+	const int64_t attempted_us = request->daemon->attempted_us[request->key];
+	const struct lease lease = lease_make(attempted_us, asked->options.ttl_ms * MS);
 	const int64_t now_us = local_now(request->daemon);
 	const bool is_wait_over = now_us - asked->arrived_us >= request->wait_us;
 
 	return asked->kind == REQUEST_ACQUIRE && is_wait_over && lease.ttl_us > 0 &&
-	       now_us >= lease.end_us;
+	       attempted_us >= asked->arrived_us && now_us >= lease.end_us;
 }
 
 /*

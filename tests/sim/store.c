@@ -252,6 +252,8 @@ static void answer(struct cmd *cmd, enum store_status status)
 	if (op->queuing.ask && status == STORE_HELD)
 		cmd->world->server.keys[key_base(cmd->call.key)].last_deferred_us =
 			cmd->world->now_us;
+	if (op->verb == STORE_ACQUIRE && status == STORE_OK)
+		daemon->attempted_us[key_base(cmd->call.key)] = op->submitted_us;
 	oracle_note_writer(daemon, op, key_base(cmd->call.key));
 	op->done(op);
 }

@@ -408,9 +408,11 @@ struct daemon {
 	unsigned known_slots[N_EXACT];
 	char joined[N_EXACT][TOKEN_SIZE]; /* the value of the last shared lock */
 	int64_t granted_us[N_KEYS];	  /* when it last granted the mutex */
-	int64_t writer_left_us[N_KEYS];	  /* when an exclusive waiter was last answered */
-	int64_t let_in_us[N_KEYS];	  /* when a client last joined a shared lock */
-	int64_t letting_in_us[N_KEYS];	  /* since when that happens without a long pause */
+	int64_t attempted_us[N_KEYS]; /* when it sent the last ACQUIRE that succeeded, by its clock
+				       */
+	int64_t writer_left_us[N_KEYS]; /* when an exclusive waiter was last answered */
+	int64_t let_in_us[N_KEYS];	/* when a client last joined a shared lock */
+	int64_t letting_in_us[N_KEYS];	/* since when that happens without a long pause */
 	/* The shared value for which the store has reported a writer of another host, and when. */
 	char closed[N_KEYS][TOKEN_SIZE];
 	int64_t closed_us[N_KEYS]; /* by the daemon's clock */
