@@ -696,6 +696,9 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 		mutex_check_by(mutex, event->by_us);
 		break;
 	case EVENT_STORE_BACK:
+		/* A member that is back may lack the locks from the time of its absence. */
+		if (store_is_quorum(mutex->key_set->store))
+			mutex_check_by(mutex, 0);
 		retry_now(mutex);
 		break;
 	case EVENT_CHANGED:

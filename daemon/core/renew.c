@@ -299,6 +299,9 @@ static void renewal_start(struct slot *slot, bool extend)
 	mutex->table->stats.checks += !extend;
 	slot->renewal =
 		task_new_for_slot(slot, TASK_RENEW, extend ? STORE_EXTEND : STORE_CHECK, ttl_ms);
+	if (!extend)
+		slot->renewal->op.ttl_ms =
+			remaining_ttl_ms(&slot->claim.lease, mutex_now_us(mutex)) - 1;
 	slot->renewal->op.writer_ms = announces ? WRITER_MS : 0;
 	task_submit(slot->renewal);
 }

@@ -66,7 +66,12 @@ enum store_verb {
 	 * Answers: OK (contenders) | HELD | GONE
 	 */
 	STORE_EXTEND,
-	/* Tells whether the key has `value`. Answers: OK | HELD | GONE */
+	/*
+	 * Tells whether the key has `value`. A quorum may store the value again on servers that
+	 * lost it, for ttl_ms, which is what remains of its lease.
+	 *
+	 * Answers: OK | HELD | GONE
+	 */
 	STORE_CHECK,
 	/* Tells whether the key has any value. Answers: HELD (pttl_ms, look, receivers) | GONE */
 	STORE_LOOK,

@@ -8,11 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "oracle.h"
 #include "store/quorum/quorum.h"
 #include "util/alloc.h"
-
-#define MS INT64_C(1000)
-#define SECOND (1000 * MS)
 
 static int majority(const struct world *world)
 {
@@ -251,12 +249,38 @@ bool nodes_have_broken_conns(struct daemon *daemon)
 	return false;
 }
 
+/* A node that came back empty gets the lock again, so that the next node can be restarted. */
+static void check_refilled(const struct sim_lock *held)
+{
+	struct world *world = held->daemon->world;
+	const int64_t calm_us = 200 * MS + 2 * world->traits.slow_us;
+
+	if (!held->live || !held->known || held->shared || !oracle_is_clear(held->daemon, calm_us))
+		return;
+	for (int i = 0; i < world->traits.n_nodes; i++) {
+		struct sim_server *node = &world->nodes[i];
+		const struct sim_key *key = server_key(node, held->at_key);
+		const int64_t empty_us = world->now_us - node->lost_us;
+		const bool has_stayed_empty = !key->stands && key->since_us <= node->lost_us;
+
+		if (has_stayed_empty && node->lost_us > held->granted_us &&
+		    sim_store_trouble_us(daemon_store(held->daemon, i)) <
+			    node->lost_us + 100 * MS &&
+		    !world->traits.cut && node->refuse_until_us < node->lost_us &&
+		    is_clear(daemon_store(held->daemon, i), node, calm_us) &&
+		    nodes_of_lock_are_clear(held, empty_us, node->lost_us))
+			world_fail(world, "%.6s of d%d is not stored again on node %d", held->token,
+				   held->daemon->index, i);
+	}
+}
+
 void nodes_check_locks(struct world *world)
 {
 	for (int i = 0; world->traits.n_nodes && i < N_SLOT_KEYS; i++) {
 		struct sim_lock *held;
 
 		TAILQ_FOREACH (held, &world->server.keys[i].locks, key_entry) {
+			check_refilled(held);
 			if (oracle_relies_on(held) &&
 			    count(world, i, held->value) < majority(world))
 				world_fail(world, "%.6s of d%d is held, but k%d is that on %d only",

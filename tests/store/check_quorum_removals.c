@@ -378,6 +378,9 @@ START_TEST(a_value_that_may_arrive_after_an_answer_is_remembered)
 		ask(&asker, STORE_CHECK, 'a', false);
 		for (unsigned i = 0; i < 3; i++)
 			answer(i, i < 2 ? STORE_OK : STORE_GONE);
+		expect(2, STORE_ACQUIRE, 'a'); /* the member gets the lock again */
+		ck_assert(store_may_follow(quorum, &key, value));
+		answer(2, STORE_OK);
 		ck_assert(!store_may_follow(quorum, &key, value));
 		end_quorum();
 	}

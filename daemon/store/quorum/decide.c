@@ -49,7 +49,10 @@ static void fill_part(struct part *part, const struct footprint *footprint)
 	const int64_t left_us = stands_for_us(part->round, footprint);
 
 	/* A late answer must not undo what a later command has done on the member. */
-	if (part->followed || left_us < MS_US || footprint->round != part->round->number)
+	if (part->followed || left_us < MS_US || footprint->round > part->round->number)
+		return;
+	/* A renewal may be storing the value already, with a longer lease. */
+	if (part->round->ask.verb == STORE_CHECK && footprint->n_setting[part->index] > 0)
 		return;
 	quorum_submit_next(part, STORE_ACQUIRE, left_us / MS_US);
 }
@@ -59,6 +62,8 @@ void quorum_follow_up(struct part *part)
 	const struct round *round = part->round;
 	const enum store_verb verb = round->ask.verb;
 	const enum store_status status = part->op.status;
+	const bool confirms = verb == STORE_EXTEND ||
+			      (verb == STORE_CHECK && !CORE_MISTAKE(quorum_member_not_refilled));
 	const struct footprint *footprint =
 		replaces(verb) ? round->next_footprint : round->value_footprint;
 
@@ -75,8 +80,8 @@ void quorum_follow_up(struct part *part)
 	 * Set the value again on a member that has lost it. If other daemons still share the lock
 	 * there, this member has answered HELD, otherwise GONE.
 	 */
-	if ((status == STORE_GONE && (verb == STORE_EXTEND || replaces(verb))) ||
-	    (status == STORE_HELD && verb == STORE_EXTEND && round->ask.shared))
+	if ((status == STORE_GONE && (confirms || replaces(verb))) ||
+	    (status == STORE_HELD && confirms && round->ask.shared))
 		fill_part(part, footprint);
 }
 

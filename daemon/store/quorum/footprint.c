@@ -91,40 +91,37 @@ bool footprint_is_left_on(const struct footprint *footprint, const struct part *
 
 /*
  * Finds or creates the footprint of @value, and takes a reference to it for the round.
- * @stands: for a new footprint, a mask of the members that may have the value; -1: create none
+ * @stands: for a new footprint, a mask of the members that may have the value
  *
- * Return: NULL if there is no footprint, or if it belongs to another key.
+ * Return: NULL if the footprint belongs to another key.
  */
-static struct footprint *footprint_take(const struct round *round, const char *value, int stands)
+static struct footprint *footprint_take(const struct round *round, const char *value,
+					uint16_t stands)
 {
 	struct quorum *quorum = round->quorum;
 	struct footprint *footprint = footprint_find(quorum, value);
 
 	/* The value may have been set at another slot's key, or at the key from before a reload. */
 	if (footprint && strcmp(footprint->key, round->ask.key->key) != 0) {
-		if (stands < 0 || !footprint->dead || footprint_is_left(footprint))
+		if (!footprint->dead || footprint_is_left(footprint))
 			return NULL;
 		/* The value was at another slot, and was removed there. Make a new footprint. */
 		footprint_hide(quorum, footprint);
 		footprint = NULL;
 	}
-	if (!footprint && stands < 0)
-		return NULL;
 	if (!footprint) {
 		footprint_sweep(quorum, now_us(quorum));
 		footprint = xcalloc(1, sizeof(*footprint) + strlen(round->ask.key->key) + 1);
 		strcpy(footprint->value, value);
 		strcpy(footprint->key, round->ask.key->key);
-		footprint->stands = (uint16_t)stands;
+		footprint->stands = stands;
 		footprint->strange = round->ask.verb == STORE_RELEASE;
 		HASH_ADD_STR(quorum->footprints, value, footprint);
 	}
 	footprint->n_rounds++;
-	if (stands >= 0) {
-		footprint->until_us =
-			max_us(footprint->until_us, expired_us(quorum, round->ask.ttl_ms));
+	footprint->until_us = max_us(footprint->until_us, expired_us(quorum, round->ask.ttl_ms));
+	if (round->ask.verb != STORE_CHECK)
 		footprint->round = round->number;
-	}
 	return footprint;
 }
 
@@ -154,7 +151,7 @@ static struct footprint *footprint_set_by(const struct round *round, enum store_
 void footprints_begin(struct round *round)
 {
 	const struct store_op *ask = &round->ask;
-	const int all = (1 << round->quorum->n) - 1;
+	const uint16_t all = (uint16_t)((1 << round->quorum->n) - 1);
 	struct footprint *value = NULL, *set;
 
 	if (replaces(ask->verb))
@@ -164,12 +161,10 @@ void footprints_begin(struct round *round)
 		value = footprint_find(round->quorum, ask->value);
 		if (value)
 			value->n_rounds++;
-	} else if (removes(ask->verb) || ask->verb == STORE_EXTEND) {
+	} else if (removes(ask->verb) || ask->verb == STORE_EXTEND || ask->verb == STORE_CHECK) {
 		value = footprint_take(round, ask->value, all);
 	} else if (ask->verb == STORE_ACQUIRE) {
 		value = footprint_take(round, ask->value, 0);
-	} else if (ask->verb == STORE_CHECK) {
-		value = footprint_take(round, ask->value, -1);
 	}
 	round->value_footprint = value;
 	set = footprint_set_by(round, ask->verb);

@@ -94,7 +94,7 @@ struct footprint {
 	bool dead;	       /* the value is nobody's lock any more */
 	bool hidden;	       /* no longer in quorum->footprints */
 	bool strange;	       /* the value is known only from a RELEASE, and no member had it */
-	uint64_t round;	       /* the number of the last round that used this footprint */
+	uint64_t round;	       /* the number of its last round other than a CHECK */
 	int64_t until_us;      /* at this time, the value has expired on all members */
 	char key[];
 };
