@@ -97,7 +97,7 @@ static bool watch_is_needed(const struct mutex *mutex)
 		if (slot->state != MUTEX_HELD && slot->state != MUTEX_LINGERING)
 			continue;
 		/* Subscribe, to hear when other daemons want or release the mutex. */
-		if (settings->linger_ms > 0 || mutex->pending->queue.n > 0 ||
+		if (settings->linger_ms > 0 || queue_n_waiting(&mutex->pending->queue) > 0 ||
 		    mutex->fairness.queued_us ||
 		    (settings->handoff == HANDOFF_LOCAL && slot->claim.passes_in_lease > 0))
 			return true;
@@ -694,6 +694,9 @@ static bool is_taken_here(const struct mutex *mutex, const struct lock_request *
 	const struct lock *lock = mutex_lock(mutex);
 
 	if (!lock)
+		return false;
+	if (queue_n_waiting(&mutex->pending->queue) == 0 &&
+	    mutex_doubts_locks(mutex, request->arrived_us))
 		return false;
 	if (mutex_slot_limit(mutex) > 1)
 		return take_n_held(mutex) + request_n_slots(request) > mutex_slot_limit(mutex) ||

@@ -90,6 +90,8 @@ static bool can_share_look(const struct task *task, const struct lock_request *r
 void inspect_start(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = mutex->pending->inspection;
+	const bool is_in_doubt =
+		request->kind == REQUEST_EXISTS && mutex_doubts_locks(mutex, request->arrived_us);
 
 	if (request->scans) {
 		scan_start(mutex, request);
@@ -101,7 +103,8 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	/* Release a lingering shared claim first: a LOOK would take it for another host's lock. */
 	mutex_stop_keeping(mutex, true);
 	mutex_proceed(mutex);
-	if (answer_from_here(mutex, request) || request_exceeds_limit(mutex, request))
+	if ((!is_in_doubt && answer_from_here(mutex, request)) ||
+	    request_exceeds_limit(mutex, request))
 		return;
 	if (!task || !can_share_look(task, request))
 		task = mutex_pending(mutex)->inspection =
@@ -283,6 +286,23 @@ static bool may_linger(const struct task *task)
 	       (op->kind == STORE_KIND_LOCK || op->kind == STORE_KIND_SHARED);
 }
 
+/* Without the store, EXISTS can still report the lock of a local client. */
+static void answer_failed_look(struct task *task)
+{
+	struct lock_request *request, *next;
+
+	for (request = TAILQ_FIRST(&task->requests); request; request = next) {
+		next = TAILQ_NEXT(request, entry);
+		if (request->kind != REQUEST_EXISTS || mutex_has_slots(task->mutex) ||
+		    !mutex_lock(task->mutex))
+			continue;
+		TAILQ_REMOVE(&task->requests, request, entry);
+		request->locked = true;
+		request_answer(request, OUTCOME_OK);
+	}
+	task_answer(task, OUTCOME_UNAVAILABLE);
+}
+
 void inspect_done(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
@@ -309,7 +329,10 @@ void inspect_done(struct task *task)
 		task_set_timer(task, min_us(now_us + GIVE_UP_US / 4, task->retry_until_us));
 		return;
 	}
-	task_answer(task, op_is_answered(op) ? OUTCOME_OK : OUTCOME_UNAVAILABLE);
+	if (op_is_answered(op))
+		task_answer(task, OUTCOME_OK);
+	else
+		answer_failed_look(task);
 	task_free(task);
 }
 

@@ -188,11 +188,36 @@ static int64_t extension_due_us(const struct slot *slot)
 	return min_us(due_us, renewal_due_us(&lock->lease));
 }
 
+/* While the store fails, a lock counts as held, so that a try is still refused at once. */
+static bool is_in_doubt(const struct slot *slot, int64_t since_us)
+{
+	const struct lock *lock = TAILQ_FIRST(&slot->locks);
+
+	if (!lock || lock->owner->kind != HOLDER_NOBODY || lock->placeholder || lock->ended)
+		return false;
+	return !slot->claim.internal && !slot->key_set->store->in_process &&
+	       !slot->renewal_backoff_us && slot->claim.confirmed_us < since_us &&
+	       !CORE_MISTAKE(detached_lock_trusted);
+}
+
+bool mutex_doubts_locks(const struct mutex *mutex, int64_t since_us)
+{
+	const struct slot *slot;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry)
+		if (is_in_doubt(slot, since_us))
+			return true;
+	return false;
+}
+
 static int64_t check_interval_us(const struct slot *slot)
 {
+	const struct lock_request *first_try = TAILQ_FIRST(&slot->mutex->pending->queue.tries);
 	int64_t interval_us =
 		min_us(slot->claim.lease.ttl_us / 3, slot->check_soon ? SOON_US : CHECK_US);
 
+	if (first_try && is_in_doubt(slot, first_try->arrived_us))
+		return 0;
 	if (slot->claim.shared) {
 		interval_us = min_us(interval_us, slot->min_ttl_us / 3);
 		if (has_writer_waiting(slot) && !slot->writer_announced)

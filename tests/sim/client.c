@@ -239,12 +239,13 @@ static void acquire(struct client *client, int mutex)
 		if (chance(world, 3000))
 			event_set(world, &client->process_event,
 				  world->now_us + some(world, 3 * traits->hold_us));
-	} else if (chance(world, 700)) {
+	} else if (chance(world, world->slow_jobs ? 2000 : 700)) {
 		request->request.owner = table_nobody(client->daemon->table);
 	} else {
 		request->owner = client;
 	}
-	if (traits->patient || chance(world, 6500))
+	if (traits->patient ||
+	    chance(world, world->slow_jobs && world->seed % 3 == 0 ? 1000 : 6500))
 		request->request.wait_us = traits->patient || chance(world, 3000)
 						   ? CLOCK_NEVER
 						   : some(world, 20 * traits->hold_us) + 1;
@@ -357,7 +358,7 @@ static struct sim_lock *some_lock(struct client *client)
 		const struct mutex_settings *here = &client->daemon->settings[held->mutex];
 		const struct mutex_settings *there = &daemon->settings[held->mutex];
 
-		if (!held->live || (held->client && chance(world, 9000)))
+		if (!held->live || (held->client && chance(world, world->slow_jobs ? 3000 : 9000)))
 			continue;
 		if (daemon == client->daemon)
 			return held;

@@ -400,6 +400,21 @@ static void check_granted(const struct sim_request *request)
 		oracle_check_exceptions(request);
 }
 
+/* Does the daemon still believe in a detached lock that was gone before the request came? */
+static bool trusts_detached_lock(const struct sim_request *request)
+{
+	const struct sim_lock *held;
+
+	if (!oracle_is_clear(request->daemon, 2 * SECOND) ||
+	    request->daemon->world->traits.n_nodes || n_taken(request) > 0)
+		return false;
+	TAILQ_FOREACH (held, &request->daemon->locks, daemon_entry)
+		if (held->key == request->key && held->known && (!held->live || held->vanished) &&
+		    !strcmp(held->token, held->value) && held->kind == HOLDER_NOBODY)
+			return true;
+	return false;
+}
+
 /*
  * An ACQUIRE is refused only if the mutex, or each slot, was taken after it came. A shared one is
  * refused only if a client had the mutex alone, or waited for that.
@@ -416,6 +431,10 @@ static void check_refused(struct sim_request *request)
 	    !was_closed(request))
 		world_fail(world, "d%d: %s was refused as locked and was shared", daemon->index,
 			   mutex_word(request->mutex));
+	if (!request->queued_behind && world->traits.order == ORDER_PLAIN && !request->wait_us &&
+	    oracle_n_slots(world, request->mutex) == 1 && trusts_detached_lock(request))
+		world_fail(world, "d%d: %s was refused as locked and was released elsewhere",
+			   daemon->index, mutex_word(request->mutex));
 	if (!request->wait_us && only_lingered(request))
 		world_fail(world, "d%d: %s was refused as locked and only lingered", daemon->index,
 			   mutex_word(request->mutex));

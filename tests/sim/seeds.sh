@@ -8,4 +8,6 @@ sim=${SIM:-tests/sim/sim}
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-300}" --nodes 3 || exit
 "$sim" --seeds "${SIM_NESTED_SEEDS:-1-400}" --nested || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --nested --nodes 3 || exit
+"$sim" --seeds "${SIM_SLOW_SEEDS:-1-300}" --slow || exit
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --slow --nodes 3 || exit
 exec "$sim" --seeds "${SIM_NODES_SEEDS:-1-150}" --nodes 5

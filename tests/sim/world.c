@@ -286,17 +286,30 @@ static void choose_traits(struct world *world)
 		world->daemons[i].ppm = random_of(world, -fast_ppm, fast_ppm);
 }
 
+static void slow_down(struct world *world)
+{
+	struct traits *t = &world->traits;
+
+	t->n_clients = (int)random_of(world, 1, 3);
+	t->n_exact = 1;
+	t->n_members = t->n_members > 0;
+	t->hold_us = PICK(world, SECOND, 3 * SECOND);
+	t->think_us = PICK(world, 20 * MS, SECOND);
+	t->ttl_ms = max_us(t->ttl_ms, 1000);
+}
+
 static void world_init(struct world *world, uint64_t seed, uint64_t steps, int nodes)
 {
 	struct event_queue queue = world->queue;
 	const bool verbose = world->verbose, nested = world->nested;
-	const bool only_fleets = world->only_fleets;
+	const bool only_fleets = world->only_fleets, slow_jobs = world->slow_jobs;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
 	world->verbose = verbose;
 	world->nested = nested;
 	world->only_fleets = only_fleets;
+	world->slow_jobs = slow_jobs;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -306,6 +319,8 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	for (int i = 0; i < MAX_DAEMONS; i++)
 		daemon_init(world, i);
 	choose_traits(world);
+	if (slow_jobs)
+		slow_down(world);
 	choose_settings(world);
 	if (only_fleets)
 		fleet_init(world);

@@ -487,6 +487,7 @@ struct world {
 	bool nested; /* there are jobs instead of clients: see jobs.h */
 	struct job *jobs;
 	unsigned n_jobs;
+	bool slow_jobs;	  /* few clients hold their locks for seconds */
 	bool only_fleets; /* all runs are those of fleet.h */
 };
 
