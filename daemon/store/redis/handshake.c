@@ -156,7 +156,7 @@ static void handshake_read_info(struct handshake *shake, const char *info)
 	/* INFO has min_slaves_good_slaves if min-replicas-to-write is set (server.c). */
 	shake->needs_replicas = strstr(info, "min_slaves_good_slaves:");
 	info_field(info, "maxmemory", value, sizeof(value));
-	shake->maxmemory = strtoll(value, NULL, 10);
+	shake->has_no_memory_limit = strcmp(value, "0") == 0;
 	info_field(info, "maxmemory_policy", shake->maxmemory_policy,
 		   sizeof(shake->maxmemory_policy));
 	info_field(info, "cluster_enabled", value, sizeof(value));

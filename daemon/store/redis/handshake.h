@@ -29,8 +29,8 @@ struct handshake {
 	bool may_be_cluster; /* INFO says so, or was refused */
 	bool asks_map;	     /* handshake_ask_map() was called */
 	unsigned n_masters; /* in the map of the cluster: 1, or 2 for several; 0: there is no map */
-	int64_t maxmemory;
-	char maxmemory_policy[32];
+	bool has_no_memory_limit;  /* INFO says that maxmemory is 0 */
+	char maxmemory_policy[32]; /* empty: not known */
 	/* Does the server write an append-only file, and snapshots? True if not known. */
 	bool has_log, has_snapshots;
 	int version;	     /* see SERVER_VERSION(); 0: not known */

@@ -29,14 +29,19 @@ void warning_report(const struct store *store, store_warning_fn *fn, void *arg,
 void warnings_of_server(const struct store *store, const struct handshake *shake,
 			store_warning_fn *fn, void *arg)
 {
+	const bool may_evict =
+		!shake->has_no_memory_limit && strcmp(shake->maxmemory_policy, "noeviction") != 0;
 	char missing[HANDSHAKE_TEXT_SIZE];
 
-	if (shake->maxmemory > 0 && *shake->maxmemory_policy &&
-	    strcmp(shake->maxmemory_policy, "noeviction") != 0)
+	if (may_evict && *shake->maxmemory_policy)
 		warning_report(
 			store, fn, arg, STORE_WARNING_EVICTION,
 			"maxmemory-policy %s can evict held locks; hint: set it to noeviction",
 			shake->maxmemory_policy);
+	else if (may_evict)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER,
+			       "the eviction policy is unknown; hint: make sure that it is "
+			       "noeviction, since others can evict held locks");
 	if (!shake->has_log && !shake->has_snapshots)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "persistence is off, so held locks will be lost if the server "
@@ -48,6 +53,6 @@ void warnings_of_server(const struct store *store, const struct handshake *shake
 	if (*missing)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "the server does not support or allow %s; locks work, but less "
-			       "efficiently%s",
-			       missing, *shake->run_id ? "" : ", and eviction would go unnoticed");
+			       "efficiently",
+			       missing);
 }
