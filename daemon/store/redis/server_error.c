@@ -127,12 +127,30 @@ void server_error_with_hint(const char *reason, char *text, size_t size)
 			 (int)len - (reason[len - 1] == '.'), reason);
 }
 
+bool server_error_is_delay(const char *text)
+{
+	static const char *const parts[] = {
+		"LOADING ",
+		/* Replies to AUTH, of ElastiCache and then of Memorystore. */
+		"service is not available",
+		"Exceeded limit of IAM Authentication requests",
+		"ERR_IAM_EXHAUSTED",
+		"ERR_IAM_OTHER",
+	};
+
+	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
+		if (strstr(text, parts[i]))
+			return true;
+	}
+	return false;
+}
+
 bool server_error_is_lasting(const char *text)
 {
 	const enum server_error class = server_error_classify(text);
 
 	return class != SERVER_ERROR_BUSY && class != SERVER_ERROR_REPLICA &&
-	       class != SERVER_ERROR_REDIRECT;
+	       class != SERVER_ERROR_REDIRECT && !server_error_is_delay(text);
 }
 
 const char *server_error_refusal(const char *text)

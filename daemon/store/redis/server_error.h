@@ -25,6 +25,9 @@ enum server_error {
  */
 enum server_error server_error_classify(const char *text);
 
+/* Does the server ask its clients to wait: is it loading its data, or unable to check logins? */
+bool server_error_is_delay(const char *text);
+
 /* Is the command refused until an administrator changes something? */
 bool server_error_is_lasting(const char *text);
 
