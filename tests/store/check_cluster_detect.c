@@ -174,7 +174,6 @@ START_TEST(a_master_that_is_added_later_is_used)
 							  hash_slot_of_key(moved.key), id),
 					 "OK");
 
-		ck_assert(!bench_do(&bench, STORE_ACQUIRE, &moved, 'a')->op.lasting);
 		EXPECT_OK(STORE_ACQUIRE, &moved, 'a');
 		ck_assert_str_eq(redis_server_ask(&added, "EXISTS moved"), "1");
 		EXPECT_OK(STORE_RELEASE, &key, 'a');

@@ -412,8 +412,9 @@ START_TEST(a_replica_is_left_for_another_look)
 				 STORE_REFUSED);
 		says = fake_usual;
 		ck_assert_int_eq(bench_do(&bench, STORE_ACQUIRE, &key, 'a')->op.status, STORE_OK);
-		ck_assert_uint_eq(fake.n_accepted, 2);
-		ck_assert_uint_eq(bench.n_up, 1);
+		/* The refused command was tried on two connections. */
+		ck_assert_uint_eq(fake.n_accepted, 3);
+		ck_assert_uint_eq(bench.n_up, 2);
 		/* Nothing was in flight when it was left, and so there was nothing to make sure of.
 		 */
 		ck_assert_uint_eq(fake.n_kill, 0);

@@ -7,9 +7,10 @@ url_scripts = \
 	tests/url/check_data.py \
 	tests/url/check_fate.py \
 	tests/url/check_on_call.py \
+	tests/url/check_hosted.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py
 TESTS += $(url_scripts)
 EXTRA_DIST += $(url_scripts) tests/url/holder.js tests/url/holder.py tests/url/holder.sh \
-	tests/url/url_case.py
+	tests/url/mocks.py tests/url/url_case.py

@@ -34,8 +34,8 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *	n_ahead		number of replies before the op's own: to ASKING, the probe of a LOOK,
  *			MULTI and queued commands
  *	counter_ttl	the result of counters_choose() when the op was written
- *	again		the server lacked the op's script, so the op is sent with the script's text
- *	returned	for redirect.c: a node has redirected the op
+ *	again		the server did nothing with the op, so it is sent with the script's text
+ *	returned	a node has redirected the op, or a former master has refused it
  *	probes_publish	the first of the n_ahead replies is to a PUBLISH, see link_probes_publish()
  */
 
@@ -74,6 +74,8 @@ struct link_class {
 	void (*idled)(struct link *link);
 	/* The connection was lost, or an attempt to connect failed. */
 	void (*down)(struct link *link, const char *text, bool lasting);
+	/* The server has become a replica. This link reconnects, and all others should, too. */
+	void (*demoted)(struct link *link);
 	/* The server refuses an op until an administrator acts. The connection stays open. */
 	void (*denied)(const struct link_setup *setup, const char *text);
 	/* The server has answered a use of Pub/Sub. @error: why it refused; NULL: it did not. */

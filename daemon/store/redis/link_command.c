@@ -512,10 +512,10 @@ static inline struct store_op *link_take_sent(struct link *link)
 }
 
 /*
- * Called when the server does not have the op's script, and so has done nothing. Puts the op into
- * the queue again. It will be written with the script's text when all ops in flight are answered.
+ * Called when the server has done nothing, for example because it lacks the op's script. Queues the
+ * op again. It will be written with the script's text when all ops in flight are answered.
  */
-static void link_no_script(struct link *link, struct store_op *op)
+static void link_requeue(struct link *link, struct store_op *op)
 {
 	struct store_op *next = TAILQ_FIRST(&link->waiting);
 
@@ -572,7 +572,7 @@ static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
 		if (!op_is_of_same(other, op))
 			continue;
 		if (!changed) {
-			link_no_script(link, op);
+			link_requeue(link, op);
 			return true;
 		}
 		/* If a bare SET NX has succeeded, the key was free. */
@@ -589,9 +589,13 @@ static void link_redirected(struct link *link, struct store_op *op, const char *
 
 	if (link->setup->class->redirected(link, op, error))
 		return;
-	/* If the map of the cluster can be read, the store uses it for the next attempt. */
-	if (!names_node || link->shake.n_masters > 0) {
+	if (!names_node) {
 		link_answer_failure(link, op, STORE_REFUSED, false, error);
+		return;
+	}
+	/* The map can be read, so the store becomes a cluster, which takes over the waiting ops. */
+	if (link->shake.n_masters > 0) {
+		link_requeue(link, op);
 		return;
 	}
 	snprintf(text, sizeof(text), "the server is a cluster node, which requires %s: %s",
@@ -613,6 +617,21 @@ static int link_error_len(const char *whole)
 	return tail ? (int)(tail - whole) : (int)strlen(whole);
 }
 
+/*
+ * An idle daemon learns of a failover only from its next write. By then, the host name or the
+ * sentinels usually lead to the new master, so the op gets one more connection.
+ */
+static void link_follow_failover(struct link *link, struct store_op *op, const char *error)
+{
+	op->link.returned = true;
+	link_requeue(link, op);
+	if (link->state != LINK_UP)
+		return;
+	link->conn.shun = true;
+	link_drain(link, error);
+	link->setup->class->demoted(link);
+}
+
 static void link_op_error(struct link *link, struct store_op *op, const char *whole)
 {
 	char error[LINK_TEXT_SIZE];
@@ -629,11 +648,15 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		return;
 	}
 	if (class == SERVER_ERROR_NO_SCRIPT) {
-		link_no_script(link, op);
+		link_requeue(link, op);
 		return;
 	}
 	if (class == SERVER_ERROR_REDIRECT) {
 		link_redirected(link, op, error);
+		return;
+	}
+	if (class == SERVER_ERROR_REPLICA && !op->link.returned) {
+		link_follow_failover(link, op, error);
 		return;
 	}
 	link->setup->stats->errors++;
@@ -701,7 +724,7 @@ static void link_transaction_error(struct link *link, struct store_op *op, const
 	 */
 	if (aborted || server_error_classify(error) == SERVER_ERROR_REDIRECT) {
 		if (script_is_transaction(op))
-			link_no_script(link, op); /* written again as a script, without MULTI */
+			link_requeue(link, op); /* written again as a script, without MULTI */
 		else if (reason)
 			link_op_error(link, op, reason + sizeof(because) - 1);
 		else

@@ -152,7 +152,7 @@ static const struct conn_address *redis_where(const struct link_setup *setup, co
 	return redis->sentinel ? sentinel_where(redis->sentinel, why) : &redis->address;
 }
 
-/* Connects anew, since the sentinels have named another master, or the login has changed. */
+/* Connects anew, since there is another master, or the login has changed. */
 static void redis_moved(void *arg)
 {
 	struct redis *redis = arg;
@@ -160,6 +160,11 @@ static void redis_moved(void *arg)
 	for (unsigned i = 0; i < redis->setup.n_links; i++)
 		link_reconnect(&redis->links[i]);
 	watcher_reconnect(&redis->watcher);
+}
+
+static void redis_demoted(struct link *link)
+{
+	redis_moved(redis_of_link(link));
 }
 
 /* Logs a key without expiry, once: waiters would wait for it for ever. */
@@ -251,7 +256,7 @@ static bool redis_redirected(struct link *link, struct store_op *op, const char 
 {
 	struct redis_owner *owner = &redis_of_link(link)->owner;
 
-	/* The cluster has got a second master since the handshake. */
+	/* The cluster has got another master since the handshake. */
 	if (link->shake.n_masters > 0 && server_error_names_node(error))
 		redis_note_cluster(redis_of_link(link));
 	if (!owner->redirected)
@@ -414,6 +419,7 @@ static const struct link_class redis_link_class = {
 	.up = redis_up,
 	.idled = redis_idled,
 	.down = redis_down,
+	.demoted = redis_demoted,
 	.denied = redis_denied,
 	.tried_pubsub = redis_tried_pubsub,
 	.wrote = redis_wrote,

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: MIT
+"""A name server and a proxy, for tests with a machine of their own. world.clean_up() ends them."""
+
+from __future__ import annotations
+
+import contextlib
+import select
+import socket
+import struct
+import subprocess
+import threading
+from pathlib import Path
+from typing import Callable, Optional
+
+from url_case import world
+
+TYPE_A, TYPE_AAAA, NO_SUCH_NAME = 1, 28, 3
+
+
+def replace_file(path: str, text: str) -> None:
+    """Give a file of the system another content, in this machine's mount namespace."""
+    own = Path("/mnt", Path(path).name)
+    is_mounted = own.exists()
+    own.write_text(text, encoding="ascii")
+    if not is_mounted and Path(path).exists():
+        subprocess.run(["mount", "--bind", own, path], check=True)
+
+
+def configure_resolver(*lines: str) -> None:
+    replace_file("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n")
+    replace_file("/etc/resolv.conf", "".join(f"{line}\n" for line in lines))
+
+
+class Mock:
+    """Calls a function in a thread whenever the socket is readable."""
+
+    def __init__(self, sock: socket.socket, on_input: Callable[[], None]) -> None:
+        self.socket = sock
+        self.is_ending = False
+        self.thread = threading.Thread(target=self.serve, args=[on_input], daemon=True)
+        self.thread.start()
+        world.living.append(self)
+
+    def serve(self, on_input: Callable[[], None]) -> None:
+        while not self.is_ending:
+            if select.select([self.socket], [], [], 0.05)[0]:
+                on_input()
+
+    def end(self) -> None:
+        self.is_ending = True
+        self.thread.join()
+        self.socket.close()
+        world.living.remove(self)
+
+
+class NameServer(Mock):
+    """hosts: the addresses of each name. delay_s: before each answer; None: questions are lost."""
+
+    def __init__(self, hosts: dict[str, list[str]], address: str = "127.0.0.53", delay_s: Optional[float] = 0) -> None:
+        self.hosts, self.delay_s = hosts, delay_s
+        self.line = f"nameserver {address}"
+        sock = socket.socket(type=socket.SOCK_DGRAM)
+        sock.bind((address, 53))
+        super().__init__(sock, self.receive)
+
+    def receive(self) -> None:
+        question = self.socket.recvfrom(512)
+        if self.delay_s is not None:
+            threading.Timer(self.delay_s, self.answer, question).start()
+
+    def answer(self, question: bytes, peer: tuple[str, int]) -> None:
+        labels, at = [], 12
+        while length := question[at]:
+            labels.append(question[at + 1:at + 1 + length].decode())
+            at += 1 + length
+        name, kind = ".".join(labels), question[at + 2]
+        family = socket.AF_INET6 if kind == TYPE_AAAA else socket.AF_INET
+        found = [socket.inet_pton(family, one) for one in self.hosts.get(name, []) if (":" in one) != (kind == TYPE_A)]
+        flags = 0x8580 | (0 if name in self.hosts else NO_SUCH_NAME)
+        records = b"".join(struct.pack("!HHHIH", 0xC00C, kind, 1, 0, len(one)) + one for one in found)
+        header = question[:2] + struct.pack("!5H", flags, 1, len(found), 0, 0)
+        with contextlib.suppress(OSError):  # the test has ended
+            self.socket.sendto(header + question[12:at + 5] + records, peer)
+
+
+class Proxy(Mock):
+    """Stands before a Redis server. While `error` is set, that is the reply to the first command of a connection."""
+
+    def __init__(self, redis: world.Redis, error: str = "", rewrite: Callable[[bytes], bytes] = bytes) -> None:
+        self.path, self.error, self.rewrite = redis.path, error, rewrite
+        self.n_refused = 0
+        super().__init__(socket.create_server(("127.0.0.1", 0)), self.accept)
+        self.port = self.socket.getsockname()[1]
+
+    def accept(self) -> None:
+        threading.Thread(target=self.forward, args=[self.socket.accept()[0], self.error], daemon=True).start()
+
+    def forward(self, client: socket.socket, error: str) -> None:
+        with client, socket.socket(socket.AF_UNIX) as server, contextlib.suppress(OSError):
+            if error:
+                self.n_refused += 1
+                while client.recv(1 << 20):
+                    client.sendall(f"-{error}\r\n".encode())
+                return
+            server.connect(self.path)
+            while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
+                if source is client:
+                    server.sendall(data)
+                else:
+                    client.sendall(self.rewrite(data))
