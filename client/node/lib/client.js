@@ -61,11 +61,11 @@ function checkOptions(options, rules) {
     }
 }
 
-/**
- * True if the daemon has said that it does not know an option. The phrase never changes.
- * @param {unknown} error
- */
-const isUnknownOption = (error) => hasCode(error, "syntax") && String(error).includes("option not taken here:");
+/** The options that ACQUIRE can do without. */
+const OPTIONAL = ["stoppable", "since", "id", "parent", "nest"];
+
+/** @param {HeldLock} lock */
+const undo = (lock) => lock.release({ rest: "no" });
 
 /** @param {boolean} flag */
 const yesOrNo = (flag) => (flag ? "yes" : "no");
@@ -114,8 +114,6 @@ class Client {
     #locks = new Set();
     /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
     #ownedByProcess;
-    /** @type {unknown} A connection to a daemon before 0.6.0, which does not know id=. */
-    #rejectsIds;
     /** @type {RedmutexError | undefined} */
     #closed;
     /** When pid 1 exits, the kernel kills a private daemon before that could release the locks. */
@@ -309,32 +307,22 @@ class Client {
         const { wait = Infinity, nested, signal } = options;
         const fixed = formatRequest("ACQUIRE", [name], wireOptions(options, start));
         let ownedByProcess = this.#ownedByProcess;
-        let oldDaemon = false;
-        let usedNewOptions = false;
         /** @type {unknown} */
         let firstConnection;
-        /** @type {unknown} The connection on which the last attempt had an id. */
-        let sentIdOn;
         const id = ++lastRequestId;
 
         /** @param {unknown} connection */
         const format = (connection) => {
             const left = wait > 0 ? Math.max(1, start + wait - now()) : 0;
             firstConnection ??= connection;
-            sentIdOn = ownedByProcess && !oldDaemon && connection !== this.#rejectsIds ? connection : undefined;
-            const line = fixed + formatOptions({
+            return addParents(name, fixed + formatOptions({
                 wait: left === Infinity ? "forever" : Math.ceil(left),
                 owner: ownedByProcess ? `pid:${process.pid}` : undefined,
-            });
-            // Daemons before 0.5.0 don't know these options.
-            const extended = oldDaemon ? line : addParents(name, line + formatOptions({
                 stoppable: ownedByProcess ? "yes" : undefined,
                 nest: nested === undefined ? undefined : yesOrNo(nested),
-                id: sentIdOn ? id : undefined,
+                id: ownedByProcess ? id : undefined,
                 since: connection === firstConnection ? undefined : Math.round(start * 1000),
             }));
-            usedNewOptions = extended !== line;
-            return extended;
         };
         /** @param {import("./connection.js").Answer} grant */
         const accept = (grant) => {
@@ -348,14 +336,10 @@ class Client {
 
         for (;;) {
             try {
-                return await this.#call(format, accept, { signal, wait, undo: (lock) => lock.release({ rest: "no" }) });
+                return await this.#call(format, accept, { signal, wait, optional: OPTIONAL, undo });
             } catch (error) {
                 if (hasCode(error, "denied") && ownedByProcess && firstConnection) {
                     ownedByProcess = false; // the daemon refuses pids from another pid namespace
-                } else if (isUnknownOption(error) && sentIdOn) {
-                    this.#rejectsIds = sentIdOn;
-                } else if (isUnknownOption(error) && usedNewOptions) {
-                    oldDaemon = true;
                 } else if (hasCode(error, "already_locked")) {
                     throw await this.#busyError(name, /** @type {Error} */ (error), signal);
                 } else {

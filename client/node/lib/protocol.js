@@ -51,6 +51,19 @@ function parseError([code, ...text]) {
     return new RedmutexError(DAEMON_CODES.find((known) => known === code) ?? "internal", text.join(" "));
 }
 
+/**
+ * The option that the daemon says it does not know, if any. The phrase never changes.
+ * @param {unknown} error
+ */
+const unknownOption = (error) =>
+    hasCode(error, "syntax") ? /option not taken here: "([a-z_]+)"/.exec(String(error))?.[1] : undefined;
+
+/**
+ * @param {string} line
+ * @param {string} key
+ */
+const withoutOption = (line, key) => line.replace(new RegExp(` ${key}=\\S*`), "");
+
 /** @param {string} text */
 function encode(text) {
     if (PLAIN.test(text)) {
@@ -147,5 +160,5 @@ function addParents(name, line) {
 
 module.exports = {
     MAX_REQUEST_BYTES, RedmutexError, addParents, decode, encode, encodeName, formatOptions, formatRequest, hasCode,
-    parseError, parseLine,
+    parseError, parseLine, unknownOption, withoutOption,
 };

@@ -6,7 +6,7 @@ const { fs } = require("./builtins.js");
 const { Call, onAbort } = require("./call.js");
 const { now } = require("./clock.js");
 const { Connection } = require("./connection.js");
-const { RedmutexError, hasCode } = require("./protocol.js");
+const { RedmutexError, hasCode, unknownOption, withoutOption } = require("./protocol.js");
 const { alarm, keepAlive, sleep } = require("./time.js");
 const { UrlDaemon } = require("./url.js");
 const { connectToUserDaemon } = require("./user.js");
@@ -47,9 +47,12 @@ class Session {
      * @param {Call} [options.call]
      * @param {number} [options.patience] How long to wait for the next daemon.
      * @param {boolean} [options.background] The program has not asked for this, so it must not start a stopped service.
+     * @param {string[]} [options.optional] The options to leave out if the daemon does not know them.
      * @returns {Promise<T>}
      */
-    async request(format, accept, { call, patience = this.reconnect, background = false } = {}) {
+    async request(format, accept, { call, patience = this.reconnect, background = false, optional } = {}) {
+        /** @type {string[]} */
+        let refused = [];
         let downSince;
         while (!call?.cancelled) {
             const start = now();
@@ -58,8 +61,14 @@ class Session {
                 if (call?.cancelled) {
                     break;
                 }
-                return await connection.request(format(connection), accept, call);
+                return await connection.request(refused.reduce(withoutOption, format(connection)), accept, call);
             } catch (error) {
+                const unknown = unknownOption(error);
+                if (unknown && optional?.includes(unknown) && !refused.includes(unknown)) {
+                    refused.push(unknown);
+                    continue;
+                }
+                refused = []; // the next daemon may be newer
                 // An attempt that lasted has reached a working daemon, so this is a new outage.
                 if (downSince === undefined || (now() - start > SLOW_RETRY_MS && !hasCode(error, "connect"))) {
                     downSince = now();
@@ -82,16 +91,17 @@ class Session {
      * @param {object} [options]
      * @param {AbortSignal} [options.signal]
      * @param {number} [options.patience]
+     * @param {string[]} [options.optional]
      * @param {number} [options.wait] How long the request itself may wait in the daemon.
      * @param {(result: T) => unknown} [options.undo] Called if the request succeeds after the call has rejected.
      * @returns {Promise<T>}
      */
-    call(format, accept, { signal, patience, wait = 0, undo } = {}) {
+    call(format, accept, { signal, patience, optional, wait = 0, undo } = {}) {
         return keepAlive(new Promise((resolve, reject) => {
             signal?.throwIfAborted();
             const call = new Call();
             // Send first, so that the daemon works while the rest is set up.
-            const answered = this.request(format, accept, { call, patience });
+            const answered = this.request(format, accept, { call, patience, optional });
             const end = () => {
                 this.#calls.delete(abort);
                 stopListening?.();
