@@ -25,6 +25,8 @@ class Session {
     #connecting;
     /** @type {Set<(reason: unknown) => void>} The functions that abort the open calls. */
     #calls = new Set();
+    /** @type {RedmutexError | undefined} */
+    #closed;
 
     /**
      * @param {{ socket: string, isUrl: boolean }} daemon `socket` is a path, "user", or a URL.
@@ -98,6 +100,9 @@ class Session {
      */
     call(format, accept, { signal, patience, optional, wait = 0, undo } = {}) {
         return keepAlive(new Promise((resolve, reject) => {
+            if (this.#closed) {
+                throw this.#closed;
+            }
             signal?.throwIfAborted();
             const call = new Call();
             // Send first, so that the daemon works while the rest is set up.
@@ -146,9 +151,10 @@ class Session {
         });
     }
 
-    /** @param {unknown} reason */
-    abortCalls(reason) {
-        this.#calls.forEach((abort) => abort(reason));
+    /** Aborts the open calls, and rejects later ones. */
+    refuseCalls() {
+        this.#closed ??= new RedmutexError("closed", "the client is closed");
+        this.#calls.forEach((abort) => abort(this.#closed));
     }
 
     /** Waits until the daemon has answered everything that it can answer at once. */

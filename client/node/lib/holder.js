@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: MIT
+// Takes the locks of one session, and keeps track of them.
+"use strict";
+
+const { Backlog } = require("./backlog.js");
+const { isMainThread } = require("./builtins.js").workerThreads;
+const { now } = require("./clock.js");
+const { addHeldLock, watchForDeadlock } = require("./deadlock.js");
+const { describeBusy, toInfo } = require("./info.js");
+const { HeldLock } = require("./lock.js");
+const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
+
+/** @import { LockOptions } from "../index.js" */
+/** @import { Options } from "./protocol.js" */
+
+/** The options that ACQUIRE can do without. */
+const OPTIONAL = ["stoppable", "since", "id", "parent", "nest"];
+
+/** @param {HeldLock} lock */
+const undo = (lock) => lock.release({ rest: "no" });
+
+/** @param {boolean} flag */
+const yesOrNo = (flag) => (flag ? "yes" : "no");
+
+/**
+ * The options of ACQUIRE that stay the same when the request is repeated.
+ * @param {LockOptions} options
+ * @param {number} start When the program asked for the lock.
+ * @returns {Options}
+ */
+function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, hold, newest, note }, start) {
+    return {
+        mode: shared ? "shared" : undefined,
+        take: take === 1 ? undefined : take,
+        priority: priority || undefined,
+        ttl: ttl && Math.ceil(ttl),
+        renew: yesOrNo(renew),
+        hold: hold && Math.ceil(hold),
+        newest: newest ? Math.round(start * 1000) : undefined,
+        note: note || undefined,
+    };
+}
+
+// If the daemon ends between a grant and its reply, the repeated request finds its lock by its id.
+let lastRequestId = Math.floor(Math.random() * 2 ** 52);
+
+class Holder {
+    #backlog = new Backlog();
+    /** @type {Set<HeldLock>} */
+    #locks = new Set();
+    /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
+    #ownedByProcess;
+    /** When pid 1 exits, the kernel kills a private daemon before that could release the locks. */
+    #releaseAtExit = () => {};
+
+    /** @param {import("./session.js").Session} session */
+    constructor(session) {
+        this.session = session;
+        const { urlDaemon } = session;
+        if (urlDaemon && process.pid === 1) {
+            this.#releaseAtExit = () => this.#locks.forEach((lock) => urlDaemon.releaseSync(lock.handle));
+            process.on("exit", this.#releaseAtExit);
+        }
+        // A worker thread can end long before its process, and its locks must end with it.
+        this.#ownedByProcess = isMainThread && session.reconnect > 0 && !urlDaemon;
+    }
+
+    /**
+     * @param {string} name
+     * @param {LockOptions} options
+     */
+    async acquire(name, options) {
+        const { wait = Infinity, signal, priority, newest } = options;
+        const start = now();
+        const stopWatching = wait > 0 ? watchForDeadlock(this.session.socket, name) : undefined;
+        try {
+            const turn = this.#backlog.enter(name, start + wait, signal, wait > 0 && !priority && !newest);
+            if (turn) {
+                await turn;
+            }
+            const lock = await this.#requestLock(name, options, start).finally(() => this.#backlog.leave(name));
+            await lock.confirmGrant();
+            return lock;
+        } finally {
+            stopWatching?.();
+        }
+    }
+
+    async close() {
+        this.session.refuseCalls();
+        await this.session.flush(); // a grant may have crossed the cancellation
+        await Promise.allSettled([...this.#locks].map((lock) => lock.revoke()));
+        process.off("exit", this.#releaseAtExit);
+        await this.session.disconnect();
+    }
+
+    /**
+     * The error for a lock that stayed busy. It names the holder, if the daemon still knows one.
+     * @param {string} name
+     * @param {Error} refusal
+     * @param {AbortSignal | undefined} signal
+     */
+    async #busyError(name, refusal, signal) {
+        const line = formatRequest("INFO", [name]);
+        const reply = await this.session.call(() => line, (answer) => answer, { signal, patience: 0 })
+            .catch(() => undefined);
+        const description = reply && describeBusy(toInfo(name, reply));
+        return new RedmutexError("already_locked", description ?? `cannot lock '${name}': ${refusal.message}`);
+    }
+
+    /**
+     * @param {string} name
+     * @param {LockOptions} options
+     * @param {number} start When the program asked for the lock.
+     * @returns {Promise<HeldLock>}
+     */
+    async #requestLock(name, options, start) {
+        const { wait = Infinity, nested, signal } = options;
+        const fixed = formatRequest("ACQUIRE", [name], wireOptions(options, start));
+        let ownedByProcess = this.#ownedByProcess;
+        /** @type {unknown} */
+        let firstConnection;
+        const id = ++lastRequestId;
+
+        /** @param {unknown} connection */
+        const format = (connection) => {
+            const left = wait > 0 ? Math.max(1, start + wait - now()) : 0;
+            firstConnection ??= connection;
+            return addParents(name, fixed + formatOptions({
+                wait: left === Infinity ? "forever" : Math.ceil(left),
+                owner: ownedByProcess ? `pid:${process.pid}` : undefined,
+                stoppable: ownedByProcess ? "yes" : undefined,
+                nest: nested === undefined ? undefined : yesOrNo(nested),
+                id: ownedByProcess ? id : undefined,
+                since: connection === firstConnection ? undefined : Math.round(start * 1000),
+            }));
+        };
+        /** @param {import("./connection.js").Answer} grant */
+        const accept = (grant) => {
+            const lock = new HeldLock(this.session, name, grant, ownedByProcess, options);
+            this.#ownedByProcess &&= ownedByProcess;
+            this.#locks.add(lock);
+            lock.onEnd = addHeldLock(this.session.socket, name);
+            lock.onRelease = () => this.#locks.delete(lock);
+            return lock;
+        };
+
+        for (;;) {
+            try {
+                return await this.session.call(format, accept, { signal, wait, optional: OPTIONAL, undo });
+            } catch (error) {
+                if (hasCode(error, "denied") && ownedByProcess && firstConnection) {
+                    ownedByProcess = false; // the daemon refuses pids from another pid namespace
+                } else if (hasCode(error, "already_locked")) {
+                    throw await this.#busyError(name, /** @type {Error} */ (error), signal);
+                } else {
+                    throw error;
+                }
+            }
+        }
+    }
+}
+
+module.exports = { Holder };
