@@ -3,11 +3,11 @@
 "use strict";
 
 const { FLAG, LOCK_RULES, TEXT, TIME, checkOptions } = require("./arguments.js");
+const { runBlock } = require("./block.js");
 const { Holder } = require("./holder.js");
 const { mergeWaiters, toInfo, toInfos } = require("./info.js");
 const { RedmutexError, formatRequest } = require("./protocol.js");
 const { Session } = require("./session.js");
-const { keepAlive } = require("./time.js");
 
 /** @import { Client as PublicClient, ClientOptions, Info, LockCallback, LockOptions } from "../index.js" */
 
@@ -67,25 +67,17 @@ class Client {
                 "lock() requires a callback\nhint: use acquire() to take a lock without one",
             );
         }
-        const lock = await this.#acquire(name, options);
-        let result;
-        try {
-            lock.throwIfLost();
-            result = await keepAlive(callback(lock.handle));
-        } catch (error) {
-            await lock.release().catch(() => undefined);
-            throw error;
-        }
-        await lock.release();
-        return result;
+        const lock = await this.acquire(name, options);
+        return runBlock([lock], () => callback(lock));
     }
 
     /**
      * @param {string} name
      * @param {LockOptions} [options]
      */
-    async acquire(name, options) {
-        return (await this.#acquire(name, options)).handle;
+    async acquire(name, options = {}) {
+        checkOptions(options, LOCK_RULES);
+        return this.#holder.acquire(name, options);
     }
 
     /** @param {string} name */
@@ -160,12 +152,6 @@ class Client {
     /** @type {Session["call"]} */
     #call(format, accept, options) {
         return this.#holder.session.call(format, accept, options);
-    }
-
-    /** @type {(name: string, options?: LockOptions) => ReturnType<Holder["acquire"]>} */
-    #acquire(name, options = {}) {
-        checkOptions(options, LOCK_RULES);
-        return this.#holder.acquire(name, options);
     }
 }
 

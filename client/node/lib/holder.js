@@ -80,7 +80,7 @@ class Holder {
             }
             const lock = await this.#requestLock(name, options, start).finally(() => this.#backlog.leave(name));
             await lock.confirmGrant();
-            return lock;
+            return lock.handle;
         } finally {
             stopWatching?.();
         }

@@ -104,6 +104,14 @@ class HeldLock {
         this.#setLease(grant);
     }
 
+    /**
+     * The state behind a handle, unless somebody else has made the handle.
+     * @param {PublicLock & { [STATE]?: HeldLock }} handle
+     */
+    static of(handle) {
+        return handle[STATE];
+    }
+
     /** After a long wait, the age of the grant is unknown. Confirms it before the program relies on it. */
     async confirmGrant() {
         if (now() >= this.#deadline) {

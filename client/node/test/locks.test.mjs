@@ -377,3 +377,20 @@ test("an endless reply ends the connection", async () => {
     await daemon.send("x".repeat(5000));
     await assert.rejects(asked, { code: "internal" });
 });
+
+test("lock() takes its lock with the acquire() of a subclass", async () => {
+    const calls = [];
+    class Prefixed extends redmutex.Client {
+        acquire(name, options) {
+            return super.acquire(`app/${name}`, options);
+        }
+    }
+    class Fake extends redmutex.Client {
+        acquire = async (name) => ({ name, release: async () => calls.push(name) });
+    }
+    const client = new Prefixed((await startDaemon()).socket);
+    assert.equal(await client.lock("a", ({ name }) => name), "app/a");
+    await client.close();
+    await new Fake("/nonexistent").lock("b", () => calls.push("work"));
+    assert.deepEqual(calls, ["work", "b"]);
+});
