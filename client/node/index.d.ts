@@ -63,6 +63,24 @@ export type LockCallback<T> = (lock: Lock) => T | PromiseLike<T>;
 export function lock<T>(name: string, callback: LockCallback<T>): Promise<T>;
 export function lock<T>(name: string, options: LockOptions | undefined, callback: LockCallback<T>): Promise<T>;
 
+export interface Locks {
+    /** Aborts when any of the locks is lost. */
+    readonly signal: AbortSignal;
+    /** In the order of the names. */
+    readonly locks: readonly Lock[];
+}
+
+export type LockAllCallback<T> = (held: Locks) => T | PromiseLike<T>;
+
+/**
+ * Like lock(), for all of the names or none. They are taken in sorted order, so two such calls cannot deadlock.
+ * `wait` limits the total time.
+ */
+export function lockAll<T>(names: readonly string[], callback: LockAllCallback<T>): Promise<T>;
+export function lockAll<T>(
+    names: readonly string[], options: LockOptions | undefined, callback: LockAllCallback<T>,
+): Promise<T>;
+
 /** Takes a lock, which lasts until it is released or the process ends. */
 export function acquire(name: string, options?: LockOptions): Promise<Lock>;
 
@@ -201,6 +219,8 @@ export class Client {
     constructor(socket?: string, options?: ClientOptions);
     lock<T>(name: string, callback: LockCallback<T>): Promise<T>;
     lock<T>(name: string, options: LockOptions | undefined, callback: LockCallback<T>): Promise<T>;
+    lockAll<T>(names: readonly string[], callback: LockAllCallback<T>): Promise<T>;
+    lockAll<T>(names: readonly string[], options: LockOptions | undefined, callback: LockAllCallback<T>): Promise<T>;
     acquire(name: string, options?: LockOptions): Promise<Lock>;
     exists(name: string): Promise<boolean>;
     setSlots(name: string, slots: number): Promise<void>;

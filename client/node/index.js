@@ -19,6 +19,14 @@ const client = () => (shared ??= new Client());
  */
 const lock = (name, options, callback) => client().lock(name, options, callback);
 
+/**
+ * @template T
+ * @param {readonly string[]} names
+ * @param {import("./index.js").LockOptions | import("./index.js").LockAllCallback<T> | undefined} options
+ * @param {import("./index.js").LockAllCallback<T>} [callback]
+ */
+const lockAll = (names, options, callback) => client().lockAll(names, options, callback);
+
 /** @type {typeof import("./index.js").acquire} */
 const acquire = (name, options) => client().acquire(name, options);
 
@@ -37,4 +45,4 @@ const list = (pattern, options) => client().list(pattern, options);
 /** @type {typeof import("./index.js").queue} */
 const queue = (name, options) => client().queue(name, options);
 
-module.exports = { lock, acquire, exists, setSlots, info, list, queue, Client, RedmutexError };
+module.exports = { lock, lockAll, acquire, exists, setSlots, info, list, queue, Client, RedmutexError };

@@ -2,7 +2,7 @@
 // Checks the arguments of the public calls.
 "use strict";
 
-const { RedmutexError } = require("./protocol.js");
+const { RedmutexError, encodeName } = require("./protocol.js");
 
 /** @import { LockOptions } from "../index.js" */
 /** @typedef {[expected: string, isValid: (value: unknown) => boolean]} Rule */
@@ -49,4 +49,34 @@ function checkOptions(options, rules) {
     }
 }
 
-module.exports = { FLAG, LOCK_RULES, TEXT, TIME, checkOptions };
+/** @param {unknown} names */
+function checkNames(names) {
+    if (!Array.isArray(names) || names.length === 0) {
+        throw new RedmutexError("invalid", "lockAll() requires an array of one or more names");
+    }
+    names.forEach(encodeName);
+}
+
+/**
+ * Sorts out the last arguments of a call whose options may be left out.
+ * @template {(held: never) => unknown} F
+ * @param {string} call
+ * @param {LockOptions | F | undefined} first
+ * @param {F | undefined} second
+ * @returns {[LockOptions | undefined, F]}
+ */
+function optionsAndCallback(call, first, second) {
+    if (typeof first === "function" && second !== undefined) {
+        throw new RedmutexError("invalid", "the options must come before the callback");
+    }
+    if (typeof first === "function") {
+        return [undefined, first];
+    }
+    if (typeof second !== "function") {
+        const hint = "use acquire() to take a lock without one";
+        throw new RedmutexError("invalid", `${call}() requires a callback\nhint: ${hint}`);
+    }
+    return [first, second];
+}
+
+module.exports = { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, optionsAndCallback };

@@ -2,10 +2,11 @@
 // Holds locks while a callback runs.
 "use strict";
 
+const { now } = require("./clock.js");
 const { HeldLock } = require("./lock.js");
 const { keepAlive } = require("./time.js");
 
-/** @import { Lock } from "../index.js" */
+/** @import { Client, Lock, LockOptions, Locks } from "../index.js" */
 
 /**
  * Runs the work, and then releases the locks. The work's error takes precedence over a loss.
@@ -48,4 +49,29 @@ async function release(lock, errors) {
     }
 }
 
-module.exports = { runBlock };
+/**
+ * Takes all of the locks or none. Every client takes them in the order of their bytes, so none can deadlock another.
+ * @param {Client} client
+ * @param {readonly string[]} names
+ * @param {LockOptions} options
+ * @returns {Promise<Locks>}
+ */
+async function acquireAll(client, names, { wait = Infinity, ...options }) {
+    const deadline = now() + wait;
+    /** @type {Map<string, Lock>} */
+    const held = new Map();
+    try {
+        for (const name of [...new Set(names)].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))) {
+            held.set(name, await client.acquire(name, { ...options, wait: wait && Math.max(1, deadline - now()) }));
+        }
+        held.forEach(throwIfLost);
+    } catch (error) {
+        await Promise.allSettled([...held.values()].map((lock) => HeldLock.of(lock)?.undo() ?? lock.release()));
+        throw error;
+    }
+    const controller = new AbortController();
+    held.forEach(({ signal }) => signal?.addEventListener("abort", () => controller.abort(signal.reason)));
+    return { signal: controller.signal, locks: names.flatMap((name) => held.get(name) ?? []) };
+}
+
+module.exports = { acquireAll, runBlock };

@@ -2,14 +2,14 @@
 // The public calls. index.d.ts documents them.
 "use strict";
 
-const { FLAG, LOCK_RULES, TEXT, TIME, checkOptions } = require("./arguments.js");
-const { runBlock } = require("./block.js");
+const { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, optionsAndCallback } = require("./arguments.js");
+const { acquireAll, runBlock } = require("./block.js");
 const { Holder } = require("./holder.js");
 const { mergeWaiters, toInfo, toInfos } = require("./info.js");
 const { RedmutexError, formatRequest } = require("./protocol.js");
 const { Session } = require("./session.js");
 
-/** @import { Client as PublicClient, ClientOptions, Info, LockCallback, LockOptions } from "../index.js" */
+/** @import { Client as PublicClient, ClientOptions, Info, LockAllCallback, LockCallback, LockOptions } from "../index.js" */
 
 const SERVICE_SOCKET = "/run/redmutexd/redmutexd.sock";
 
@@ -55,20 +55,24 @@ class Client {
      * @returns {Promise<T>}
      */
     async lock(name, options, callback) {
-        if (typeof options === "function") {
-            if (callback !== undefined) {
-                throw new RedmutexError("invalid", "the options must come before the callback");
-            }
-            return this.lock(name, undefined, options);
-        }
-        if (typeof callback !== "function") {
-            throw new RedmutexError(
-                "invalid",
-                "lock() requires a callback\nhint: use acquire() to take a lock without one",
-            );
-        }
-        const lock = await this.acquire(name, options);
-        return runBlock([lock], () => callback(lock));
+        const [lockOptions, work] = optionsAndCallback("lock", options, callback);
+        const lock = await this.acquire(name, lockOptions);
+        return runBlock([lock], () => work(lock));
+    }
+
+    /**
+     * @template T
+     * @param {readonly string[]} names
+     * @param {LockOptions | LockAllCallback<T> | undefined} options
+     * @param {LockAllCallback<T>} [callback]
+     * @returns {Promise<T>}
+     */
+    async lockAll(names, options, callback) {
+        const [lockOptions = {}, work] = optionsAndCallback("lockAll", options, callback);
+        checkNames(names);
+        checkOptions(lockOptions, LOCK_RULES);
+        const held = await acquireAll(this, names, lockOptions);
+        return runBlock([...new Set(held.locks)], () => work(held));
     }
 
     /**

@@ -17,7 +17,7 @@ const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = req
 const OPTIONAL = ["stoppable", "since", "id", "parent", "nest"];
 
 /** @param {HeldLock} lock */
-const undo = (lock) => lock.release({ rest: "no" });
+const undo = (lock) => lock.undo();
 
 /** @param {boolean} flag */
 const yesOrNo = (flag) => (flag ? "yes" : "no");

@@ -147,6 +147,11 @@ class HeldLock {
         return (this.#released ??= keepAlive(this.#release(options)));
     }
 
+    /** Releases a lock whose work has never started, without a cooldown. */
+    undo() {
+        return this.release({ rest: "no" });
+    }
+
     signal() {
         this.#controller ??= new AbortController();
         if (this.#loss) {

@@ -22,7 +22,8 @@ test("import and require give the same functions", () => {
     const required = createRequire(import.meta.url)(PACKAGE);
     assert.deepEqual(
         Object.keys(required),
-        ["lock", "acquire", "exists", "setSlots", "info", "list", "queue", "Client", "RedmutexError"],
+        ["lock", "lockAll", "acquire", "exists", "setSlots", "info", "list", "queue",
+            "Client", "RedmutexError"],
     );
     for (const [name, value] of Object.entries(required)) {
         assert.equal(redmutex[name], value);
@@ -393,4 +394,42 @@ test("lock() takes its lock with the acquire() of a subclass", async () => {
     await client.close();
     await new Fake("/nonexistent").lock("b", () => calls.push("work"));
     assert.deepEqual(calls, ["work", "b"]);
+});
+
+test("calls of lockAll() with the names in opposite orders take turns", async () => {
+    const { client } = await setUp();
+    const orders = [["a", "b"], ["b", "a"], ["b", "a", "b"]];
+    const work = async ({ locks }) => {
+        assert.deepEqual([await client.exists("a"), await client.exists("b")], [true, true]);
+        return locks.map(({ name }) => name);
+    };
+    assert.deepEqual(await Promise.all(orders.map((names) => client.lockAll(names, work))), orders);
+    assert.deepEqual([await client.exists("a"), await client.exists("b")], [false, false]);
+    for (const names of ["ab", [], ["a", 7]]) {
+        await assert.rejects(client.lockAll(names, assert.fail), { code: "invalid" });
+    }
+});
+
+test("lockAll() sorts by bytes as the other clients do, and limits the total wait", () => withClock(async (sleep) => {
+    const daemon = await scriptedDaemon();
+    const locked = daemon.client.lockAll(["\u{1f512}", "\uff21"], { wait: 900_000 }, assert.fail);
+    const grant = await daemon.expect(/^ACQUIRE %EF%BC%A1 /);
+    sleep(350_000);
+    grant(`OK ${TOKEN} ttl=3600000`);
+    (await daemon.expect(/^ACQUIRE %F0\S+ .*wait=5\d{5} /))("ERR unavailable no answer");
+    (await daemon.expect(/^RELEASE %EF%BC%A1 \S+ rest=no$/))("OK");
+    await assert.rejects(locked, { code: "unavailable" });
+}));
+
+test("lockAll() reports the loss of any lock, and does not start after one", async () => {
+    const { client } = await setUp();
+    const work = ({ signal }) => Promise.all([once(signal, "abort"), client.request("BREAK", ["b"])]);
+    await assert.rejects(client.lockAll(["a", "b"], work), { code: "lost", message: /'b'/ });
+
+    const blocker = await client.acquire("b");
+    const refused = assert.rejects(client.lockAll(["a", "b"], { hold: 600_000 }, assert.fail), { code: "lost" });
+    await waiters(client, "b", 1);
+    await client.request("BREAK", ["a"]);
+    await Promise.all([blocker.release(), refused]);
+    assert.equal(await client.exists("b"), false);
 });
