@@ -141,7 +141,7 @@ class Holder {
             this.#ownedByProcess &&= ownedByProcess;
             this.#locks.add(lock);
             lock.onEnd = addHeldLock(this.session.socket, name);
-            lock.onRelease = () => this.#locks.delete(lock);
+            lock.onDone = () => this.#locks.delete(lock);
             return lock;
         };
 

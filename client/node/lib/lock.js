@@ -65,7 +65,8 @@ class HeldLock {
     #released;
     /** Called when the lock is lost, or when its release begins. */
     onEnd = () => {};
-    onRelease = () => {};
+    /** Called when nothing is left to do for the lock. */
+    onDone = () => {};
 
     /**
      * @param {Session} session
@@ -129,6 +130,9 @@ class HeldLock {
     lose(reason) {
         this.#loss ??= new RedmutexError("lost", `lock '${this.handle.name}' was lost (${reason})`, { reason });
         this.#stopWatching();
+        if (!this.#released) {
+            this.#forget();
+        }
         this.#controller?.abort(this.#loss);
     }
 
@@ -176,6 +180,11 @@ class HeldLock {
         this.onEnd();
         this.#confirming?.call.cancel();
         this.#confirming?.done();
+    }
+
+    #forget() {
+        this.#connection.locks.delete(this.#token);
+        this.onDone();
     }
 
     /** The lease has ended by the client's clock, which is a little ahead of the daemon's EVENT LOST. */
@@ -264,8 +273,10 @@ class HeldLock {
         while (!call.cancelled) {
             try {
                 return await this.#session.request(format, (answer) => {
-                    this.#listen(answer.connection);
-                    this.#setLease(answer);
+                    if (!this.#loss) {
+                        this.#listen(answer.connection);
+                        this.#setLease(answer);
+                    }
                 }, { call, patience: Infinity, background: true });
             } catch (error) {
                 if (call.cancelled) {
@@ -310,8 +321,7 @@ class HeldLock {
         } else if (error && !withinLease) {
             this.#expire(); // nothing shows that the lock was held until now
         }
-        this.#connection.locks.delete(this.#token);
-        this.onRelease();
+        this.#forget();
         this.throwIfLost();
         if (error && error !== UNANSWERED) {
             throw error;

@@ -433,3 +433,16 @@ test("lockAll() reports the loss of any lock, and does not start after one", asy
     await Promise.all([blocker.release(), refused]);
     assert.equal(await client.exists("b"), false);
 });
+
+test("the client forgets a lost lock that the program never releases", async () => {
+    const [program, ...args] = node(`
+        const client = new redmutex.Client();
+        const lock = new WeakRef(await client.acquire("a"));
+        await client.request("BREAK", ["a"]);
+        await client.exists("a");
+        await new Promise(setImmediate);
+        gc();
+        console.log(lock.deref());`);
+    const child = start([program, "--expose-gc", "--no-warnings", ...args], (await startDaemon()).env);
+    assert.equal(await child.readLine(), "undefined");
+});
