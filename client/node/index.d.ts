@@ -20,10 +20,12 @@ export interface LockOptions {
     priority?: number | undefined;
     /** Expire the lock after this time, unless it is extended or `renew` is set. */
     ttl?: number | undefined;
-    /** Let the daemon renew the lease. Default: true, unless `ttl` is set. */
+    /** Let the daemon renew the lease. Default: true, unless `ttl` or `detached` is set. */
     renew?: boolean | undefined;
     /** Block others for at least this long, even if the lock is released earlier. */
     hold?: number | undefined;
+    /** Keep the lock after the process ends, until `ttl` is over or any process releases it by its token. */
+    detached?: boolean | undefined;
     /** Replace an earlier waiter that also set `newest`. That waiter fails with the code "superseded". */
     newest?: boolean | undefined;
     /** Reuse the lock of a parent `redmutex run`. Default: true with a per-user daemon, unless `wait` is 0. */
@@ -44,7 +46,7 @@ export interface Lock {
     readonly slot: number | undefined;
     /** The slot numbers held (1-based). Empty for a lock without slots. */
     readonly slots: readonly number[];
-    /** Identifies the lock to `redmutex release`. Don't log it: anybody who knows it can release the lock. */
+    /** Identifies the lock to release(). Don't log it: anybody who knows it can release the lock. */
     readonly token: string;
     /** Extends the lease to `ttl` from now (default: the previous ttl). Resolves to the remaining time. */
     extend(ttl?: number): Promise<number>;
@@ -83,6 +85,9 @@ export function lockAll<T>(
 
 /** Takes a lock, which lasts until it is released or the process ends. */
 export function acquire(name: string, options?: LockOptions): Promise<Lock>;
+
+/** Releases a lock that any process has taken. Rejects with the code "unlock_fail" if the lock has already ended. */
+export function release(name: string, token: string): Promise<void>;
 
 /** Resolves to true if the lock is held, or if all its slots are. */
 export function exists(name: string): Promise<boolean>;
@@ -222,6 +227,7 @@ export class Client {
     lockAll<T>(names: readonly string[], callback: LockAllCallback<T>): Promise<T>;
     lockAll<T>(names: readonly string[], options: LockOptions | undefined, callback: LockAllCallback<T>): Promise<T>;
     acquire(name: string, options?: LockOptions): Promise<Lock>;
+    release(name: string, token: string): Promise<void>;
     exists(name: string): Promise<boolean>;
     setSlots(name: string, slots: number): Promise<void>;
     info(name: string): Promise<Info>;
@@ -229,7 +235,7 @@ export class Client {
     queue(name: string, options?: HostOptions): Promise<Info[]>;
     /** Sends a raw protocol request, such as `request("INFO", ["build"])`. The first argument is the lock name. */
     request(verb: string, words?: readonly string[], options?: Record<string, string | number>): Promise<Reply>;
-    /** Cancels pending waits, releases all locks (aborting their signals), and disconnects. */
+    /** Cancels pending waits, aborts the signals of all locks, releases those that are not detached, and disconnects. */
     close(): Promise<void>;
 }
 

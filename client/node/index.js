@@ -30,6 +30,9 @@ const lockAll = (names, options, callback) => client().lockAll(names, options, c
 /** @type {typeof import("./index.js").acquire} */
 const acquire = (name, options) => client().acquire(name, options);
 
+/** @type {typeof import("./index.js").release} */
+const release = (name, token) => client().release(name, token);
+
 /** @type {typeof import("./index.js").exists} */
 const exists = (name) => client().exists(name);
 
@@ -45,4 +48,4 @@ const list = (pattern, options) => client().list(pattern, options);
 /** @type {typeof import("./index.js").queue} */
 const queue = (name, options) => client().queue(name, options);
 
-module.exports = { lock, lockAll, acquire, exists, setSlots, info, list, queue, Client, RedmutexError };
+module.exports = { lock, lockAll, acquire, release, exists, setSlots, info, list, queue, Client, RedmutexError };

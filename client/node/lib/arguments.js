@@ -23,6 +23,7 @@ const LOCK_RULES = {
     ttl: TIME,
     renew: FLAG,
     hold: TIME,
+    detached: FLAG,
     newest: FLAG,
     nested: FLAG,
     note: TEXT,

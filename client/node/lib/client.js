@@ -84,6 +84,14 @@ class Client {
         return this.#holder.acquire(name, options);
     }
 
+    /** @type {PublicClient["release"]} */
+    async release(name, token) {
+        if (typeof token !== "string" || token === "") {
+            throw new RedmutexError("invalid", "release() requires the token of the lock");
+        }
+        await this.#holder.release(name, token);
+    }
+
     /** @param {string} name */
     async exists(name) {
         const line = formatRequest("EXISTS", [name]);

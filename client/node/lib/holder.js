@@ -7,7 +7,7 @@ const { isMainThread } = require("./builtins.js").workerThreads;
 const { now } = require("./clock.js");
 const { addHeldLock, watchForDeadlock } = require("./deadlock.js");
 const { describeBusy, toInfo } = require("./info.js");
-const { HeldLock } = require("./lock.js");
+const { HeldLock, isRenewed } = require("./lock.js");
 const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
 
 /** @import { LockOptions } from "../index.js" */
@@ -28,13 +28,14 @@ const yesOrNo = (flag) => (flag ? "yes" : "no");
  * @param {number} start When the program asked for the lock.
  * @returns {Options}
  */
-function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, hold, newest, note }, start) {
+function wireOptions(options, start) {
+    const { shared, take, priority, ttl, hold, newest, note } = options;
     return {
         mode: shared ? "shared" : undefined,
         take: take === 1 ? undefined : take,
         priority: priority || undefined,
         ttl: ttl && Math.ceil(ttl),
-        renew: yesOrNo(renew),
+        renew: yesOrNo(isRenewed(options)),
         hold: hold && Math.ceil(hold),
         newest: newest ? Math.round(start * 1000) : undefined,
         note: note || undefined,
@@ -46,8 +47,8 @@ let lastRequestId = Math.floor(Math.random() * 2 ** 52);
 
 class Holder {
     #backlog = new Backlog();
-    /** @type {Set<HeldLock>} */
-    #locks = new Set();
+    /** @type {Map<string, HeldLock>} By token. */
+    #locks = new Map();
     /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
     #ownedByProcess;
     /** When pid 1 exits, the kernel kills a private daemon before that could release the locks. */
@@ -58,7 +59,7 @@ class Holder {
         this.session = session;
         const { urlDaemon } = session;
         if (urlDaemon && process.pid === 1) {
-            this.#releaseAtExit = () => this.#locks.forEach((lock) => urlDaemon.releaseSync(lock.handle));
+            this.#releaseAtExit = () => this.#locks.forEach((lock) => lock.detached || urlDaemon.releaseSync(lock.handle));
             process.on("exit", this.#releaseAtExit);
         }
         // A worker thread can end long before its process, and its locks must end with it.
@@ -86,10 +87,26 @@ class Holder {
         }
     }
 
+    /**
+     * @param {string} name
+     * @param {string} token
+     */
+    async release(name, token) {
+        const line = formatRequest("RELEASE", [name, token]);
+        // The daemon sends no event to the connection that releases a lock.
+        const own = this.#locks.get(token);
+        try {
+            await (own?.handle.name === name ? own.handle.release() : this.session.call(() => line, () => undefined));
+        } catch (cause) {
+            const message = `lock '${name}' is not held with this token`;
+            throw hasCode(cause, "unlock_fail", "lost") ? new RedmutexError("unlock_fail", message, { cause }) : cause;
+        }
+    }
+
     async close() {
         this.session.refuseCalls();
         await this.session.flush(); // a grant may have crossed the cancellation
-        await Promise.allSettled([...this.#locks].map((lock) => lock.revoke()));
+        await Promise.allSettled([...this.#locks.values()].map((lock) => lock.revoke()));
         process.off("exit", this.#releaseAtExit);
         await this.session.disconnect();
     }
@@ -115,9 +132,9 @@ class Holder {
      * @returns {Promise<HeldLock>}
      */
     async #requestLock(name, options, start) {
-        const { wait = Infinity, nested, signal } = options;
+        const { wait = Infinity, nested, signal, detached = false } = options;
         const fixed = formatRequest("ACQUIRE", [name], wireOptions(options, start));
-        let ownedByProcess = this.#ownedByProcess;
+        let ownedByProcess = this.#ownedByProcess && !detached;
         /** @type {unknown} */
         let firstConnection;
         const id = ++lastRequestId;
@@ -128,20 +145,22 @@ class Holder {
             firstConnection ??= connection;
             return addParents(name, fixed + formatOptions({
                 wait: left === Infinity ? "forever" : Math.ceil(left),
-                owner: ownedByProcess ? `pid:${process.pid}` : undefined,
+                owner: ownedByProcess ? `pid:${process.pid}` : detached ? "none" : undefined,
                 stoppable: ownedByProcess ? "yes" : undefined,
                 nest: nested === undefined ? undefined : yesOrNo(nested),
-                id: ownedByProcess ? id : undefined,
+                id: ownedByProcess || detached ? id : undefined,
                 since: connection === firstConnection ? undefined : Math.round(start * 1000),
             }));
         };
         /** @param {import("./connection.js").Answer} grant */
         const accept = (grant) => {
-            const lock = new HeldLock(this.session, name, grant, ownedByProcess, options);
-            this.#ownedByProcess &&= ownedByProcess;
-            this.#locks.add(lock);
-            lock.onEnd = addHeldLock(this.session.socket, name);
-            lock.onDone = () => this.#locks.delete(lock);
+            const lock = new HeldLock(this.session, name, grant, ownedByProcess || detached, options);
+            this.#locks.set(lock.handle.token, lock);
+            lock.onDone = () => this.#locks.delete(lock.handle.token);
+            if (!detached) {
+                this.#ownedByProcess &&= ownedByProcess;
+                lock.onEnd = addHeldLock(this.session.socket, name);
+            }
             return lock;
         };
 

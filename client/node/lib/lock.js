@@ -33,6 +33,9 @@ const SIGNAL_PROPERTY = {
     },
 };
 
+/** @param {LockOptions} options */
+const isRenewed = ({ renew, ttl, detached }) => renew ?? (ttl === undefined && !detached);
+
 /** The state of a lock. Programs see only its `handle`. */
 class HeldLock {
     #session;
@@ -72,10 +75,10 @@ class HeldLock {
      * @param {Session} session
      * @param {string} name
      * @param {Answer} grant
-     * @param {boolean} survivesDisconnect True if the process owns the lock, false if the connection does.
+     * @param {boolean} survivesDisconnect False if the connection owns the lock.
      * @param {LockOptions} options
      */
-    constructor(session, name, grant, survivesDisconnect, { ttl, renew = ttl === undefined, onExpiring }) {
+    constructor(session, name, grant, survivesDisconnect, options) {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
         const token = grant.words[0] ?? "";
         const slots = slotList?.split(",").map(Number) ?? [];
@@ -97,8 +100,9 @@ class HeldLock {
         this.#session = session;
         this.#token = token;
         this.#survivesDisconnect = survivesDisconnect;
-        this.#onExpiring = onExpiring;
-        this.#renewed = renew && !("depth" in grant.options); // a nested lock also expires with its parent
+        this.detached = options.detached ?? false;
+        this.#onExpiring = options.onExpiring;
+        this.#renewed = isRenewed(options) && !("depth" in grant.options); // a nested lock expires with its parent
         this.#lease = Number(grant.options.ttl) || 0;
         this.#connection = grant.connection;
         this.#listen(grant.connection);
@@ -136,10 +140,11 @@ class HeldLock {
         this.#controller?.abort(this.#loss);
     }
 
-    /** Releases the lock for Client.close(), and aborts its signal. */
+    /** For Client.close(): aborts the signal, and releases the lock unless it is detached. */
     revoke() {
         const wasReleased = this.#released !== undefined;
-        const released = this.release(); // first, because release() doesn't wait for the reply once the lock is lost
+        // First, because release() doesn't wait for the reply once the lock is lost.
+        const released = this.detached ? this.#released : this.release();
         if (!wasReleased) {
             this.lose("closed");
         }
@@ -190,7 +195,9 @@ class HeldLock {
     /** The lease has ended by the client's clock, which is a little ahead of the daemon's EVENT LOST. */
     #expire() {
         this.lose(this.#renewed && this.#expiring === "daemon" ? "unavailable" : "expired");
-        this.release().catch(() => undefined); // a daemon that hangs may wake up and renew the lock
+        if (!this.detached) {
+            this.release().catch(() => undefined); // a daemon that hangs may wake up and renew the lock
+        }
     }
 
     /**
@@ -362,4 +369,4 @@ class HeldLock {
     }
 }
 
-module.exports = { HeldLock };
+module.exports = { HeldLock, isRenewed };

@@ -22,7 +22,7 @@ test("import and require give the same functions", () => {
     const required = createRequire(import.meta.url)(PACKAGE);
     assert.deepEqual(
         Object.keys(required),
-        ["lock", "lockAll", "acquire", "exists", "setSlots", "info", "list", "queue",
+        ["lock", "lockAll", "acquire", "release", "exists", "setSlots", "info", "list", "queue",
             "Client", "RedmutexError"],
     );
     for (const [name, value] of Object.entries(required)) {
@@ -445,4 +445,27 @@ test("the client forgets a lost lock that the program never releases", async () 
         console.log(lock.deref());`);
     const child = start([program, "--expose-gc", "--no-warnings", ...args], (await startDaemon()).env);
     assert.equal(await child.readLine(), "undefined");
+});
+
+test("a detached lock outlasts close() and its process, and another process releases it", async () => {
+    const daemon = await startDaemon();
+    const web = start(node(`
+        const client = new redmutex.Client();
+        console.log((await client.acquire("a", { detached: true })).token);
+        await client.close();`), daemon.env);
+    const [token, worker] = [await web.readLine(), connect(daemon.socket)];
+    assert.equal(await web.exited, 0);
+    assert.equal((await worker.info("a")).owner, "none");
+    await assert.rejects(worker.release("a"), { code: "invalid" });
+    await worker.release("a", token);
+    await assert.rejects(worker.release("a", token), { code: "unlock_fail" });
+});
+
+test("release() with the token of the client's own lock is no loss", async () => {
+    const { client } = await setUp();
+    await client.lock("a", async ({ token }) => {
+        await assert.rejects(client.release("b", token), { code: "unlock_fail" });
+        await client.release("a", token);
+        assert.equal(await client.exists("a"), false);
+    });
 });
