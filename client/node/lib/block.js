@@ -4,6 +4,8 @@
 
 const { now } = require("./clock.js");
 const { HeldLock } = require("./lock.js");
+const { reportLoss } = require("./losses.js");
+const { hasCode } = require("./protocol.js");
 const { keepAlive } = require("./time.js");
 
 /** @import { Client, Lock, LockOptions, Locks } from "../index.js" */
@@ -42,10 +44,14 @@ function throwIfLost(lock) {
  * @param {unknown[]} errors The first of them will be thrown.
  */
 async function release(lock, errors) {
+    const wasDelivered = HeldLock.of(lock)?.isLossDelivered;
     try {
         await lock.release();
     } catch (error) {
         errors.push(error);
+        if (error !== errors[0] && hasCode(error, "lost") && !wasDelivered) {
+            reportLoss(/** @type {Error} */ (error));
+        }
     }
 }
 

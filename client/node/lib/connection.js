@@ -5,13 +5,20 @@
 const { events, net } = require("./builtins.js");
 const { now } = require("./clock.js");
 const { formatJob } = require("./job.js");
-const { MAX_REQUEST_BYTES, RedmutexError, parseError, parseLine } = require("./protocol.js");
+const { MAX_REQUEST_BYTES, RedmutexError, decode, parseError, parseLine } = require("./protocol.js");
 const { afterInput, sleep } = require("./time.js");
+const { warn } = require("./warning.js");
 
 /** @import { Line, Reply } from "../index.js" */
 /** @import { Call } from "./call.js" */
 /** @typedef {Reply & { connection: Connection, sentAt: number }} Answer */
-/** @typedef {{ onLost(reason: string): void, onExpiring(left: number): void, onClose(): void }} Listener */
+/**
+ * @typedef {object} Listener
+ * @property {(detail: string) => void} onCause
+ * @property {(reason: string) => void} onLost
+ * @property {(left: number) => void} onExpiring
+ * @property {() => void} onClose
+ */
 /**
  * A socket, or a connection to the broker in memory. It emits "data" with strings, "end" and "error".
  * @typedef {object} Stream
@@ -204,6 +211,9 @@ class Connection {
         if (first === "EVENT" && kind === "LOST") {
             const [, token = "", reason = "unknown"] = rest;
             this.locks.get(token)?.onLost(reason);
+        } else if (first === "EVENT" && kind === "CAUSE") {
+            const [, token = "", text = ""] = rest;
+            this.locks.get(token)?.onCause(decode(text));
         } else if (first === "EVENT" && kind === "EXPIRING") {
             const [, token = "", left] = rest;
             this.locks.get(token)?.onExpiring(Number(left));
@@ -215,7 +225,7 @@ class Connection {
             }
         } else if (first === "EVENT" && kind === "WARNING") {
             const [name, text = ""] = parseLine(rest).words;
-            process.emitWarning(`lock '${name}': ${text.replace("; hint: ", "\nhint: ")}`, "RedmutexWarning");
+            warn(`lock '${name}': ${text.replace("; hint: ", "\nhint: ")}`);
         } else if (first === "ERR") {
             this.close(parseError([kind, ...rest])); // the daemon has refused the connection
         } else if (request && kind === "ITEM") {

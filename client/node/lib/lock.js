@@ -2,8 +2,10 @@
 // A held lock. The daemon renews its lease; the client only checks that the lease has not run out.
 "use strict";
 
+const { events } = require("./builtins.js");
 const { Call } = require("./call.js");
 const { RESOLUTION_MS, now } = require("./clock.js");
+const { expectDelivery, isDelivered, markDelivered } = require("./losses.js");
 const { RedmutexError, formatRequest, hasCode } = require("./protocol.js");
 const { TICK_MS, alarm, keepAlive, sleep } = require("./time.js");
 
@@ -43,6 +45,8 @@ class HeldLock {
     #survivesDisconnect;
     /** @type {RedmutexError | undefined} */
     #loss;
+    /** @type {string | undefined} What the daemon has seen go wrong, such as the store's error. */
+    #detail;
     /** @type {AbortController | undefined} Created when the program first reads `signal`. */
     #controller;
     /** True once the lock is lost or released. */
@@ -66,6 +70,8 @@ class HeldLock {
     #cancelAlarm = () => {};
     /** @type {Promise<void> | undefined} */
     #released;
+    /** @type {Promise<void> | undefined} */
+    #releasedByProgram;
     /** Called when the lock is lost, or when its release begins. */
     onEnd = () => {};
     /** Called when nothing is left to do for the lock. */
@@ -82,7 +88,7 @@ class HeldLock {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
         const token = grant.words[0] ?? "";
         const slots = slotList?.split(",").map(Number) ?? [];
-        const release = () => this.release();
+        const release = () => (this.#releasedByProgram ??= this.release().then(() => this.throwIfLost()));
         const members = {
             name,
             fence: fence !== undefined && /^\d+$/.test(fence) ? BigInt(fence) : undefined,
@@ -124,15 +130,29 @@ class HeldLock {
         }
     }
 
+    get isLossDelivered() {
+        return isDelivered(this.#loss);
+    }
+
     throwIfLost() {
         if (this.#loss) {
+            markDelivered(this.#loss);
             throw this.#loss;
         }
     }
 
     /** @param {string} reason */
     lose(reason) {
-        this.#loss ??= new RedmutexError("lost", `lock '${this.handle.name}' was lost (${reason})`, { reason });
+        if (this.#loss) {
+            return;
+        }
+        const message = `lock '${this.handle.name}' was lost (${reason})${this.#detail ? `: ${this.#detail}` : ""}`;
+        this.#loss = new RedmutexError("lost", message, { reason });
+        // A detached lock is meant to end elsewhere, and a program that closes its client knows what it does.
+        const isHeard = this.#controller && events.getEventListeners(this.#controller.signal, "abort").length > 0;
+        if (!isHeard && !this.detached && reason !== "closed") {
+            expectDelivery(this.#loss);
+        }
         this.#stopWatching();
         if (!this.#released) {
             this.#forget();
@@ -151,7 +171,10 @@ class HeldLock {
         return released;
     }
 
-    /** @param {{ rest?: "no" }} [options] */
+    /**
+     * Does not reject because of a loss.
+     * @param {{ rest?: "no" }} [options]
+     */
     release(options) {
         return (this.#released ??= keepAlive(this.#release(options)));
     }
@@ -173,6 +196,7 @@ class HeldLock {
     #listen(connection) {
         this.#connection = connection;
         connection.locks.set(this.#token, {
+            onCause: (detail) => (this.#detail = detail),
             onLost: (reason) => this.lose(reason),
             onExpiring: (left) => this.#warn("daemon", left),
             onClose: () => (this.#survivesDisconnect ? void this.#confirm() : this.lose("disconnected")),
@@ -196,7 +220,7 @@ class HeldLock {
     #expire() {
         this.lose(this.#renewed && this.#expiring === "daemon" ? "unavailable" : "expired");
         if (!this.detached) {
-            this.release().catch(() => undefined); // a daemon that hangs may wake up and renew the lock
+            void this.release(); // a daemon that hangs may wake up and renew the lock
         }
     }
 
@@ -281,6 +305,7 @@ class HeldLock {
             try {
                 return await this.#session.request(format, (answer) => {
                     if (!this.#loss) {
+                        this.#detail = answer.options.failure?.split("; hint: ")[0];
                         this.#listen(answer.connection);
                         this.#setLease(answer);
                     }
@@ -329,8 +354,7 @@ class HeldLock {
             this.#expire(); // nothing shows that the lock was held until now
         }
         this.#forget();
-        this.throwIfLost();
-        if (error && error !== UNANSWERED) {
+        if (error && error !== UNANSWERED && !this.#loss) {
             throw error;
         }
     }

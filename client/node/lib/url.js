@@ -5,6 +5,7 @@
 const { Connection } = require("./connection.js");
 const { runProgram, runProgramSync } = require("./program.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
+const { warn } = require("./warning.js");
 
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
 const RELEASE_TIMEOUT_MS = 5000;
@@ -46,7 +47,7 @@ class UrlDaemon {
                 const message = text.replace(/^\w+ /, "").replace("; hint: ", "\nhint: ");
                 throw new RedmutexError(text.startsWith("invalid ") ? "invalid" : "connect", message);
             }
-            process.emitWarning(text, "RedmutexWarning");
+            warn(text);
         }
         const hint = "a URL requires redmutex 0.6.0 or later";
         throw new RedmutexError("connect", `'${program} url-socket' failed\nhint: ${hint}`);

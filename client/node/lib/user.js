@@ -6,6 +6,7 @@ const { fs } = require("./builtins.js");
 const { Connection } = require("./connection.js");
 const { runProgram } = require("./program.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
+const { warn } = require("./warning.js");
 
 const EXIT_DENIED = 77;
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
@@ -22,7 +23,7 @@ async function ensureDaemon() {
         throw new RedmutexError(status === EXIT_DENIED ? "denied" : "connect", message);
     }
     if (text) {
-        process.emitWarning(text, "RedmutexWarning");
+        warn(text);
     }
     return failure;
 }

@@ -69,6 +69,14 @@ export async function withClock(body) {
     }
 }
 
+/** Returns an array that collects the messages of this test's warnings. */
+export function collectWarnings() {
+    const [messages, { emitWarning }] = [[], process];
+    process.emitWarning = (message) => messages.push(message);
+    cleanups.push(() => (process.emitWarning = emitWarning));
+    return messages;
+}
+
 export function connect(socket, options) {
     const client = new Client(socket, options);
     cleanups.push(() => client.close());

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: MIT
+// What reaches the log and the metrics of an application.
+import assert from "node:assert/strict";
+import { text } from "node:stream/consumers";
+import { setTimeout } from "node:timers/promises";
+import {
+    TOKEN, aborted, collectWarnings, connect, node, scriptedDaemon, start, startDaemon, test, until, withClock,
+} from "./harness.mjs";
+
+const LOST = "lock 'a' was lost (broken)";
+const OWN_ERROR = "throw new Error('own');";
+const PROGRAMS = {
+    "the callback throws its own error": [1, `await client.lock("a", async () => { await lose(); ${OWN_ERROR} });`],
+    "the lock is never released": [1, "await client.acquire('a'); await lose();"],
+    "the callback exits": [1, "await client.lock('a', async () => { await lose(); process.exit(); });"],
+    "lock() rejects with the loss": [0, "await client.lock('a', lose);"],
+    "the callback throws the loss":
+        [0, "await client.lock('a', async ({ signal }) => { await lose(); signal.throwIfAborted(); });"],
+    "extend() has rejected with the loss":
+        [0, `await client.lock("a", (lock) => lose().then(lock.extend).finally(() => { ${OWN_ERROR} }));`],
+    "release() rejects with the loss": [0, "const { release } = await client.acquire('a'); await lose().then(release)"],
+    "the signal has a listener": [0, "(await client.acquire('a')).signal.onabort = () => {}; await lose();"],
+    "the lock is detached": [0, "await client.acquire('a', { detached: true }); await lose();"],
+};
+
+for (const [situation, [nWarnings, program]] of Object.entries(PROGRAMS)) {
+    test(`a loss gives ${nWarnings ? "one" : "no"} warning if ${situation}`, async () => {
+        const child = start(node(`
+            const client = new redmutex.Client();
+            const lose = () => client.request("BREAK", ["a"]).then(() => client.exists("a")).then(console.log);
+            try { ${program} } catch {}`), (await startDaemon()).env, "pipe");
+        const warnings = (await text(child.stderr)).match(/(?<=RedmutexWarning: ).*/g) ?? [];
+        assert.deepEqual([await child.readLine(), ...warnings], ["false", ...Array(nWarnings).fill(LOST)]);
+    });
+}
+
+test("a program that keeps running is warned once", () => withClock(async (sleepFor) => {
+    const [client, warnings] = [connect((await startDaemon()).socket), collectWarnings()];
+    await assert.rejects(client.lock("a", async ({ signal }) => {
+        await client.request("BREAK", ["a"]);
+        await aborted(signal);
+        sleepFor(10_000);
+        await until(() => warnings.length);
+        throw new RangeError();
+    }), RangeError);
+    assert.deepEqual(warnings, [LOST]);
+}));
+
+test("an AbortError has the loss as its cause, and each further loss of lockAll() is reported", async () => {
+    const [client, warnings] = [connect((await startDaemon()).socket), collectWarnings()];
+    const lose = (name) => client.request("BREAK", [name]);
+    const work = ({ signal }) => Promise.all([setTimeout(600_000, 0, { signal }), lose("a")]);
+    await assert.rejects(client.lock("a", work), ({ name, cause }) => name === "AbortError" && cause.code === "lost");
+    await assert.rejects(client.lockAll(["b", "a"], () => Promise.all(["b", "a"].map(lose))), { message: /'b'/ });
+    assert.deepEqual(warnings, [LOST, LOST]);
+});
+
+test("a loss says what the daemon has seen", () => withClock(async (sleepFor) => {
+    const daemon = await scriptedDaemon();
+    const hold = () => daemon.client.lock("a", ({ signal }) => aborted(signal)).catch((error) => error.message);
+    const replaced = hold();
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    await daemon.send(`EVENT CAUSE a ${TOKEN} its%20key%20is%20gone\nEVENT LOST a ${TOKEN} replaced\n`);
+    assert.equal(await replaced, "lock 'a' was lost (replaced): its key is gone");
+    await daemon.expect(/^RELEASE/);
+
+    const expired = hold();
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    sleepFor(300_000);
+    (await daemon.expect(/^INFO/))("OK ttl=1 failure=Connection%20refused;%20hint:%20start%20it");
+    assert.equal(await expired, "lock 'a' was lost (expired): Connection refused");
+}));
