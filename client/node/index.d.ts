@@ -197,6 +197,26 @@ export function list(pattern?: string, options?: HostOptions): Promise<Info[]>;
  */
 export function queue(name: string, options?: HostOptions): Promise<Info[]>;
 
+/** Each attempt ends as "acquired", "busy" or "failed", and each acquired lock as "released" or "lost". */
+export interface LockEvent {
+    readonly type: "acquired" | "busy" | "failed" | "released" | "lost";
+    readonly name: string;
+    /** The time from the call until the lock was acquired, or until the attempt ended. */
+    readonly waited: number;
+    /** For "released" and "lost": how long the lock was held. */
+    readonly held?: number | undefined;
+    /** For "lost": the error's `reason`. */
+    readonly reason?: string | undefined;
+    /** For "busy", "failed" and "lost". */
+    readonly error?: unknown;
+}
+
+/**
+ * Listens to the diagnostics channel "redmutex:lock", which has the events of all clients in this thread.
+ * The listener's exceptions become warnings. Returns a function that unsubscribes.
+ */
+export function subscribe(listener: (event: LockEvent) => unknown): () => void;
+
 export interface ClientOptions {
     /** Instead of a socket: the URL of a Redis server, for which the client starts a private daemon. */
     url?: string | undefined;

@@ -3,6 +3,7 @@
 "use strict";
 
 const { Client } = require("./lib/client.js");
+const { subscribe } = require("./lib/events.js");
 const { RedmutexError } = require("./lib/protocol.js");
 
 /** @type {Client | undefined} */
@@ -48,4 +49,4 @@ const list = (pattern, options) => client().list(pattern, options);
 /** @type {typeof import("./index.js").queue} */
 const queue = (name, options) => client().queue(name, options);
 
-module.exports = { lock, lockAll, acquire, release, exists, setSlots, info, list, queue, Client, RedmutexError };
+module.exports = { lock, lockAll, acquire, release, exists, setSlots, info, list, queue, subscribe, Client, RedmutexError };

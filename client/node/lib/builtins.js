@@ -6,6 +6,7 @@ const { getBuiltinModule: get } = /** @type {{ getBuiltinModule?: (name: string)
 
 module.exports = {
     childProcess: get?.("node:child_process") ?? require("node:child_process"),
+    diagnosticsChannel: get?.("node:diagnostics_channel") ?? require("node:diagnostics_channel"),
     events: get?.("node:events") ?? require("node:events"),
     fs: get?.("node:fs") ?? require("node:fs"),
     net: get?.("node:net") ?? require("node:net"),

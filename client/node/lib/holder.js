@@ -6,6 +6,7 @@ const { Backlog } = require("./backlog.js");
 const { isMainThread } = require("./builtins.js").workerThreads;
 const { now } = require("./clock.js");
 const { addHeldLock, watchForDeadlock } = require("./deadlock.js");
+const { channel } = require("./events.js");
 const { describeBusy, toInfo } = require("./info.js");
 const { HeldLock, isRenewed } = require("./lock.js");
 const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
@@ -81,7 +82,13 @@ class Holder {
             }
             const lock = await this.#requestLock(name, options, start).finally(() => this.#backlog.leave(name));
             await lock.confirmGrant();
-            return lock.handle;
+            return lock.handOver(start);
+        } catch (error) {
+            if (channel.hasSubscribers) {
+                const type = hasCode(error, "already_locked") ? "busy" : "failed";
+                channel.publish({ type, name, waited: now() - start, error });
+            }
+            throw error;
         } finally {
             stopWatching?.();
         }

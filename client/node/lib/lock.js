@@ -5,6 +5,7 @@
 const { events } = require("./builtins.js");
 const { Call } = require("./call.js");
 const { RESOLUTION_MS, now } = require("./clock.js");
+const { channel } = require("./events.js");
 const { expectDelivery, isDelivered, markDelivered } = require("./losses.js");
 const { RedmutexError, formatRequest, hasCode } = require("./protocol.js");
 const { TICK_MS, alarm, keepAlive, sleep } = require("./time.js");
@@ -67,6 +68,9 @@ class HeldLock {
     /** What was left of the lease at the last answer. */
     #ttl = 0;
     #deadline = 0;
+    /** @type {number | undefined} When the program got the lock. Unset once its end has been published. */
+    #heldSince;
+    #waited = 0;
     #cancelAlarm = () => {};
     /** @type {Promise<void> | undefined} */
     #released;
@@ -128,6 +132,22 @@ class HeldLock {
         if (now() >= this.#deadline) {
             await keepAlive(this.#confirm());
         }
+    }
+
+    /**
+     * Returns the handle for the program.
+     * @param {number} start When the program asked for the lock.
+     */
+    handOver(start) {
+        this.#heldSince = now();
+        this.#waited = this.#heldSince - start;
+        if (channel.hasSubscribers) {
+            channel.publish({ type: "acquired", name: this.handle.name, waited: this.#waited });
+        }
+        if (this.#loss) {
+            this.#publishEnd();
+        }
+        return this.handle;
     }
 
     get isLossDelivered() {
@@ -214,6 +234,19 @@ class HeldLock {
     #forget() {
         this.#connection.locks.delete(this.#token);
         this.onDone();
+        this.#publishEnd();
+    }
+
+    #publishEnd() {
+        const since = this.#heldSince;
+        const error = this.#loss;
+        this.#heldSince = undefined;
+        // The release of a detached lock on another host looks like a loss.
+        if (channel.hasSubscribers && since !== undefined && !(error && this.detached)) {
+            const event = { name: this.handle.name, waited: this.#waited, held: now() - since };
+            const loss = error && { reason: error.reason, error };
+            channel.publish({ type: loss ? "lost" : "released", ...event, ...loss });
+        }
     }
 
     /** The lease has ended by the client's clock, which is a little ahead of the daemon's EVENT LOST. */

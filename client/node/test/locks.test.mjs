@@ -22,7 +22,7 @@ test("import and require give the same functions", () => {
     const required = createRequire(import.meta.url)(PACKAGE);
     assert.deepEqual(
         Object.keys(required),
-        ["lock", "lockAll", "acquire", "release", "exists", "setSlots", "info", "list", "queue",
+        ["lock", "lockAll", "acquire", "release", "exists", "setSlots", "info", "list", "queue", "subscribe",
             "Client", "RedmutexError"],
     );
     for (const [name, value] of Object.entries(required)) {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: MIT
 // What reaches the log and the metrics of an application.
 import assert from "node:assert/strict";
+import channels from "node:diagnostics_channel";
 import { text } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
+import { subscribe } from "../index.js";
 import {
     TOKEN, aborted, collectWarnings, connect, node, scriptedDaemon, start, startDaemon, test, until, withClock,
 } from "./harness.mjs";
@@ -70,3 +72,31 @@ test("a loss says what the daemon has seen", () => withClock(async (sleepFor) =>
     (await daemon.expect(/^INFO/))("OK ttl=1 failure=Connection%20refused;%20hint:%20start%20it");
     assert.equal(await expired, "lock 'a' was lost (expired): Connection refused");
 }));
+
+test("the channel has one event for each attempt, and one for each end of a lock", () => withClock(async (sleepFor) => {
+    const [client, events] = [connect((await startDaemon()).socket), []];
+    const minutes = (ms) => ms && Math.round(ms / 60_000);
+    const listener = ({ type, name, waited, held, reason, error }) =>
+        events.push([type, name, minutes(waited), minutes(held), reason ?? error?.code].join(" ").trim());
+    channels.subscribe("redmutex:lock", listener);
+    const first = await client.acquire("a");
+    await assert.rejects(client.acquire("a", { wait: 0 }));
+    await assert.rejects(client.acquire("b", { take: 2 }));
+    const second = assert.rejects(client.lock("a", () => client.request("BREAK", ["a"])));
+    sleepFor(120_000);
+    await Promise.all([first.release(), first.release(), second]);
+    channels.unsubscribe("redmutex:lock", listener);
+    assert.deepEqual(events.sort(), [
+        "acquired a 0", "acquired a 2", "busy a 0  already_locked", "failed b 0  unsupported", "lost a 2 0 broken",
+        "released a 0 2",
+    ]);
+}));
+
+test("the exception of a listener becomes a warning", async () => {
+    const [client, warnings] = [connect((await startDaemon()).socket), collectWarnings()];
+    const subscriptions = [subscribe(() => JSON.parse("{")), subscribe(async () => JSON.parse("{"))];
+    assert.equal(await client.lock("a", () => "done"), "done");
+    subscriptions.forEach((unsubscribe) => unsubscribe());
+    await client.lock("a", () => undefined);
+    assert.deepEqual(warnings.map((message) => message.includes("SyntaxError")), [true, true, true, true]);
+});
