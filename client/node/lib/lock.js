@@ -18,7 +18,7 @@ const GRACE_MS = 1000; // how long the daemon has to confirm a lease that ended 
 const RETRY_MS = 100;
 const MAX_NOTICE_MS = 5000; // EVENT EXPIRING comes this long before a lease ends, or a third of the lease if less
 const SILENCE_MS = 100; // how long the daemon has to answer while the lease lasts
-const OPTIONAL = ["rest"]; // the options that RELEASE can do without
+const OPTIONAL = ["rest", "lost"]; // the options that RELEASE can do without
 const UNANSWERED = Symbol("unanswered");
 const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
 
@@ -399,7 +399,7 @@ class HeldLock {
      */
     async #sendRelease(options, withinLease) {
         const patience = this.#survivesDisconnect ? Infinity : 0;
-        const line = this.#format("RELEASE", options);
+        const line = this.#format("RELEASE", { ...options, lost: this.#loss && "yes" });
         const request = { call: new Call(), patience, background: this.#loss !== undefined, optional: OPTIONAL };
         for (;;) {
             try {
