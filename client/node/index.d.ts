@@ -255,7 +255,7 @@ export class Client {
     queue(name: string, options?: HostOptions): Promise<Info[]>;
     /** Sends a raw protocol request, such as `request("INFO", ["build"])`. The first argument is the lock name. */
     request(verb: string, words?: readonly string[], options?: Record<string, string | number>): Promise<Reply>;
-    /** Cancels pending waits, aborts the signals of all locks, releases those that are not detached, and disconnects. */
+    /** Cancels pending waits, aborts all signals, releases the locks that are not detached, and disconnects. */
     close(): Promise<void>;
 }
 

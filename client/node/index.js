@@ -49,4 +49,6 @@ const list = (pattern, options) => client().list(pattern, options);
 /** @type {typeof import("./index.js").queue} */
 const queue = (name, options) => client().queue(name, options);
 
-module.exports = { lock, lockAll, acquire, release, exists, setSlots, info, list, queue, subscribe, Client, RedmutexError };
+module.exports = {
+    lock, lockAll, acquire, release, exists, setSlots, info, list, queue, subscribe, Client, RedmutexError,
+};

@@ -9,7 +9,8 @@ const { mergeWaiters, toInfo, toInfos } = require("./info.js");
 const { RedmutexError, formatRequest } = require("./protocol.js");
 const { Session } = require("./session.js");
 
-/** @import { Client as PublicClient, ClientOptions, Info, LockAllCallback, LockCallback, LockOptions } from "../index.js" */
+/** @import { Client as PublicClient, ClientOptions, Info } from "../index.js" */
+/** @import { LockAllCallback, LockCallback, LockOptions } from "../index.js" */
 
 const SERVICE_SOCKET = "/run/redmutexd/redmutexd.sock";
 

@@ -60,7 +60,8 @@ class Holder {
         this.session = session;
         const { urlDaemon } = session;
         if (urlDaemon && process.pid === 1) {
-            this.#releaseAtExit = () => this.#locks.forEach((lock) => lock.detached || urlDaemon.releaseSync(lock.handle));
+            this.#releaseAtExit = () =>
+                this.#locks.forEach((lock) => lock.detached || urlDaemon.releaseSync(lock.handle));
             process.on("exit", this.#releaseAtExit);
         }
         // A worker thread can end long before its process, and its locks must end with it.

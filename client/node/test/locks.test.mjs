@@ -438,12 +438,13 @@ test("the client forgets a lost lock that the program never releases", async () 
     const [program, ...args] = node(`
         const client = new redmutex.Client();
         const lock = new WeakRef(await client.acquire("a"));
+        lock.deref().signal.onabort = () => {}; // or the lock is kept for its warning
         await client.request("BREAK", ["a"]);
         await client.exists("a");
         await new Promise(setImmediate);
         gc();
         console.log(lock.deref());`);
-    const child = start([program, "--expose-gc", "--no-warnings", ...args], (await startDaemon()).env);
+    const child = start([program, "--expose-gc", ...args], (await startDaemon()).env);
     assert.equal(await child.readLine(), "undefined");
 });
 
