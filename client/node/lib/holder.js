@@ -14,6 +14,8 @@ const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = req
 /** @import { LockOptions } from "../index.js" */
 /** @import { Options } from "./protocol.js" */
 
+const NO_LOCK = " instead of a lock"; // the key holds other data; the phrase never changes
+
 /** The options that ACQUIRE can do without. */
 const OPTIONAL = ["stoppable", "since", "id", "parent", "nest"];
 
@@ -129,7 +131,7 @@ class Holder {
         const line = formatRequest("INFO", [name]);
         const reply = await this.session.call(() => line, (answer) => answer, { signal, patience: 0 })
             .catch(() => undefined);
-        const description = reply && describeBusy(toInfo(name, reply));
+        const description = reply && !refusal.message.includes(NO_LOCK) ? describeBusy(toInfo(name, reply)) : undefined;
         return new RedmutexError("already_locked", description ?? `cannot lock '${name}': ${refusal.message}`);
     }
 

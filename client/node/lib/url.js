@@ -7,6 +7,7 @@ const { runProgram, runProgramSync } = require("./program.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
 const { warn } = require("./warning.js");
 
+const EXIT_USAGE = 64;
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
 const RELEASE_TIMEOUT_MS = 5000;
 
@@ -36,7 +37,7 @@ class UrlDaemon {
     }
 
     async #findSocket() {
-        const { failure, program, stdout } = await runProgram(["url-socket"], this.#url);
+        const { failure, program, status, stdout, stderr } = await runProgram(["url-socket"], this.#url);
         if (failure) {
             throw new RedmutexError("connect", `cannot start a daemon for the URL: ${failure}`);
         }
@@ -49,8 +50,8 @@ class UrlDaemon {
             }
             warn(text);
         }
-        const hint = "a URL requires redmutex 0.6.0 or later";
-        throw new RedmutexError("connect", `'${program} url-socket' failed\nhint: ${hint}`);
+        const why = status === EXIT_USAGE ? "\nhint: a URL requires redmutex 0.6.0 or later" : stderr && `: ${stderr}`;
+        throw new RedmutexError("connect", `'${program} url-socket' exited with status ${status}${why.trimEnd()}`);
     }
 }
 

@@ -255,7 +255,8 @@ test("a request that is too long does not cost the connection", async () => {
 });
 
 test("a missing daemon is reported with its path", async () => {
-    await assert.rejects(connect("/nonexistent/sock").exists("a"), { code: "connect", message: /\/nonexistent\/sock/ });
+    const message = /\/nonexistent\/sock\nhint: set REDMUTEX_URL /;
+    await assert.rejects(connect("/nonexistent/sock").exists("a"), { code: "connect", message });
 });
 
 test("an aborted wait rejects with the signal's reason and leaves the queue", async () => {
