@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
-// Finds the user's daemon, and starts it if necessary. Node.js can't reach its abstract socket, so this uses the file.
+// Finds the user daemon, and starts it if necessary. Node.js can't reach its abstract socket, so this uses the file.
 "use strict";
 
-const { fs } = require("./builtins.js");
+const { fs, path } = require("./builtins.js");
 const { Connection } = require("./connection.js");
 const { runProgram } = require("./program.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
@@ -26,6 +26,25 @@ async function ensureDaemon() {
         warn(text);
     }
     return failure;
+}
+
+/** The daemon's socket files, as the command finds them. */
+async function askForSockets() {
+    const { stdout } = await runProgram(["--user", "status", "--json"]);
+    try {
+        return /** @type {string[]} */ (JSON.parse(stdout).sockets.filter(path.isAbsolute));
+    } catch {
+        return []; // the daemon has exited meanwhile
+    }
+}
+
+/** The effective uid, as the kernel knows it. Under fakeroot(1), geteuid() returns 0. */
+function kernelUid() {
+    try {
+        return Number(/^Uid:\s+\d+\s+(\d+)/m.exec(fs.readFileSync("/proc/self/status", "latin1"))?.[1]);
+    } catch {
+        return process.geteuid?.() ?? -1;
+    }
 }
 
 /**
@@ -58,15 +77,14 @@ function isPrivate(directory, uid) {
 }
 
 /**
- * Resolves to undefined if no daemon listens in the directory, or in the one that it uses if that name is taken.
- * @param {string} directory
+ * Resolves to undefined if no daemon of this user listens on any of the sockets.
+ * @param {string[]} sockets
  * @param {number} uid
  */
-async function tryConnect(directory, uid) {
-    const directories = [directory, directory.replace("redmutexd", "redmutexd2")];
-    for (const each of directories.filter((each) => isPrivate(each, uid))) {
+async function tryConnect(sockets, uid) {
+    for (const socket of sockets.filter((each) => isPrivate(path.dirname(each), uid))) {
         try {
-            return await Connection.open(`${each}/redmutexd.sock`);
+            return await Connection.open(socket);
         } catch (error) {
             if (!hasCode(error, "connect")) {
                 throw error;
@@ -78,13 +96,15 @@ async function tryConnect(directory, uid) {
 
 /** @param {boolean} reconnecting True skips the command's checks if a daemon runs: a holder must not be refused. */
 async function connectToUserDaemon(reconnecting) {
-    const uid = process.geteuid?.() ?? -1;
+    const uid = kernelUid();
     const directory = `/tmp/redmutexd-${outerUid(uid)}`;
-    let connection = reconnecting ? await tryConnect(directory, uid) : undefined;
+    const usual = `${directory}/redmutexd.sock`;
+    const find = async () => await tryConnect([usual], uid) ?? tryConnect(await askForSockets(), uid);
+    let connection = reconnecting ? await find() : undefined;
     let failure;
     for (let attempt = 0; !connection && !failure && attempt < START_ATTEMPTS; attempt++) {
         failure = await ensureDaemon();
-        connection = await tryConnect(directory, uid);
+        connection = await find();
     }
     if (connection) {
         return connection;
@@ -94,10 +114,10 @@ async function connectToUserDaemon(reconnecting) {
         throw new RedmutexError("denied", message);
     }
     if (failure) {
-        throw new RedmutexError("connect", `cannot start your redmutexd: ${failure}`);
+        throw new RedmutexError("connect", `cannot start the user daemon: ${failure}`);
     }
     const hint = "see 'redmutex --user status'";
-    throw new RedmutexError("connect", `cannot reach your redmutexd at ${directory}/redmutexd.sock\nhint: ${hint}`);
+    throw new RedmutexError("connect", `cannot reach the user daemon at ${usual}\nhint: ${hint}`);
 }
 
 module.exports = { connectToUserDaemon };

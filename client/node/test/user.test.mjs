@@ -23,7 +23,7 @@ test("without the command and without a daemon, the error says what to install",
         return context.skip("redmutex is installed on this machine");
     }
     const child = start(node(TRY_LOCK), { ...USER, PATH: "" });
-    assert.equal(await child.readLine(), "connect cannot start your redmutexd: 'redmutex' is not in PATH");
+    assert.equal(await child.readLine(), "connect cannot start the user daemon: 'redmutex' is not in PATH");
 });
 
 test("an error in the configuration is reported in the command's words", async () => {
