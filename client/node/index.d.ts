@@ -218,7 +218,9 @@ export interface LockEvent {
 export function subscribe(listener: (event: LockEvent) => unknown): () => void;
 
 export interface ClientOptions {
-    /** Instead of a socket: the URL of a Redis server, for which the client starts a private daemon. */
+    /** The path of a daemon's socket, or "user" for the user daemon. */
+    socket?: string | undefined;
+    /** Instead of a socket: the URL of a Redis server, for which the client starts a daemon. */
     url?: string | undefined;
     /** How long to wait for a reply, on top of a request's own `wait`. Default: 10000. */
     timeout?: number | undefined;
@@ -238,7 +240,7 @@ export interface Reply extends Line {
 
 /** A connection to one daemon, opened on first use. The module-level functions share one client. */
 export class Client {
-    /** Without `url`, this uses REDMUTEX_URL if that is set, then REDMUTEX_SOCKET, and then the system service. */
+    /** Without `socket` or `url`, this uses REDMUTEX_URL, then REDMUTEX_SOCKET, and then the system service. */
     constructor(options?: ClientOptions);
     /** @param socket A path, or "user" for the per-user daemon. */
     constructor(socket?: string, options?: ClientOptions);

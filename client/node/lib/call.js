@@ -12,6 +12,11 @@ class Call {
     /** @type {(() => void) | undefined} Cancels the latest attempt, if it is still open. */
     onCancel;
 
+    /** @param {number} deadline Until when the request may wait for its lock. */
+    constructor(deadline = 0) {
+        this.deadline = deadline;
+    }
+
     cancel() {
         this.cancelled = true;
         this.onCancel?.();

@@ -4,6 +4,7 @@
 
 const { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, optionsAndCallback } = require("./arguments.js");
 const { acquireAll, runBlock } = require("./block.js");
+const { chooseEndpoint } = require("./endpoint.js");
 const { Holder } = require("./holder.js");
 const { mergeWaiters, toInfo, toInfos } = require("./info.js");
 const { RedmutexError, formatRequest } = require("./protocol.js");
@@ -11,22 +12,6 @@ const { Session } = require("./session.js");
 
 /** @import { Client as PublicClient, ClientOptions, Info } from "../index.js" */
 /** @import { LockAllCallback, LockCallback, LockOptions } from "../index.js" */
-
-const SERVICE_SOCKET = "/run/redmutexd/redmutexd.sock";
-
-/**
- * The arguments come first, then REDMUTEX_URL, then REDMUTEX_SOCKET.
- * @param {string | undefined} socket
- * @param {string | undefined} url
- */
-function chooseDaemon(socket, url) {
-    if (socket && url !== undefined) {
-        throw new RedmutexError("invalid", "a socket and a url cannot be used together");
-    }
-    url ??= socket ? undefined : process.env.REDMUTEX_URL;
-    socket ||= process.env.REDMUTEX_SOCKET || SERVICE_SOCKET;
-    return { socket: url ?? socket, isUrl: url !== undefined || socket.includes("://") };
-}
 
 /** @implements {PublicClient} */
 class Client {
@@ -43,9 +28,13 @@ class Client {
         if (socket !== undefined && typeof socket !== "string") {
             throw new RedmutexError("invalid", 'the socket must be a path or "user"');
         }
-        checkOptions(options === undefined ? {} : options, { url: TEXT, timeout: TIME, reconnect: TIME });
-        const { url, timeout = 10_000, reconnect = 5000 } = options ?? {};
-        this.#holder = new Holder(new Session(chooseDaemon(socket, url), timeout, reconnect));
+        options = options === undefined ? {} : options;
+        checkOptions(options, { socket: TEXT, url: TEXT, timeout: TIME, reconnect: TIME });
+        if (socket && options.socket) {
+            throw new RedmutexError("invalid", "the socket is given twice");
+        }
+        const { timeout = 10_000, reconnect = 5000 } = options;
+        this.#holder = new Holder(new Session(chooseEndpoint(socket || options.socket, options), timeout, reconnect));
     }
 
     /**
@@ -158,7 +147,7 @@ class Client {
      * The daemon of a URL serves only one container or unit, which is too narrow a default.
      * @param {import("../index.js").HostOptions} options
      */
-    #allHosts({ allHosts = this.#holder.session.urlDaemon !== undefined }) {
+    #allHosts({ allHosts = this.#holder.session.endpoint.kind !== "socket" }) {
         return allHosts;
     }
 

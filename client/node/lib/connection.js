@@ -14,6 +14,8 @@ const { warn } = require("./warning.js");
 /** @typedef {Reply & { connection: Connection, sentAt: number }} Answer */
 /**
  * @typedef {object} Listener
+ * @property {string} name
+ * @property {boolean} detached
  * @property {(detail: string) => void} onCause
  * @property {(reason: string) => void} onLost
  * @property {(left: number) => void} onExpiring
@@ -25,12 +27,22 @@ const { warn } = require("./warning.js");
  * @property {(event: string, listener: (text: string) => void) => unknown} on
  * @property {(text: string, encoding: "latin1", done: (error?: Error | null) => void) => unknown} write
  * @property {() => unknown} destroy
+ * @property {{ fd?: number }} [_handle] A private interface of Node.js.
+ */
+/**
+ * What is needed to continue a connection without the event loop.
+ * @typedef {object} Remains
+ * @property {number} fd
+ * @property {string} input The start of the next line.
+ * @property {string} output The unsent requests, other than ACQUIRE.
+ * @property {Map<number, string | undefined>} waiters The encoded name of each open ACQUIRE, by tag.
+ * @property {() => void} hangUp
  */
 /**
  * @typedef {object} Request
  * @property {number} tag
  * @property {Call | undefined} call
- * @property {boolean} isList
+ * @property {string} line
  * @property {Line[]} items
  * @property {(reply: Line) => void} resolve
  * @property {(error: unknown) => void} reject
@@ -46,6 +58,8 @@ class Connection {
     #output = "";
     #lastTag = 0;
     #hasSentJob = false;
+    /** True after a failure, a loss or a hold: the daemon finishes the cleanup or the history after it has replied. */
+    #hasLeftWork = false;
     /** The requests up to this tag have reached the daemon's socket. */
     #lastWritten = 0;
     /** @type {Map<string, Request>} */
@@ -54,6 +68,7 @@ class Connection {
     #error;
     /** @type {Map<string, Listener>} By token. */
     locks = new Map();
+    onClose = () => {};
 
     /**
      * @param {string} path
@@ -85,11 +100,12 @@ class Connection {
             const message = `cannot connect to ${path}: ${denied ? "permission denied" : code}`;
             throw new RedmutexError(denied ? "denied" : "connect", message, { cause });
         }
-        return new Connection(socket.setEncoding("latin1").unref());
+        return new Connection(socket.setEncoding("latin1").unref(), path);
     }
 
     /** @param {Stream} socket */
-    constructor(socket) {
+    constructor(socket, path = "") {
+        this.path = path;
         this.#socket = socket;
         socket.on("data", (text) => this.#read(text));
         socket.on("error", () => this.close());
@@ -98,6 +114,23 @@ class Connection {
 
     get closed() {
         return this.#error !== undefined;
+    }
+
+    /** True if the daemon has nothing left to do for this connection. */
+    get isSettled() {
+        return !this.#hasLeftWork && this.locks.size === 0 && this.#requests.size === 0;
+    }
+
+    /** @returns {Remains} */
+    remains() {
+        const waiters = [...this.#requests.values()].filter(({ line }) => line.startsWith("ACQUIRE "));
+        return {
+            fd: this.#socket._handle?.fd ?? -1,
+            input: this.#input,
+            output: `\n${this.#output.replace(/^\S+ ACQUIRE .*\n/gm, "")}`, // the last write may have been partial
+            waiters: new Map(waiters.map(({ tag, line }) => [tag, line.split(" ")[1]])),
+            hangUp: () => this.#socket.destroy(),
+        };
     }
 
     /**
@@ -125,7 +158,7 @@ class Connection {
             this.#requests.set(`@${tag}`, {
                 tag,
                 call,
-                isList: line.startsWith("LIST"),
+                line,
                 items,
                 resolve: ({ words, options }) => resolve(accept({ words, options, items, connection: this, sentAt })),
                 reject,
@@ -143,6 +176,7 @@ class Connection {
         }
         this.#error = error;
         this.#socket.destroy();
+        this.onClose();
         this.locks.forEach((lock) => lock.onClose());
         for (const { tag, call, reject } of this.#requests.values()) {
             if (call) {
@@ -211,6 +245,7 @@ class Connection {
         const request = this.#requests.get(first);
         if (first === "EVENT" && kind === "LOST") {
             const [, token = "", reason = "unknown"] = rest;
+            this.#hasLeftWork = true;
             this.locks.get(token)?.onLost(reason);
         } else if (first === "EVENT" && kind === "CAUSE") {
             const [, token = "", text = ""] = rest;
@@ -219,8 +254,8 @@ class Connection {
             const [, token = "", left] = rest;
             this.locks.get(token)?.onExpiring(Number(left));
         } else if (first === "EVENT" && kind === "SCANNING") {
-            for (const { call, isList } of this.#requests.values()) {
-                if (call && isList) {
+            for (const { call, line } of this.#requests.values()) {
+                if (call && line.startsWith("LIST")) {
                     call.hasProgressed = true;
                 }
             }
@@ -233,6 +268,7 @@ class Connection {
             request.items.push(parseLine(rest));
         } else if (request) {
             this.#requests.delete(first);
+            this.#hasLeftWork ||= kind !== "OK" || / (hold|lost)=/.test(request.line);
             if (kind === "OK") {
                 request.resolve(parseLine(rest));
             } else {

@@ -7,6 +7,7 @@ const { isMainThread } = require("./builtins.js").workerThreads;
 const { now } = require("./clock.js");
 const { addHeldLock, watchForDeadlock } = require("./deadlock.js");
 const { channel } = require("./events.js");
+const { sayGoodbye } = require("./goodbye.js");
 const { describeBusy, toInfo } = require("./info.js");
 const { HeldLock, isRenewed } = require("./lock.js");
 const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
@@ -54,20 +55,12 @@ class Holder {
     #locks = new Map();
     /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
     #ownedByProcess;
-    /** When pid 1 exits, the kernel kills a private daemon before that could release the locks. */
-    #releaseAtExit = () => {};
 
     /** @param {import("./session.js").Session} session */
     constructor(session) {
         this.session = session;
-        const { urlDaemon } = session;
-        if (urlDaemon && process.pid === 1) {
-            this.#releaseAtExit = () =>
-                this.#locks.forEach((lock) => lock.detached || urlDaemon.releaseSync(lock.handle));
-            process.on("exit", this.#releaseAtExit);
-        }
         // A worker thread can end long before its process, and its locks must end with it.
-        this.#ownedByProcess = isMainThread && session.reconnect > 0 && !urlDaemon;
+        this.#ownedByProcess = isMainThread && session.reconnect > 0 && session.endpoint.kind === "socket";
     }
 
     /**
@@ -77,7 +70,7 @@ class Holder {
     async acquire(name, options) {
         const { wait = Infinity, signal, priority, newest } = options;
         const start = now();
-        const stopWatching = wait > 0 ? watchForDeadlock(this.session.socket, name) : undefined;
+        const stopWatching = wait > 0 ? watchForDeadlock(this.session.endpoint.address, name) : undefined;
         try {
             const turn = this.#backlog.enter(name, start + wait, signal, wait > 0 && !priority && !newest);
             if (turn) {
@@ -117,7 +110,7 @@ class Holder {
         this.session.refuseCalls();
         await this.session.flush(); // a grant may have crossed the cancellation
         await Promise.allSettled([...this.#locks.values()].map((lock) => lock.revoke()));
-        process.off("exit", this.#releaseAtExit);
+        await sayGoodbye(this.session.connection);
         await this.session.disconnect();
     }
 
@@ -169,7 +162,7 @@ class Holder {
             lock.onDone = () => this.#locks.delete(lock.handle.token);
             if (!detached) {
                 this.#ownedByProcess &&= ownedByProcess;
-                lock.onEnd = addHeldLock(this.session.socket, name);
+                lock.onEnd = addHeldLock(this.session.endpoint.address, name);
             }
             return lock;
         };

@@ -216,6 +216,8 @@ class HeldLock {
     #listen(connection) {
         this.#connection = connection;
         connection.locks.set(this.#token, {
+            name: this.handle.name,
+            detached: this.detached,
             onCause: (detail) => (this.#detail = detail),
             onLost: (reason) => this.lose(reason),
             onExpiring: (left) => this.#warn("daemon", left),

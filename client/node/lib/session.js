@@ -5,13 +5,11 @@
 const { fs } = require("./builtins.js");
 const { Call, onAbort } = require("./call.js");
 const { now } = require("./clock.js");
-const { Connection } = require("./connection.js");
+const { Connector } = require("./connector.js");
 const { RedmutexError, hasCode, unknownOption, withoutOption } = require("./protocol.js");
 const { alarm, keepAlive, sleep } = require("./time.js");
-const { UrlDaemon } = require("./url.js");
-const { connectToUserDaemon } = require("./user.js");
 
-/** @import { Answer } from "./connection.js" */
+/** @import { Answer, Connection } from "./connection.js" */
 
 // A restarted daemon restores the order of waiters during its first seconds, so retries are quick for that long.
 const QUICK_RETRIES_MS = 15_000;
@@ -19,25 +17,27 @@ const QUICK_RETRY_MS = 50;
 const SLOW_RETRY_MS = 1000;
 
 class Session {
-    /** @type {Connection | undefined} The latest connection, which may have ended. */
-    #connection;
-    /** @type {Promise<Connection> | undefined} */
-    #connecting;
+    #connector;
     /** @type {Set<(reason: unknown) => void>} The functions that abort the open calls. */
     #calls = new Set();
     /** @type {RedmutexError | undefined} */
     #closed;
 
     /**
-     * @param {{ socket: string, isUrl: boolean }} daemon `socket` is a path, "user", or a URL.
+     * @param {import("./endpoint.js").Endpoint} endpoint
      * @param {number} timeout
      * @param {number} reconnect
      */
-    constructor({ socket, isUrl }, timeout, reconnect) {
-        this.socket = socket;
-        this.urlDaemon = isUrl ? new UrlDaemon(socket) : undefined;
+    constructor(endpoint, timeout, reconnect) {
+        this.#connector = new Connector(endpoint);
+        this.endpoint = endpoint;
         this.timeout = timeout;
         this.reconnect = reconnect;
+    }
+
+    /** The latest connection, which may have ended. */
+    get connection() {
+        return this.#connector.connection;
     }
 
     /**
@@ -45,22 +45,22 @@ class Session {
      * @template T
      * @param {(connection: Connection) => string} format Returns the line for each attempt.
      * @param {(answer: Answer) => T} accept
-     * @param {object} [options]
-     * @param {Call} [options.call]
+     * @param {object} options
+     * @param {Call} options.call
      * @param {number} [options.patience] How long to wait for the next daemon.
      * @param {boolean} [options.background] The program has not asked for this, so it must not start a stopped service.
      * @param {string[]} [options.optional] The options to leave out if the daemon does not know them.
      * @returns {Promise<T>}
      */
-    async request(format, accept, { call, patience = this.reconnect, background = false, optional } = {}) {
+    async request(format, accept, { call, patience = this.reconnect, background = false, optional }) {
         /** @type {string[]} */
         let refused = [];
         let downSince;
-        while (!call?.cancelled) {
+        while (!call.cancelled) {
             const start = now();
             try {
-                const connection = this.#usableConnection() ?? await this.#connect(background);
-                if (call?.cancelled) {
+                const connection = this.#usableConnection() ?? await this.#connect(call, background);
+                if (call.cancelled) {
                     break;
                 }
                 return await connection.request(refused.reduce(withoutOption, format(connection)), accept, call);
@@ -75,7 +75,7 @@ class Session {
                 if (downSince === undefined || (now() - start > SLOW_RETRY_MS && !hasCode(error, "connect"))) {
                     downSince = now();
                 }
-                const restarting = this.#connection && hasCode(error, "closed", "connect", "shutting_down");
+                const restarting = this.connection && hasCode(error, "closed", "connect", "shutting_down");
                 if (!restarting || now() - downSince >= patience) {
                     throw error;
                 }
@@ -104,7 +104,7 @@ class Session {
                 throw this.#closed;
             }
             signal?.throwIfAborted();
-            const call = new Call();
+            const call = new Call(now() + wait);
             // Send first, so that the daemon works while the rest is set up.
             const answered = this.request(format, accept, { call, patience, optional });
             const end = () => {
@@ -119,14 +119,14 @@ class Session {
                 reject(reason);
             };
             const timeOut = () => {
-                if (call.hasProgressed) {
+                if (call.hasProgressed || this.#connector.isLoggingIn) {
                     call.hasProgressed = false;
                     cancelAlarm = alarm(now() + this.timeout, timeOut, this.timeout);
                 } else {
                     abort(new RedmutexError("timed_out", "timed out waiting for redmutexd"));
                 }
             };
-            let cancelAlarm = alarm(now() + wait + this.timeout, timeOut, this.timeout);
+            let cancelAlarm = alarm(call.deadline + this.timeout, timeOut, this.timeout);
             const stopListening = signal && onAbort(signal, abort);
             this.#calls.add(abort);
 
@@ -159,34 +159,28 @@ class Session {
 
     /** Waits until the daemon has answered everything that it can answer at once. */
     async flush() {
-        const ping = this.#connection?.request("PING", () => undefined).catch(() => undefined);
+        const ping = this.connection?.request("PING", () => undefined).catch(() => undefined);
         await keepAlive(ping && this.within(ping, undefined));
     }
 
-    async disconnect() {
-        await this.#connecting?.catch(() => undefined);
-        this.#connection?.close();
+    disconnect() {
+        return this.#connector.disconnect();
     }
 
     /** The latest connection, unless it has ended and may be replaced. */
     #usableConnection() {
-        return this.#connection?.closed && this.reconnect !== 0 ? undefined : this.#connection;
+        return this.connection?.closed && this.reconnect !== 0 ? undefined : this.connection;
     }
 
-    /** @param {boolean} background */
-    async #connect(background) {
-        if (process.platform !== "linux") {
-            throw new RedmutexError("unsupported", `redmutex runs only on Linux, not on ${process.platform}`);
-        }
-        if (background && fs.existsSync(`${this.socket}.stopped`)) {
+    /**
+     * @param {Call} call
+     * @param {boolean} background
+     */
+    #connect(call, background) {
+        if (background && this.endpoint.kind === "socket" && fs.existsSync(`${this.endpoint.address}.stopped`)) {
             throw new RedmutexError("connect", "redmutexd was stopped");
         }
-        const open = () =>
-            this.socket === "user" ? connectToUserDaemon(!!this.#connection) : Connection.open(this.socket);
-        this.#connecting ??= (this.urlDaemon?.connect() ?? open())
-            .then((connection) => (this.#connection = connection))
-            .finally(() => (this.#connecting = undefined));
-        return this.#connecting;
+        return this.#connector.connect(call);
     }
 }
 

@@ -244,7 +244,7 @@ test("invalid arguments are rejected before anything is sent", async () => {
     }
     await assert.rejects(client.lock("a", { wait: 0 }), { code: "invalid", message: /requires a callback/ });
     await assert.rejects(client.lock("a", () => 0, { wait: 0 }), { code: "invalid", message: /before the callback/ });
-    assert.throws(() => new redmutex.Client({ socket: "user" }), { code: "invalid" });
+    assert.throws(() => new redmutex.Client("/a", { socket: "user" }), { code: "invalid" });
 });
 
 test("a request that is too long does not cost the connection", async () => {
