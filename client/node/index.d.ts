@@ -220,7 +220,7 @@ export function subscribe(listener: (event: LockEvent) => unknown): () => void;
 export interface ClientOptions {
     /** The path of a daemon's socket, or "user" for the user daemon. */
     socket?: string | undefined;
-    /** Instead of a socket: the URL of a Redis server, for which the client starts a daemon. */
+    /** Instead of a socket: the URL of a Redis server, or "memory://" for locks inside this process. */
     url?: string | undefined;
     /** How long to wait for a reply, on top of a request's own `wait`. Default: 10000. */
     timeout?: number | undefined;

@@ -10,4 +10,6 @@ EXTRA_DIST += \
 	client/node/package-lock.json \
 	client/node/package.json \
 	client/node/test \
+	client/node/testing.d.ts \
+	client/node/testing.js \
 	client/node/tsconfig.json

@@ -4,18 +4,21 @@
 
 const { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, optionsAndCallback } = require("./arguments.js");
 const { acquireAll, runBlock } = require("./block.js");
-const { chooseEndpoint } = require("./endpoint.js");
+const { chooseEndpoint, memoryEndpoint } = require("./endpoint.js");
 const { Holder } = require("./holder.js");
 const { mergeWaiters, toInfo, toInfos } = require("./info.js");
 const { RedmutexError, formatRequest } = require("./protocol.js");
 const { Session } = require("./session.js");
+const { shared } = require("./shared.js");
 
 /** @import { Client as PublicClient, ClientOptions, Info } from "../index.js" */
 /** @import { LockAllCallback, LockCallback, LockOptions } from "../index.js" */
 
 /** @implements {PublicClient} */
 class Client {
-    #holder;
+    #ownHolder;
+    /** @type {WeakMap<import("./shared.js").TestBroker, Holder>} */
+    #testHolders = new WeakMap();
 
     /**
      * @param {string | ClientOptions} [socket]
@@ -34,7 +37,8 @@ class Client {
             throw new RedmutexError("invalid", "the socket is given twice");
         }
         const { timeout = 10_000, reconnect = 5000 } = options;
-        this.#holder = new Holder(new Session(chooseEndpoint(socket || options.socket, options), timeout, reconnect));
+        const endpoint = chooseEndpoint(socket || options.socket, options);
+        this.#ownHolder = new Holder(new Session(endpoint, timeout, reconnect));
     }
 
     /**
@@ -140,7 +144,20 @@ class Client {
     }
 
     async close() {
-        await this.#holder.close();
+        await Promise.all([...new Set([this.#holder, this.#ownHolder])].map((holder) => holder.close()));
+    }
+
+    /** While a test has its own broker, every client that is not closed uses that broker. */
+    get #holder() {
+        const { testBroker } = shared;
+        const { isClosed, timeout } = this.#ownHolder.session;
+        if (!testBroker || isClosed) {
+            return this.#ownHolder;
+        }
+        const holder = this.#testHolders.get(testBroker) ??
+            new Holder(new Session(memoryEndpoint(testBroker.connect), timeout, 0));
+        this.#testHolders.set(testBroker, holder);
+        return holder;
     }
 
     /**

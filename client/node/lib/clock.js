@@ -24,8 +24,8 @@ function checkOffset() {
     const wall = Date.now();
     checkedAt = monotonic();
 
-    // Bun, Deno, and Node.js without /proc/uptime report whole seconds.
-    const tolerance = Number.isInteger(uptime) ? 1000 : RESOLUTION_MS;
+    // Bun, Deno, and Node.js without /proc/uptime report whole seconds. Windows counts in ticks of 16 ms.
+    const tolerance = Number.isInteger(uptime) || process.platform !== "linux" ? 1000 : RESOLUTION_MS;
     const [lowest, highest] = [uptime * 1000 - checkedAt - tolerance, uptime * 1000 - before + tolerance];
     const jump = wall - checkedAt - wallOffset;
     const guesses = jump > RESOLUTION_MS ? [offset + jump, offset] : [offset];

@@ -16,7 +16,7 @@ const { warn } = require("./warning.js");
  */
 /**
  * @typedef {object} Endpoint
- * @property {"socket" | "url"} kind
+ * @property {"socket" | "url" | "memory"} kind
  * @property {string} address A path, "user", or a URL, which may contain a password.
  * @property {(attempt: Attempt) => Promise<Connection>} open
  */
@@ -27,9 +27,17 @@ let hasWarnedOfUrl = false;
 
 function requireLinux() {
     if (process.platform !== "linux") {
-        throw new RedmutexError("unsupported", `redmutex runs only on Linux, not on ${process.platform}`);
+        const hint = "for tests and development, set REDMUTEX_URL=memory://; for real locks, use WSL or a container";
+        throw new RedmutexError("unsupported", `real locks require Linux, not ${process.platform}\nhint: ${hint}`);
     }
 }
+
+/**
+ * @param {() => import("./connection.js").Stream} connect
+ * @returns {Endpoint}
+ */
+const memoryEndpoint = (connect) =>
+    ({ kind: "memory", address: "memory://", open: async () => new Connection(connect()) });
 
 /**
  * @param {string} url
@@ -73,9 +81,12 @@ function chooseEndpoint(socket, options) {
         throw new RedmutexError("invalid", "a socket and a url cannot be used together");
     }
     const url = options.url ?? (socket ? undefined : process.env.REDMUTEX_URL);
-    const path = socket || process.env.REDMUTEX_SOCKET || SERVICE_SOCKET;
-    const isUrl = url !== undefined || path.includes("://");
-    return isUrl ? urlEndpoint(url ?? path) : socketEndpoint(path, !socket && "url" in options);
+    const address = url ?? (socket || process.env.REDMUTEX_SOCKET || SERVICE_SOCKET);
+    if (/^\s*memory:\/\//i.test(address)) {
+        return memoryEndpoint(() => require("./memory/url.js").connectToMemory(address));
+    }
+    const isUrl = url !== undefined || address.includes("://");
+    return isUrl ? urlEndpoint(address) : socketEndpoint(address, !socket && "url" in options);
 }
 
-module.exports = { chooseEndpoint };
+module.exports = { chooseEndpoint, memoryEndpoint };

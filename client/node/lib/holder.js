@@ -11,6 +11,7 @@ const { sayGoodbye } = require("./goodbye.js");
 const { describeBusy, toInfo } = require("./info.js");
 const { HeldLock, isRenewed } = require("./lock.js");
 const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
+const { shared } = require("./shared.js");
 
 /** @import { LockOptions } from "../index.js" */
 /** @import { Options } from "./protocol.js" */
@@ -33,9 +34,9 @@ const yesOrNo = (flag) => (flag ? "yes" : "no");
  * @returns {Options}
  */
 function wireOptions(options, start) {
-    const { shared, take, priority, ttl, hold, newest, note } = options;
+    const { take, priority, ttl, hold, newest, note } = options;
     return {
-        mode: shared ? "shared" : undefined,
+        mode: options.shared ? "shared" : undefined,
         take: take === 1 ? undefined : take,
         priority: priority || undefined,
         ttl: ttl && Math.ceil(ttl),
@@ -71,6 +72,7 @@ class Holder {
         const { wait = Infinity, signal, priority, newest } = options;
         const start = now();
         const stopWatching = wait > 0 ? watchForDeadlock(this.session.endpoint.address, name) : undefined;
+        this.#count(1);
         try {
             const turn = this.#backlog.enter(name, start + wait, signal, wait > 0 && !priority && !newest);
             if (turn) {
@@ -86,6 +88,7 @@ class Holder {
             }
             throw error;
         } finally {
+            this.#count(-1);
             stopWatching?.();
         }
     }
@@ -112,6 +115,11 @@ class Holder {
         await Promise.allSettled([...this.#locks.values()].map((lock) => lock.revoke()));
         await sayGoodbye(this.session.connection);
         await this.session.disconnect();
+    }
+
+    /** @param {number} change Of the number of locks that are held or waited for. */
+    #count(change) {
+        shared.nRealLocks += this.session.endpoint.kind === "memory" ? 0 : change;
     }
 
     /**
@@ -162,7 +170,12 @@ class Holder {
             lock.onDone = () => this.#locks.delete(lock.handle.token);
             if (!detached) {
                 this.#ownedByProcess &&= ownedByProcess;
-                lock.onEnd = addHeldLock(this.session.endpoint.address, name);
+                const removeHeldLock = addHeldLock(this.session.endpoint.address, name);
+                this.#count(1);
+                lock.onEnd = () => {
+                    this.#count(-1);
+                    removeHeldLock();
+                };
             }
             return lock;
         };

@@ -76,7 +76,7 @@ class HeldLock {
     #released;
     /** @type {Promise<void> | undefined} */
     #releasedByProgram;
-    /** Called when the lock is lost, or when its release begins. */
+    /** Called once, when the lock is lost, or when its release begins. */
     onEnd = () => {};
     /** Called when nothing is left to do for the lock. */
     onDone = () => {};
@@ -226,6 +226,9 @@ class HeldLock {
     }
 
     #stopWatching() {
+        if (this.#ended) {
+            return;
+        }
         this.#cancelAlarm();
         this.#ended = true;
         this.onEnd();

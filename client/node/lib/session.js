@@ -35,6 +35,10 @@ class Session {
         this.reconnect = reconnect;
     }
 
+    get isClosed() {
+        return this.#closed !== undefined;
+    }
+
     /** The latest connection, which may have ended. */
     get connection() {
         return this.#connector.connection;

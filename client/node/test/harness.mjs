@@ -39,6 +39,8 @@ export function test(name, body) {
     });
 }
 
+export const afterTest = (cleanup) => cleanups.push(cleanup);
+
 /** Polls until the condition returns a true value, and returns it. */
 export async function until(condition) {
     for (const end = performance.now() + TIMEOUT_MS; performance.now() < end; await sleep(5)) {
@@ -83,7 +85,7 @@ export function connect(socket, options) {
     return client;
 }
 
-function temporaryDirectory() {
+export function temporaryDirectory() {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "rmx"));
     cleanups.push(() => fs.rmSync(directory, { recursive: true }));
     return directory;

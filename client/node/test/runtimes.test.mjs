@@ -15,8 +15,10 @@ const CONTEND = `
 /** Runs CONTEND. `before` runs before the package is loaded. */
 async function assertLocksWork(before, after = "") {
     const command = node(after + CONTEND);
-    const child = start([...command.slice(0, -1), before + command.at(-1)], (await startDaemon()).env);
-    assert.deepEqual([await child.readLine(), await child.readLine(), await child.exited], ["1 2", "expired", 0]);
+    for (const env of [(await startDaemon()).env, { REDMUTEX_URL: "memory://" }]) {
+        const child = start([...command.slice(0, -1), before + command.at(-1)], env);
+        assert.deepEqual([await child.readLine(), await child.readLine(), await child.exited], ["1 2", "expired", 0]);
+    }
 }
 
 /** Replaces os.uptime() and Date.now() while a function runs. */

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT
 // Never run: tsc checks that the declarations accept correct programs and reject wrong ones.
 import { Client, RedmutexError, acquire, exists, info, list, lock, queue, type Info, type Lock } from "redmutex";
+import { lockAll, release, subscribe } from "redmutex";
+import { broker } from "redmutex/testing";
 
 export const result: number = await lock("a", () => 1);
 export const fence: bigint | undefined = await lock("a", { wait: 60_000, shared: true }, async ({ fence }) => fence);
@@ -16,6 +18,16 @@ export const state: Info = await info("a");
 export const fences: (bigint | undefined)[] = (await list("a*", { allHosts: true })).map(({ fence }) => fence);
 export const waited: number | undefined = (await queue("a"))[0]?.waited;
 await acquire("a", { ttl: 30_000, onExpiring: (held, left) => held.extend(left + 30_000) });
+
+export const names: string[] = await lockAll(["a", "b"], { wait: 0 }, ({ locks }) => locks.map(({ name }) => name));
+await release("a", (await new Client({ socket: "user" }).acquire("a", { detached: true })).token);
+export const unsubscribe: () => void = subscribe(({ type, held = 0 }) => type === "lost" && held > 0);
+
+export async function test(): Promise<void> {
+    using locks = broker({ slots: { a: 2 } });
+    locks.hold("a").release();
+    await locks.lose("a", "expired");
+}
 
 export const isBusy = (error: unknown) => error instanceof RedmutexError && error.code === "already_locked";
 

@@ -53,6 +53,17 @@ class Broker {
             mutex.settle();
         }
     }
+
+    /** Ends all locks, cooldowns and connections. The open requests are cancelled. */
+    close() {
+        for (const mutex of this.mutexes.values()) {
+            mutex.locks.forEach((lock) => mutex.end(lock, { reason: "closed" }));
+            mutex.cooldowns.clear();
+            mutex.waiters.clear();
+            mutex.settle();
+        }
+        this.peers.forEach((peer) => peer.close());
+    }
 }
 
 module.exports = { Broker };

@@ -32,7 +32,7 @@ function matches(pattern, name) {
  */
 function count(key, value, max) {
     if (!/^\d+$/.test(value) || Number(value) < 1 || Number(value) > max) {
-        throw new RedmutexError("invalid", `invalid URL: ${key} must be a number from 1 to ${max}`);
+        throw new RedmutexError("invalid", `memory://: ${key} must be a number from 1 to ${max}`);
     }
     return Number(value);
 }
