@@ -17,6 +17,8 @@
 #include "common/url_text.h"
 #include "proto/error_texts.h"
 
+#define MEMORY_SCHEME "memory://"
+
 enum {
 	ATTEMPTS = 8,	       /* a daemon may exit between its reply and the connection */
 	START_PAUSE_MS = 1000, /* after a daemon has failed to log in, before the next one tries */
@@ -138,6 +140,15 @@ int rm_url_connect(struct redmutex *rm, bool block)
 		return rm_error_note(rm, REDMUTEX_EINVAL,
 				     "the URL is empty" PROTO_TEXT_HINT
 				     "check for an unset variable, or unset REDMUTEX_URL");
+	}
+	if (strncasecmp(url->text, MEMORY_SCHEME, strlen(MEMORY_SCHEME)) == 0) {
+		errno = EINVAL;
+		return rm_error_note(
+			rm, REDMUTEX_EINVAL,
+			MEMORY_SCHEME
+			" works only inside a Python or Node.js process" PROTO_TEXT_HINT
+			"for locks on one machine, use --user, or set REDMUTEX_SOCKET=user instead "
+			"of the URL");
 	}
 	/* Requests that wait for a reconnect must not flood the server with logins. */
 	if (rm->client != 0 && rm->pause_ms != 0 && redmutex_now_us() < rm->start_us)

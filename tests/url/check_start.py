@@ -144,5 +144,13 @@ class NoServer(UrlCase):
         self.assertIn(str(PORT), self.command("ping", status=69).stderr)
 
 
+@for_clients(["command", "c", "c_loop"])
+class Memory(UrlCase):
+    def test_is_refused_with_a_hint(self) -> None:
+        holder = self.holder("memory://?slots.a=2")
+        self.assertEqual(holder.ask("lock a 0"), "error 64")
+        self.assertRegex(holder.errors(), "(?s)memory:// .*--user")
+
+
 if __name__ == "__main__":
     main()
