@@ -7,7 +7,7 @@ import os
 import shutil
 import subprocess
 
-from url_case import PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
+from url_case import CONTAINER, PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
 
 TLS_PORT = 7002
 TLS_URL = f"rediss://app:{PASSWORD}@localhost:{TLS_PORT}"
@@ -150,6 +150,16 @@ class Memory(UrlCase):
         holder = self.holder("memory://?slots.a=2")
         self.assertEqual(holder.ask("lock a 0"), "error 64")
         self.assertRegex(holder.errors(), "(?s)memory:// .*--user")
+
+
+@for_clients(["python", "node"])
+class Init(UrlCase):
+    def test_failed_logins_leave_no_zombies(self) -> None:
+        holder = self.holder(URL.replace(PASSWORD, "wrong"), before=CONTAINER)
+        for _ in range(3):
+            self.assertEqual(holder.ask("lock a 0"), "error 69")
+        processes = glob.glob(f"/proc/{holder.process.pid}/root/proc/[0-9]*")
+        self.assertEqual([os.path.basename(path) for path in processes], ["1"])
 
 
 if __name__ == "__main__":

@@ -4,15 +4,29 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/message.h"
 #include "common/private_control.h"
 
+enum { REAP_MS = 1000 };
+
 static void print_warning(const char *text, void *arg)
 {
 	(void)arg;
 	printf("warning %s\n", visible(text).s);
+}
+
+/* Waits for a daemon whose login has failed. It stays only if another starter still needs it. */
+static void reap_daemon(void)
+{
+	const int64_t until_us = redmutex_now_us() + REAP_MS * 1000;
+
+	while (waitpid(-1, NULL, WNOHANG) >= 0 && redmutex_now_us() < until_us)
+		usleep(1000);
 }
 
 static int url_socket_main(struct invocation *inv)
@@ -25,10 +39,16 @@ static int url_socket_main(struct invocation *inv)
 	if (inv->n_args > 1)
 		usage_error(inv, "the URL must be on standard input");
 	url[fread(url, 1, sizeof(url) - 1, stdin)] = '\0';
+	/*
+	 * The daemon detaches, and pid 1 may be a program that never reaps orphans, like Node.js.
+	 * Where this call is refused, a zombie is the only harm.
+	 */
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	error = redmutex_connect(&inv->conn.rm, NULL, &options);
 	if (error < 0) {
 		printf("error %s %s\n", redmutex_error_name(error),
 		       visible(redmutex_error_text(NULL)).s);
+		reap_daemon();
 		return redmutex_exit_status(error);
 	}
 	redmutex_warnings(inv->conn.rm, print_warning, NULL);
