@@ -36,7 +36,7 @@ static void keep(struct passed *passed, int fd, size_t n_bytes)
 	struct account *account = passed->account;
 
 	if (!account || passed->n == PASSED_FDS_MAX ||
-	    account_is_full(account, ACCOUNT_DESCRIPTORS) || descriptors_scarce(fd, account->uid)) {
+	    account_is_full(account, ACCOUNT_DESCRIPTORS) || descriptors_scarce_for(fd, account)) {
 		fd_passing_end(fd);
 		return;
 	}
@@ -157,6 +157,9 @@ void fd_passing_close(int fd)
  */
 enum { RESERVE = 64, RESERVE_PART = 8 };
 
+/* A user may have this many descriptors for each one that is left for the other users. */
+enum { SHARE_FACTOR = 7 };
+
 bool descriptors_scarce(int fd, uid_t uid)
 {
 	struct rlimit limit;
@@ -172,6 +175,21 @@ bool descriptors_scarce(int fd, uid_t uid)
 		reserve /= 2;
 	/* The kernel assigns the lowest free number, so at least `fd` descriptors are in use. */
 	return (rlim_t)fd >= limit.rlim_cur - reserve;
+}
+
+bool descriptors_scarce_for(int fd, const struct account *account)
+{
+	const size_t *charged = account->charged;
+	/* A lasting lock may have a pidfd, so this is an upper bound. */
+	const size_t n_own = charged[ACCOUNT_CLIENTS] + charged[ACCOUNT_DESCRIPTORS] +
+			     charged[ACCOUNT_LASTING_LOCKS];
+	const int n_for_others = (n_own < (size_t)fd ? (int)n_own : fd) / SHARE_FACTOR;
+
+	if (!descriptors_scarce(fd + n_for_others, account->uid))
+		return false;
+	/* Root and the daemon's own user need not leave any. */
+	return (account->uid != 0 && account->uid != geteuid()) ||
+	       descriptors_scarce(fd, account->uid);
 }
 
 uint64_t pidfd_inode(int pidfd)

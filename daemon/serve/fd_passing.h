@@ -63,6 +63,8 @@ void fd_passing_close(int fd);
  * connections to stores, for files and for upgrades.
  */
 bool descriptors_scarce(int fd, uid_t uid);
+/* The same, but a user who has many descriptors also has to leave some for other users. */
+bool descriptors_scarce_for(int fd, const struct account *account);
 
 /*
  * Return: a number that identifies the pidfd's process in all namespaces until the next boot; 0

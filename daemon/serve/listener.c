@@ -120,7 +120,7 @@ static bool is_full(const struct server *server, const struct account *account)
 static bool is_refused(const struct server *server, const struct account *account, int fd,
 		       char *why, size_t size)
 {
-	if (descriptors_scarce(fd, account->uid)) {
+	if (descriptors_scarce_for(fd, account)) {
 		snprintf(why, size,
 			 "RLIMIT_NOFILE: the daemon is running out of file descriptors; hint: "
 			 "raise LimitNOFILE= or lower max_clients");

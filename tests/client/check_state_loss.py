@@ -211,8 +211,8 @@ class UnreadProofs(StateCase):
         self.start("max_clients_per_user = 8\nsocket_mode = 0666", before=unprivileged)
         os.chmod(self.daemon.directory, 0o755)
 
-    def other_users_peer(self) -> Peer:
-        os.seteuid(own_machine.ALICE)
+    def other_users_peer(self, uid: int = own_machine.ALICE) -> Peer:
+        os.seteuid(uid)
         try:
             return self.peer()
         finally:
@@ -243,6 +243,18 @@ class UnreadProofs(StateCase):
                 return False
 
         until("the end of the connections", is_served)
+
+    def test_user_below_its_limits_leaves_descriptors_for_others(self) -> None:
+        self.daemon.end()
+        self.start("socket_mode = 0666", before=[*self.daemon.before[:-1], "--nofile=512"])
+        os.chmod(self.daemon.directory, 0o755)
+        for _ in range(550):
+            self.leave_proof_unread()
+        self.assertRegex(self.other_users_peer().socket.recv(4096).decode(), "^ERR limit RLIMIT_NOFILE")
+        for number in range(30):
+            peer = self.other_users_peer(own_machine.MALLORY)
+            peer.acquire(f"lock-{number}")
+            self.assertEqual(len(peer.proofs), 1)
 
     def test_proof_that_cannot_be_sent_is_refused_and_logged(self) -> None:
         left, right = socket.socketpair()

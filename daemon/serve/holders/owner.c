@@ -138,7 +138,8 @@ static struct owner *owner_open(struct server *server, pid_t pid, uid_t asker_ui
 		*why = "invalid owner: no such process";
 		return NULL;
 	}
-	if (pidfd < 0 || descriptors_scarce(pidfd, asker_uid)) {
+	if (pidfd < 0 ||
+	    descriptors_scarce_for(pidfd, account_find(&server->accounts, asker_uid))) {
 		*error = PROTO_E_LIMIT;
 		*why = "RLIMIT_NOFILE: the daemon has no file descriptor left to watch the owner "
 		       "process";
