@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_COMMON_SECRETS_H
 #define REDMUTEX_COMMON_SECRETS_H
-/* Hides the secrets in a command line before it is stored. */
+/* Hides the secrets in a command line before it is stored or shown. */
 #include <stddef.h>
 
 /*

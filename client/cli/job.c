@@ -13,6 +13,7 @@
 
 #include "client/cli/json.h"
 #include "client/cli/message.h"
+#include "common/secrets.h"
 
 enum { WATCH_MS = 200 /* between two samples of the processor time */ };
 
@@ -137,20 +138,23 @@ static void put_quoted(FILE *to, const char *word)
 	fputs(quoted ? "'" : "", to);
 }
 
-/* Writes the words from @first on into @out, quoted for a shell. */
+/* Writes the words from @first on into @out, quoted for a shell, and without their secrets. */
 static void join_words(const struct job *job, const char *first, char *out, size_t size)
 {
-	FILE *to = fmemopen(out, size, "w");
+	const char *previous = "";
+	char *line = NULL;
+	size_t len;
+	FILE *to = check_allocation(open_memstream(&line, &len));
 
-	out[0] = '\0';
-	if (to == NULL)
-		return;
-	for (const char *at = first; at < job->end; at = next_word(at)) {
+	for (const char *at = first; at < job->end; previous = at, at = next_word(at)) {
 		fputs(at == first ? "" : " ", to);
-		put_quoted(to, at);
+		if (is_shell_option(previous))
+			secrets_mask_text(at, out, size); /* @out is not in use yet */
+		put_quoted(to, is_shell_option(previous) ? out : at);
 	}
 	fclose(to);
-	out[size - 1] = '\0';
+	secrets_mask_text(check_allocation(line), out, size);
+	free(line);
 }
 
 struct text job_command(const struct job *job)
@@ -158,7 +162,7 @@ struct text job_command(const struct job *job)
 	struct text text;
 
 	if (job->is_shell_text)
-		return text_of("%s", job->first);
+		return without_secrets(job->first);
 	join_words(job, job->first, text.s, sizeof(text.s));
 	return text;
 }

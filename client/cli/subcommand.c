@@ -12,17 +12,19 @@
 #include "client/cli/errors.h"
 #include "client/cli/message.h"
 #include "client/cli/names.h"
+#include "common/secrets.h"
 #include "common/url_text.h"
 
 void usage_error(const struct invocation *inv, const char *format, ...)
 {
 	const struct subcommand *subcommand = inv->subcommand;
-	char text[4096];
+	char typed[4096], text[sizeof(typed)];
 	va_list args;
 
 	va_start(args, format);
-	vsnprintf(text, sizeof(text), format, args);
+	vsnprintf(typed, sizeof(typed), format, args);
 	va_end(args);
+	secrets_mask_text(typed, text, sizeof(text));
 	if (strstr(text, HINT) != NULL)
 		print_error("%s", text);
 	else if (subcommand != NULL)

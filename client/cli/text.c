@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/input.h"
+#include "common/secrets.h"
 #include "proto/error_texts.h"
 
 struct text text_of(const char *format, ...)
@@ -96,6 +97,24 @@ struct text shell_word(const char *word)
 	out.s[n++] = '\'';
 	out.s[n] = '\0';
 	return out;
+}
+
+struct text without_secrets(const char *command)
+{
+	struct text masked;
+
+	secrets_mask_text(command, masked.s, sizeof(masked.s));
+	return masked;
+}
+
+bool is_shell_option(const char *word)
+{
+	return word[0] == '-' && word[1] != '-' && word[strlen(word) - 1] == 'c';
+}
+
+struct text shell_argument(const char *previous, const char *word)
+{
+	return is_shell_option(previous) ? shell_word(without_secrets(word).s) : shell_word(word);
 }
 
 struct text time_text(int64_t ms)

@@ -2,6 +2,7 @@
 #ifndef REDMUTEX_CLI_TEXT_H
 #define REDMUTEX_CLI_TEXT_H
 /* Strings of bounded length that need no allocation. */
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cli/util.h"
@@ -28,6 +29,19 @@ const char *hint_of(const char *message);
 
 /* shell_word - @word, quoted if a shell would otherwise split or expand it */
 struct text shell_word(const char *word);
+
+/* without_secrets - @command without its secrets. By mistake, even a name may be PGPASSWORD=x. */
+struct text without_secrets(const char *command);
+
+/*
+ * shell_argument - @word, quoted for a command line in which it follows @previous
+ *
+ * The text after -c is masked first. Once quoted, a secret at its start would seem to fill it.
+ */
+struct text shell_argument(const char *previous, const char *word);
+
+/* is_shell_option - true if a whole command line follows this option of a shell: -c, -lc */
+bool is_shell_option(const char *word);
 
 /* time_text - a duration in at most two units, rounded down: 350ms, 41s, 2m3s, 3h59m, 2d */
 struct text time_text(int64_t ms);

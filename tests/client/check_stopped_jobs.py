@@ -97,6 +97,24 @@ class Local(Base):
             entry = self.ask("log")[-1]
             self.assertEqual((entry["note"], entry["command"]), (note, command))
 
+    def test_no_secret_appears_in_the_description_of_a_running_job(self) -> None:
+        url = "redis://me:hunter2@h/0"
+        for name, words in (("m", ["--", *JOB, url]), ("n", ["-c", f"TOKEN=hunter2 true {url}; {JOB[2]}"])):
+            self.start(name, *words)
+            for query in (["list", name], ["info", name], ["list", "--json", name], ["info", "--json", name]):
+                output = subprocess.check_output([REDMUTEX, *query], env=self.env, text=True)
+                self.assertIn("redis://me:***@h/0", output)
+                self.assertNotIn("hunter2", output)
+
+    def test_no_secret_appears_in_a_usage_error(self) -> None:
+        for url in ("redis://:hunter2@h", "redis://h?password=hunter2"):
+            for words in ([url, "ping"], ["ping", url], [f"--uri={url}", "ping"], ["run", "-w", url, "m", "true"],
+                          ["info", "m", url], ["slots", "m", url], ["run", url], ["release", "m", url],
+                          [f"REDMUTEX_URL={url}", "ping"], ["completion", url], ["log", "--since", url]):
+                done = subprocess.run([REDMUTEX, *words], env=self.env, capture_output=True, text=True)
+                self.assertNotEqual(done.returncode, 0, words)
+                self.assertNotIn("hunter2", done.stderr)
+
     def test_no_secret_appears_in_the_error_for_a_missing_command(self) -> None:
         for words in (["m", "--", "PGPASSWORD=hunter2", "psql"], ["sync", "TOKEN=hunter2", "psql", "-l"],
                       ["m", "psql postgres://me:hunter2@h/db"], ["-F", "m", "TOKEN=hunter2/x"]):

@@ -123,7 +123,7 @@ int child_start(struct run *run)
 	pid_t pid;
 
 	if (run->options.verbose)
-		print_notice("executing %s", program_masked(run->argv[0]).s);
+		print_notice("executing %s", without_secrets(run->argv[0]).s);
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, run->witness_fds) < 0)
 		run->witness_fds[0] = -1; /* the command runs without a witness */
 	pid = vfork();			  /* fork(2) would take a tenth of the time of `run` */

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
-#include "common/secrets.h"
 
 static bool is_executable(const char *path)
 {
@@ -40,28 +39,9 @@ bool program_exists(const char *name)
 	}
 }
 
-struct text program_masked(const char *command)
-{
-	struct text masked;
-
-	secrets_mask_text(command, masked.s, sizeof(masked.s));
-	return masked;
-}
-
-/* True for the option of a shell that is followed by a whole command line: -c, -lc and so on. */
-static bool is_shell_option(const char *word)
-{
-	return word[0] == '-' && word[1] != '-' && word[strlen(word) - 1] == 'c';
-}
-
-struct text program_argument(const char *previous, const char *word)
-{
-	return is_shell_option(previous) ? shell_word(program_masked(word).s) : shell_word(word);
-}
-
 int program_report_error(const char *name, int error)
 {
-	const struct text masked = program_masked(name);
+	const struct text masked = without_secrets(name);
 	const bool has_slash = strchr(name, '/') != NULL;
 	struct stat st;
 	const bool is_file = has_slash && stat(name, &st) == 0 && S_ISREG(st.st_mode);

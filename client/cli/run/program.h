@@ -9,16 +9,6 @@
 /* program_exists - true if @name is an executable file: in PATH, unless it contains a slash */
 bool program_exists(const char *name);
 
-/* program_masked - @command without its secrets. By mistake, even a name may be PGPASSWORD=x. */
-struct text program_masked(const char *command);
-
-/*
- * program_argument - @word, quoted for a command line in which it follows @previous
- *
- * The text after -c is masked first. Once quoted, a secret at its start would seem to fill it.
- */
-struct text program_argument(const char *previous, const char *word);
-
 /* program_report_error - print why execvp(3) has failed. Return: the exit status, as in a shell. */
 int program_report_error(const char *name, int error);
 

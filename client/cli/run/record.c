@@ -63,7 +63,7 @@ static char *join_words(char *const *argv)
 		return NULL;
 	fputs(shell_word(argv[0]).s, out);
 	for (char *const *word = argv + 1; *word != NULL; word++)
-		fprintf(out, " %s", program_argument(word[-1], *word).s);
+		fprintf(out, " %s", shell_argument(word[-1], *word).s);
 	fclose(out);
 	return line;
 }

@@ -43,7 +43,7 @@ static char **shell_command(char *text)
 static void add_words(struct text *line, char *const *begin, char *const *end)
 {
 	for (; begin != end && *begin != NULL; begin++) {
-		const struct text word = program_argument(begin[-1], *begin);
+		const struct text word = shell_argument(begin[-1], *begin);
 
 		/* Never cut a word: an open quote would not be safe to paste. */
 		if (strlen(line->s) + strlen(word.s) > HINT_COMMAND_MAX) {
@@ -71,7 +71,7 @@ NORETURN static void refuse_late_options(const struct invocation *inv)
 		text_add(&line, " --");
 	add_words(&line, command, NULL);
 	usage_error(inv, "option '%s' must come before the lock name" HINT "%s",
-		    program_masked(*late).s, program_masked(line.s).s);
+		    without_secrets(*late).s, without_secrets(line.s).s);
 }
 
 /*
@@ -94,7 +94,7 @@ static const char *name_hint(const struct invocation *inv)
 
 	line = text_of("%s run NAME --", connection_command(&inv->conn).s);
 	add_words(&line, inv->args, NULL);
-	line = program_masked(line.s);
+	line = without_secrets(line.s);
 	return line.s;
 }
 
@@ -132,7 +132,7 @@ static void warn_if_missing(void *arg)
 
 	if (!run->program_checked && !run->options.quiet && !program_exists(run->argv[0]))
 		print_notice("warning: command not found: '%s'; waiting anyway",
-			     program_masked(run->argv[0]).s);
+			     without_secrets(run->argv[0]).s);
 	run->program_checked = true;
 }
 
