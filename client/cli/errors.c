@@ -104,7 +104,8 @@ int report_connect_error(bool user, const char *path, int error, int cause)
 			    cause == ENOENT ? "no socket at" : "nothing is listening on", path,
 			    expects_service(path, cause)
 				    ? "see 'systemctl status redmutexd'"
-				    : "start the service, or use --user for per-user locks");
+				    : "set REDMUTEX_URL to share locks through Redis; for locks on "
+				      "this machine only, use --user or start the system service");
 	else
 		print_with_hint("", redmutex_error_text(NULL), NULL);
 	return redmutex_exit_status(error);

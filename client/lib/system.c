@@ -78,5 +78,11 @@ int rm_connect_failed(struct redmutex *rm)
 	if (errno == EAGAIN)
 		return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
 				     "cannot connect to %s: its listen backlog is full", rm->path);
+	if (errno == ENOENT && strcmp(rm->path, REDMUTEX_DEFAULT_SOCKET) == 0)
+		return rm_error_note(rm, error,
+				     "cannot connect to %s: %m; hint: set REDMUTEX_URL to share "
+				     "locks through Redis; for locks on this machine only, set "
+				     "REDMUTEX_SOCKET=user or start the system service",
+				     rm->path);
 	return rm_error_note(rm, error, "cannot connect to %s: %m", rm->path);
 }
