@@ -18,15 +18,19 @@
 void usage_error(const struct invocation *inv, const char *format, ...)
 {
 	const struct subcommand *subcommand = inv->subcommand;
-	char typed[4096], text[sizeof(typed)];
+	char typed[4096], text[sizeof(typed)], *hint;
 	va_list args;
 
 	va_start(args, format);
 	vsnprintf(typed, sizeof(typed), format, args);
 	va_end(args);
+	/* A hint has to work when it is pasted, so its author masks the user's part of it. */
+	hint = strstr(typed, HINT);
+	if (hint != NULL)
+		*hint = '\0';
 	secrets_mask_text(typed, text, sizeof(text));
-	if (strstr(text, HINT) != NULL)
-		print_error("%s", text);
+	if (hint != NULL)
+		print_error("%s" HINT "%s", text, hint + strlen(HINT));
 	else if (subcommand != NULL)
 		print_error("%s" HINT "usage: redmutex %s %s", text, subcommand->name,
 			    subcommand->usage);
