@@ -25,6 +25,10 @@ python_package = \
 	client/python/redmutex/_locks.py \
 	client/python/redmutex/_log.py \
 	client/python/redmutex/_loop.py \
+	client/python/redmutex/_memory.py \
+	client/python/redmutex/_memory_broker.py \
+	client/python/redmutex/_memory_peer.py \
+	client/python/redmutex/_memory_settings.py \
 	client/python/redmutex/_nesting.py \
 	client/python/redmutex/_options.py \
 	client/python/redmutex/_program.py \
@@ -39,6 +43,7 @@ python_package = \
 	client/python/redmutex/_waits.py \
 	client/python/redmutex/_wire.py \
 	client/python/redmutex/aio.py \
+	client/python/redmutex/testing.py \
 	client/python/redmutex/py.typed
 EXTRA_DIST += $(python_package) client/python/build_backend.py client/python/pyproject.toml
 # Empty where there is no Python: then nothing is installed.

@@ -21,6 +21,7 @@ sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
+import redmutex.testing
 
 # Python calls hooks before a fork in reverse order, and hooks after it in the order of registration.
 COUNTS_THREADS = """
@@ -63,6 +64,14 @@ import dataclasses, inspect
 assert dataclasses.asdict(redmutex.info("a"))["name"] == "a" and dataclasses.is_dataclass(redmutex.Info)
 assert "Info" in dir(redmutex) and inspect.signature(redmutex.lock).parameters["take"].default == 1
 """)  # fmt: skip
+
+    def test_switch_to_a_broker_for_tests_fails_while_a_real_lock_is_held(self):
+        with redmutex.Client() as client:
+            with client.lock("real"), self.assertRaisesRegex(redmutex.Invalid, "'real'"), redmutex.testing.broker():
+                pass
+            with redmutex.testing.broker():
+                self.assertEqual(client.info("real").url, "memory://")
+            self.assertEqual(client.info("real").url, "local:")
 
     def test_times_can_be_timedeltas(self):
         minute, moment = datetime.timedelta(minutes=1), datetime.timedelta(milliseconds=1)

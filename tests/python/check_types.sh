@@ -9,3 +9,6 @@ cache=$(mktemp -d)
 trap 'rm -rf "$cache"' EXIT
 cd "${srcdir:-.}"
 mypy --cache-dir "$cache"
+for platform in darwin win32; do
+	mypy --cache-dir "$cache" --platform "$platform" client/python/redmutex
+done

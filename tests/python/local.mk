@@ -9,6 +9,8 @@ python_tests = \
 	tests/python/check_guard.py \
 	tests/python/check_install.sh \
 	tests/python/check_lint.sh \
+	tests/python/check_memory.py \
+	tests/python/check_memory_broker.sh \
 	tests/python/check_messages.py \
 	tests/python/check_nested.py \
 	tests/python/check_python.py \
@@ -20,7 +22,7 @@ python_tests = \
 	tests/python/check_user_daemon.py \
 	tests/python/check_user_setups.py
 TESTS += $(python_tests)
-EXTRA_DIST += $(python_tests) tests/support/world.py
+EXTRA_DIST += $(python_tests) tests/python/memory_server.py tests/support/world.py
 EXTRA_DIST += \
 	examples/python/asyncio_worker.py \
 	examples/python/prefork_worker.py \

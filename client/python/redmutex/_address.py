@@ -26,6 +26,10 @@ def daemon_address(path: Optional[str]) -> str:
     return Url(address) if "://" in str(address) else address
 
 
+def is_in_memory(address: str) -> bool:
+    return isinstance(address, Url) and address.lstrip().lower().startswith("memory://")
+
+
 def was_stopped(address: str) -> bool:
     """Whether connecting would make systemd start a service that was stopped on purpose."""
     return not isinstance(address, Url) and os.path.exists(f"{address}.stopped")

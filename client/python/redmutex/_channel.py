@@ -6,9 +6,9 @@ from __future__ import annotations
 import contextlib
 from typing import Mapping, Optional, Protocol, Sequence
 
-from ._address import Url, daemon_address, was_stopped
+from ._address import Url, daemon_address, is_in_memory, was_stopped
 from ._clock import monotonic
-from ._connect import connect_to_daemon
+from ._connect import open_transport
 from ._connection import Connection
 from ._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut
 from ._lock_state import LockState
@@ -34,7 +34,7 @@ class Settings(Protocol):
 
 
 class Pool:
-    """A client's connections: one for each process, and with asyncio one for each event loop."""
+    """A client's connections: one for each realm, and with asyncio one for each event loop."""
 
     def __init__(self, kind: type[Connection]) -> None:
         self.kind = kind
@@ -84,10 +84,10 @@ class Channel:
 
     def for_caller(self) -> Channel:
         """The same client's channel for the current caller, which may be in another event loop."""
-        return self if self.connection.blocks_thread else Channel(self.settings, self.pool)
+        return self if self.connection.loop is self.connection.current_loop() else Channel(self.settings, self.pool)
 
     def address(self) -> str:
-        return daemon_address(self.settings.socket)
+        return self.connection.realm.test_url or daemon_address(self.settings.socket)
 
     def held_by_process(self, name: str) -> list[LockState]:
         """The locks of this name that any client in this process holds at the same daemon, oldest first."""
@@ -202,9 +202,9 @@ class Channel:
     async def _open(self) -> None:
         if self.connection.session.ended is not None:
             address, is_first = self.address(), not self.pool.was_connected
-            transport = await connect_to_daemon(self.connection, address, self.settings.connect_timeout, is_first)
+            transport = await open_transport(self.connection, address, self.settings.connect_timeout, is_first)
             self.connection.open(transport, address)
-            self.pool.was_connected = True
+            self.pool.was_connected |= not is_in_memory(address)
 
     async def close(self) -> None:
         connection, session = self.connection, self.connection.session

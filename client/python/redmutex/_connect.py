@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 import sys
 
-from ._address import Url
+from ._address import Url, is_in_memory
 from ._clock import monotonic
 from ._connection import Connection
 from ._errors import ConnectFailed, TimedOut
@@ -44,3 +44,11 @@ else:
             "redmutexd runs only on Linux\n"
             "hint: set REDMUTEX_URL=memory:// for locks within this process, or use WSL or a container"
         )
+
+
+async def open_transport(connection: Connection, address: str, timeout: float, is_first: bool) -> Transport:
+    if is_in_memory(address):
+        from . import _memory
+
+        return _memory.connect(connection.realm, address)
+    return await connect_to_daemon(connection, address, timeout, is_first)

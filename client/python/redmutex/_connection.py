@@ -33,6 +33,7 @@ class Connection(ABC):
     """A client's connection in one process or event loop. It gets a new transport after the daemon restarts."""
 
     blocks_thread: ClassVar[bool]  #: whether a waiting call also stops the thread's other tasks
+    loop: object = None  #: what current_loop() returns for its callers
     transport: Transport  #: the current one, or the last one
 
     def __init__(self, realm: Realm) -> None:
@@ -47,7 +48,7 @@ class Connection(ABC):
         self.backlog: dict[str, dict[Call, None]] = {}  # ACQUIREs that are not sent yet, by name and in order
         self.store_query: Optional[Call] = None  # the open INFO of check_store()
         self.failure = ""  # the store's error in the last reply to it
-        connections.add(self)
+        _connections.add(weakref.ref(self, _connections.discard))
 
     # ---- implemented for threads and for asyncio
 
@@ -85,6 +86,10 @@ class Connection(ABC):
     def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
         """Run the function in a new thread or task."""
 
+    def call_from_any_thread(self, method: Callable[..., object], *args: object) -> None:
+        """Call one of the connection's methods: at once, unless its event loop is running in another thread."""
+        method(*args)
+
     def catch_up(self) -> None:
         """Read what has arrived, unless update() does that."""
 
@@ -93,7 +98,7 @@ class Connection(ABC):
 
     def close_if_obsolete(self) -> bool:
         """If no caller can use the connection again, close it and return True."""
-        return False
+        return self.realm.has_ended  # that has closed it
 
     @abstractmethod
     def _update(self, lock: LockState) -> None:
@@ -240,6 +245,11 @@ class Connection(ABC):
         else:
             self.leave_to_parent()  # after a fork that bypassed Python's hooks
 
+    def names_in_use(self) -> list[str]:
+        """The locks that are held or waited for."""
+        held = [lock.name for lock in [*self.session.locks.values()] if lock.left() > 0]
+        return held + [call.words[0] for call in [*self.session.calls.values()] if call.is_waiting()]
+
     def give_up(self, lock: LockState, rest: bool) -> None:
         """Release a lock that is still held, without waiting for the reply."""
         if lock.gone is None:
@@ -304,13 +314,18 @@ class Connection(ABC):
         self.session.fork()
 
 
-connections: "weakref.WeakSet[Connection]" = weakref.WeakSet()
+_connections: set[weakref.ref[Connection]] = set()  # a WeakSet cannot be copied while other threads add to it
+
+
+def all_connections(realm: Optional[Realm] = None) -> list[Connection]:
+    living = filter(None, (reference() for reference in _connections.copy()))
+    return [connection for connection in living if realm in (None, connection.realm)]
 
 
 def _after_fork_in_child() -> None:
-    for connection in [*connections]:
+    for connection in all_connections():
         connection.leave_to_parent()
-    connections.clear()
+    _connections.clear()
 
 
 if sys.platform != "win32":
@@ -318,7 +333,7 @@ if sys.platform != "win32":
 
 
 def _at_exit() -> None:
-    for connection in [*connections]:
+    for connection in all_connections():
         connection.quit_if_init()
 
 

@@ -23,6 +23,7 @@ class LoopConnection(Connection):
     """A connection whose transport and timers are watched by the event loop."""
 
     blocks_thread = False
+    loop: asyncio.AbstractEventLoop
 
     def __init__(self, realm: Realm) -> None:
         super().__init__(realm)
@@ -71,7 +72,7 @@ class LoopConnection(Connection):
         more = super().tick(is_readable)
         now = self.loop.time()
         due = now + self.next_tick()
-        if self.session.ended is not None and not self.session.locks:
+        if (self.session.ended is not None and not self.session.locks) or self.loop.is_closed():
             return more
         if self.timer_due <= now or due < self.timer_due:
             if self.timer is not None:
@@ -105,6 +106,12 @@ class LoopConnection(Connection):
     def _update(self, lock: LockState) -> None:
         if lock.until_ns <= now_ns():  # the loop was blocked
             self.tick()
+
+    def call_from_any_thread(self, method: Callable[..., object], *args: object) -> None:
+        if self.loop.is_running() and self.loop is not asyncio._get_running_loop():
+            self.loop.call_soon_threadsafe(method, *args)
+        else:
+            method(*args)
 
     def catch_up(self) -> None:
         if self.loop is asyncio.get_running_loop() and self.realm.pid == os.getpid():

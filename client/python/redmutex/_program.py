@@ -11,6 +11,9 @@ import sys
 from typing import Optional
 
 from ._errors import ConnectFailed, Denied, Invalid
+from ._log import logger
+
+assert sys.platform == "linux"
 
 BUNDLED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "bin", "redmutex")
 NO_PROGRAM = (
@@ -111,12 +114,6 @@ def run_program(daemon: str, arguments: list[str], request: Optional[str] = None
     return program, status, lines
 
 
-def warn(message: str) -> None:
-    import logging
-
-    logging.getLogger("redmutex").warning("%s", message)
-
-
 def start_user_daemon() -> None:
     """Return when a suitable daemon is running. Raise the command's error otherwise."""
     program, status, lines = run_program("your redmutexd", ["--user", "ping"])
@@ -125,7 +122,7 @@ def start_user_daemon() -> None:
         kind = Denied if status == Denied.exit_status else ConnectFailed
         raise kind(message.removeprefix("redmutex: ") or f"'{program} --user ping' exited with status {status}")
     if message:
-        warn(message)
+        logger().warning("%s", message)
 
 
 def start_url_daemon(url: str) -> str:
@@ -139,7 +136,7 @@ def start_url_daemon(url: str) -> str:
             code, _, message = text.replace("; hint: ", "\nhint: ", 1).partition(" ")
             raise (Invalid if code == "invalid" else ConnectFailed)(message)
         if word == "warning":
-            warn(text)
+            logger().warning("%s", text)
     if status == os.EX_USAGE:
         raise ConnectFailed(f"'{program} url-socket' failed\nhint: a URL requires redmutex 0.6.0 or later")
     raise ConnectFailed(": ".join([f"'{program} url-socket' exited with status {status}", *lines[:1]]))

@@ -51,6 +51,9 @@ class Call:
         self.items: list[Reply] = []
         self.sent_ns = now_ns()
 
+    def is_waiting(self) -> bool:
+        return self.verb in ("ACQUIRE", "WAIT") and not self.abandoned
+
     def ttl_ns(self) -> int:
         return (self.reply.number("ttl") or 0) * MS_NS
 

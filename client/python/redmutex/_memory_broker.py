@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: MIT
+"""The locks behind memory://: holders, cooldowns and waiters."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import itertools
+import os
+import threading
+import time
+from typing import Callable, Iterator, NamedTuple, Optional, Protocol, Union
+
+from ._clock import MS_NS, NEVER_NS, now_ns
+from ._errors import AlreadyLocked, Error, Unavailable
+from ._lock_state import NOTICE_NS
+from ._memory_settings import UrlSettings
+from ._options import checked_name
+from ._threads import Bell, start_thread
+
+RENEWED_TTL_MS = 24 * 86_400_000  # what a daemon reports for a renewed local lock
+OUTAGE = "memory://: the test has made the store unavailable"
+
+# Fences start from the time of day, as the daemon's do, so they keep growing when a development server restarts.
+fences = itertools.count(time.time_ns() // 1000 * 1024 + 1)
+
+
+class Owner(Protocol):
+    def notify(self, event: str, lock: Holder, detail: object) -> None: ...
+
+
+class Terms(NamedTuple):
+    """What a request asks for."""
+
+    owner: Optional[Owner]  #: None for another host
+    ttl_ms: int
+    renew: bool
+    shared: bool
+    hold_ms: int = 0
+    is_detached: bool = False
+    note: Optional[str] = None
+
+
+class Holder:
+    def __init__(self, name: str, terms: Terms, slot: int) -> None:
+        self.name, self.terms, self.slot = name, terms, slot
+        self.token = base64.b64encode(os.urandom(32)).decode()
+        self.fence = next(fences)
+        self.granted_ns = now_ns()
+        self.hold_end_ns = self.granted_ns + terms.hold_ms * MS_NS
+        self.extend(terms.ttl_ms)
+
+    def extend(self, ttl_ms: int) -> None:
+        self.ttl_ms = ttl_ms
+        self.end_ns = self.notice_ns = NEVER_NS
+        if not self.terms.renew:
+            self.end_ns = now_ns() + ttl_ms * MS_NS
+            self.notice_ns = self.end_ns - min(ttl_ms * MS_NS // 3, NOTICE_NS)
+
+    def left_ms(self) -> int:
+        return RENEWED_TTL_MS if self.terms.renew else max(0, (self.end_ns - now_ns()) // MS_NS)
+
+    def notify(self, event: str, detail: object) -> None:
+        if self.terms.owner is not None:
+            self.terms.owner.notify(event, self, detail)
+
+
+Outcome = Union[Holder, Error, None]
+
+
+class Waiter(NamedTuple):
+    on_end: Callable[[Outcome], None]
+    terms: Optional[Terms]  #: None for WAIT, which takes no lock
+    deadline_ns: int
+
+
+class Mutex:
+    def __init__(self, name: str, n_slots: int) -> None:
+        self.name = name
+        self.slots = range(1, n_slots + 1)
+        self.holders: dict[str, Holder] = {}  # by token
+        self.cooldowns: dict[int, int] = {}  # when each slot's ends
+        self.waiters: list[Waiter] = []
+        self.due_ns = NEVER_NS  # when settle() has work to do
+
+    def holders_of(self, slot: int) -> list[Holder]:
+        return [holder for holder in self.holders.values() if holder.slot == slot]
+
+    def taken(self) -> list[int]:
+        return sorted({*self.cooldowns, *(holder.slot for holder in self.holders.values())})
+
+    def is_locked(self) -> bool:
+        return len(self.taken()) == len(self.slots)
+
+    def grant(self, terms: Terms) -> Optional[Holder]:
+        """Return None if the holders leave no room for the lock."""
+        joins = terms.shared and any(holder.terms.shared for holder in self.holders.values())
+        free = {1} if joins else set(self.slots).difference(self.taken())
+        if not free:
+            return None
+        holder = Holder(self.name, terms, min(free))
+        self.holders[holder.token] = holder
+        return holder
+
+    def end(self, holder: Holder, reason: str = "", cools_down: bool = True) -> None:
+        """With a reason, the holder is notified of a loss."""
+        del self.holders[holder.token]
+        if cools_down:
+            self.cooldowns[holder.slot] = holder.hold_end_ns
+        if reason:
+            holder.notify("LOST", reason)
+
+    def answer(self, waiter: Waiter, outcome: Outcome) -> None:
+        self.waiters.remove(waiter)
+        waiter.on_end(outcome)
+
+    def settle(self, is_available: bool) -> None:
+        """Do everything that is due, or that a change has made possible."""
+        now = now_ns()
+        for holder in [*self.holders.values()]:
+            if now >= holder.end_ns:
+                self.end(holder, "expired")
+            elif now >= holder.notice_ns:
+                holder.notice_ns = NEVER_NS
+                holder.notify("EXPIRING", holder.left_ms())
+        self.cooldowns = {slot: end_ns for slot, end_ns in self.cooldowns.items() if now < end_ns}
+        self._serve(now, is_available)
+        leases = (min(holder.notice_ns, holder.end_ns) for holder in self.holders.values())
+        deadlines = (waiter.deadline_ns for waiter in self.waiters)
+        self.due_ns = min([NEVER_NS, *leases, *deadlines, *self.cooldowns.values()])
+
+    def _serve(self, now: int, is_available: bool) -> None:
+        is_blocked = not is_available
+        # WAIT comes last, because it must not see the moment between two holders.
+        for waiter in sorted(self.waiters, key=lambda waiter: waiter.terms is None):
+            holder = self.grant(waiter.terms) if waiter.terms and not is_blocked else None
+            if holder or (not waiter.terms and is_available and not self.is_locked()):
+                self.answer(waiter, holder)
+            elif now >= waiter.deadline_ns:
+                self.answer(waiter, AlreadyLocked("the lock is already held") if is_available else Unavailable(OUTAGE))
+            else:
+                is_blocked = True
+
+
+class Broker:
+    """Its callers' threads do the work. While something has a time limit, one more thread waits for that."""
+
+    is_available = True
+
+    def __init__(self) -> None:
+        self.guard = threading.RLock()  # held for every access
+        self.mutexes: dict[str, Mutex] = {}  # those in use
+        self._alarm: Optional[Bell] = None  # wakes that thread
+        self._alarm_ns = NEVER_NS
+
+    @contextlib.contextmanager
+    def use(self, name: str, settings: UrlSettings) -> Iterator[Mutex]:
+        """Inspect or change a mutex."""
+        with self.guard:
+            mutex = self.mutexes.get(checked_name(name)) or Mutex(name, settings.sections[settings.section_of(name)])
+            if mutex.due_ns <= now_ns():
+                self.settle(mutex)
+            try:
+                yield mutex
+            finally:
+                self.settle(mutex)
+
+    def settle(self, mutex: Mutex) -> None:
+        mutex.settle(self.is_available)
+        if mutex.holders or mutex.cooldowns or mutex.waiters:
+            self.mutexes[mutex.name] = mutex
+        else:
+            self.mutexes.pop(mutex.name, None)
+        if mutex.due_ns < self._alarm_ns:
+            self._alarm_ns = mutex.due_ns
+            if self._alarm is None:
+                self._alarm = Bell()
+                start_thread(self._keep_time)
+            self._alarm.ring()
+
+    def set_available(self, is_available: bool) -> None:
+        with self.guard:
+            self.is_available = is_available
+            for mutex in [*self.mutexes.values()]:
+                self.settle(mutex)
+
+    def close(self) -> None:
+        """Forget all locks, which ends the thread."""
+        with self.guard:
+            self.mutexes.clear()
+            if self._alarm is not None:
+                self._alarm.ring()
+
+    def _keep_time(self) -> None:
+        while self._alarm is not None:
+            self._alarm.wait(max(0, self._alarm_ns - now_ns()) / 1e9)
+            with self.guard:
+                now = now_ns()
+                for mutex in [mutex for mutex in self.mutexes.values() if mutex.due_ns <= now]:
+                    self.settle(mutex)
+                self._alarm_ns = min((mutex.due_ns for mutex in self.mutexes.values()), default=NEVER_NS)
+                if self._alarm_ns == NEVER_NS:
+                    self._alarm = None
+                    return

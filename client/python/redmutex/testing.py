@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: MIT
+"""Gives a test its own locks, which need no daemon or Redis.
+
+    def test_skips_when_busy():
+        with redmutex.testing.broker() as locks:
+            locks.hold("nightly")  # as another host would
+            assert run_report() == "skipped"
+"""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Iterator, Mapping, Optional
+from urllib.parse import quote
+
+from . import _memory, _memory_broker
+from ._address import Url, is_in_memory
+from ._connection import all_connections
+from ._errors import LOSS_CAUSES, AlreadyLocked, Invalid, UnlockFail, Unsupported
+from ._memory_settings import UrlSettings
+from ._realm import Realm, realm_for_test
+
+__all__ = ["Broker", "OtherHolder", "broker"]
+
+
+class OtherHolder:
+    """A lock that another host holds. It lasts until `release()`, the end of its `with` block, or that of the test."""
+
+    def __init__(self, store: _memory_broker.Broker, settings: UrlSettings, holder: _memory_broker.Holder) -> None:
+        self._store, self._settings, self._holder = store, settings, holder
+
+    def release(self) -> None:
+        """Let the next waiter in. Any thread may call this, and further calls do nothing."""
+        with self._store.use(self._holder.name, self._settings) as mutex:
+            if self._holder.token in mutex.holders:
+                mutex.end(self._holder)
+
+    def __enter__(self) -> OtherHolder:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+
+class Broker:
+    """What `broker()` gives to a test."""
+
+    def __init__(self, realm: Realm, settings: UrlSettings) -> None:
+        self._realm, self._settings, self._store = realm, settings, _memory.brokers[realm]
+
+    def hold(self, name: str, *, shared: bool = False) -> OtherHolder:
+        """Take a lock, or one of its slots, as another host would. Raises `AlreadyLocked` if it is not free."""
+        with self._store.use(name, self._settings) as mutex:
+            if shared and len(mutex.slots) > 1:
+                raise Unsupported("a shared lock cannot have slots")
+            holder = mutex.grant(_memory_broker.Terms(None, self._settings.ttl_ms, renew=True, shared=shared))
+        if holder is None:
+            raise AlreadyLocked(f"cannot hold lock {name!r}: it is not free")
+        return OtherHolder(self._store, self._settings, holder)
+
+    def lose(self, name: str, reason: str = "replaced") -> None:
+        """Take a lock away from the code under test, with this `LockLost.reason`.
+
+        Raises `UnlockFail` if that code does not hold the lock.
+        """
+        if reason not in LOSS_CAUSES:
+            raise Invalid(f"reason must be one of {', '.join(LOSS_CAUSES)}, not {reason!r}")
+        with self._store.use(name, self._settings) as mutex:
+            holders = [holder for holder in mutex.holders.values() if holder.terms.owner]
+            if not holders:
+                raise UnlockFail(f"cannot lose lock {name!r}: the code under test does not hold it")
+            for holder in holders:
+                mutex.end(holder, reason, cools_down=False)
+        for connection in all_connections(self._realm):
+            connection.call_from_any_thread(connection.tick)  # so that the holder's very next check() fails
+
+    def set_available(self, available: bool) -> None:
+        """Begin or end an outage of the store. Calls then raise `Unavailable`, but held locks stay held."""
+        self._store.set_available(available)
+
+
+@contextlib.contextmanager
+def broker(*, slots: Optional[Mapping[str, int]] = None) -> Iterator[Broker]:
+    """Within the block, all clients in this process use a new, empty broker, whatever their URL or socket is.
+
+    slots: The number of slots for some names or patterns.
+
+    Raises `Invalid` if the process holds or waits for a real lock.
+    """
+    for connection in all_connections():
+        if not (is_in_memory(connection.address) or connection.close_if_obsolete()):
+            for name in connection.names_in_use():
+                raise Invalid(f"cannot switch to a test's broker while the real lock {name!r} is in use")
+    url = Url("memory://?" + "&".join(f"slots.{quote(name)}={number}" for name, number in (slots or {}).items()))
+    settings = UrlSettings(url)
+    with realm_for_test(url) as realm:
+        _memory.brokers[realm] = _memory_broker.Broker()
+        try:
+            yield Broker(realm, settings)
+        finally:
+            _memory.brokers.pop(realm).close()
+            for connection in all_connections(realm):
+                connection.closed = True
+                connection.call_from_any_thread(connection.close_now, "the test's broker was closed")
