@@ -114,10 +114,11 @@ async function accepts(socket) {
     return once(peer, "connect").then(() => true, () => false).finally(() => peer.destroy());
 }
 
-export async function startRedis() {
+export async function startRedis(...options) {
     const directory = temporaryDirectory();
     const socket = `${directory}/redis`;
-    const redis = start(["redis-server", "--port", "0", "--unixsocket", socket, "--save", "", "--dir", directory]);
+    const defaults = ["--port", "0", "--unixsocket", socket, "--save", "", "--dir", directory];
+    const redis = start(["redis-server", ...defaults, ...options]);
     await until(() => accepts(socket));
     return { process: redis, url: `unix://${socket}` };
 }
@@ -170,11 +171,12 @@ export async function scriptedDaemon() {
     });
     return {
         client,
+        socket,
         send: async (text) => (await accepted).peer.write(text),
         async expect(pattern) {
             const { peer, readLine } = await accepted;
             const line = await readLine();
-            const [, tag, request] = /^(\S+) (.*)/.exec(line.startsWith("@job JOB ") ? await readLine() : line);
+            const [, tag, request] = /^(\S+) (.*)/.exec(/^(@job JOB |$)/.test(line) ? await readLine() : line);
             assert.match(request, pattern);
             return (reply) => peer.write(`${tag} ${reply}\n`);
         },
