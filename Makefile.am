@@ -50,6 +50,7 @@ nobase_dist_doc_DATA = \
 	bench/chart/pairs.svg \
 	bench/counts.txt \
 	client/node/test/adapter.mjs \
+	doc/app-testing.md \
 	doc/architecture.md \
 	doc/coming-from.md \
 	doc/compatibility.md \

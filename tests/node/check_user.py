@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Tests the Node.js client with the user's daemon, in namespaces that hide the real one."""
+"""Tests the Node.js client with the user daemon, in namespaces that hide the real one.
+
+An argument names another file of client/node/test to run there.
+"""
 
 import os
 import subprocess
@@ -17,5 +20,6 @@ own_machine.enter()
 
 environment = {key: value for key, value in os.environ.items() if not key.startswith("XDG_")}
 environment["HOME"] = f"{own_machine.HOMES}/me"
-command = ["node", "--test-reporter=tap", f"{world.SRCDIR}/client/node/test/user.test.mjs"]
+name = sys.argv[1] if len(sys.argv) > 1 else "user"
+command = ["node", "--test-reporter=tap", f"{world.SRCDIR}/client/node/test/{name}.test.mjs"]
 sys.exit(subprocess.call(command, env=environment))

@@ -9,6 +9,7 @@ node_tests = \
 TESTS += $(node_tests)
 EXTRA_DIST += $(node_tests) tests/node/check_packages.py tests/node/install_linters.sh tests/node/need_node.sh
 EXTRA_DIST += \
+	tests/node/tools.sh \
 	tests/conformance/compare \
 	tests/conformance/memory_broker.py \
 	tests/conformance/transcripts/memory-refusals

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { text } from "node:stream/consumers";
 import * as testing from "../testing.js";
+import { createProject, filesOf } from "./examples.mjs";
 import {
     PACKAGE, aborted, afterTest, collectWarnings, connect, node, start, startDaemon, temporaryDirectory, test, waiters,
     withClock,
@@ -149,4 +150,10 @@ test("while the store is unavailable, tries fail and waiters wait", async () => 
     assert.deepEqual([locked, waiters], [undefined, 1]);
     locks.setAvailable(true);
     await waiting;
+});
+
+test("the example of the documentation passes with node:test, whatever the environment says", async () => {
+    const file = `${createProject(filesOf("doc/app-testing.md"))}/report.test.mjs`;
+    const child = start([process.execPath, "--test-reporter=tap", file], { REDMUTEX_URL: "unix:///nonexistent" });
+    assert.match(await text(child.stdout), /^# pass 3\n# fail 0$/m);
 });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { examplesOf } from "./examples.mjs";
 import { COMMAND, PACKAGE, aborted, connect, node, start, test, until, waiters } from "./harness.mjs";
 
 assert.ok(process.env.OWN_MACHINE_UID, "run this with tests/node/check_user.py");
@@ -124,10 +125,9 @@ test("a program in another pid namespace gets a lock that ends with it", async (
 });
 
 test("the examples in the documentation run", async () => {
-    const pages = ["README.md", "../../doc/node.md", "../../doc/coming-from.md"]
-        .map((page) => fs.readFileSync(`${PACKAGE}/${page}`, "utf8"));
-    const stubs = "const deploy = () => undefined, rebuildCache = deploy;";
-    const examples = [...pages.join("").matchAll(/^```js\n(.*?)^```/gms)].map(([, code]) => code);
+    const stubs = "const deploy = () => undefined, rebuildCache = deploy, transfer = deploy;";
+    const examples = ["client/node/README.md", "doc/node.md", "doc/coming-from.md"].flatMap(examplesOf)
+        .filter((code) => !/REDIS_URL|prom-client/.test(code)); // tools.test.mjs runs these
     assert.ok(examples.length > 5);
     for (const code of examples) {
         const script = `${stubs} ${code.replace('"redmutex"', `"${PACKAGE}/index.js"`)}`;
