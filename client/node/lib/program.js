@@ -4,13 +4,7 @@
 
 const { childProcess, fs, path } = require("./builtins.js");
 
-// File tracers, such as those of Next.js and Vercel, deploy a file only if its name is spelled out like this.
-// An ES module bundle has no __dirname.
-const PROGRAMS = typeof __dirname === "undefined" ? {} : {
-    x64: `${__dirname}/../bin/redmutex-linux-x86_64`,
-    arm64: `${__dirname}/../bin/redmutex-linux-aarch64`,
-};
-const OWN_PROGRAM = new Map(Object.entries(PROGRAMS)).get(process.arch);
+const OWN_PROGRAM = ownPath();
 const OTHER_SYSTEM = "hint: it was built for another system; the package of 'scripts/package npm' needs no libraries";
 const LOADER_STATUS = 127;
 
@@ -22,6 +16,19 @@ const LOADER_STATUS = 127;
  * @property {string} stdout
  * @property {string} stderr
  */
+
+/** File tracers, such as that of Next.js, deploy the program only if they see this require() and these names. */
+function ownPath() {
+    try {
+        const { join } = require("node:path");
+        return {
+            x64: join(__dirname, "../bin/redmutex-linux-x86_64"),
+            arm64: join(__dirname, "../bin/redmutex-linux-aarch64"),
+        }[String(process.arch)];
+    } catch {
+        return undefined; // an ES module bundle has neither require() nor __dirname
+    }
+}
 
 /** @param {string} file */
 function isExecutable(file) {
@@ -46,7 +53,7 @@ function findOwnProgram() {
     } catch {
         // Only the file's owner can do that. Running the program reports the problem.
     }
-    return path.normalize(OWN_PROGRAM);
+    return OWN_PROGRAM;
 }
 
 /** The program that the user has named, or else the one in this package, or else the one in PATH. */
