@@ -133,6 +133,7 @@ debian_codename()
 }
 
 # debian_mirror [-security]: prints the mirror that apt uses for this release, or for its security updates, if any
+# shellcheck disable=SC2120 # the argument is optional
 debian_mirror()
 {
 	# shellcheck disable=SC2016 # they are apt's

@@ -11,7 +11,7 @@
 # debian11	the tree is built in Debian 11, where the tests run with that build and with the file
 # aarch64	this machine's root, with the file for aarch64 under qemu
 #
-# DIRECTORY has the files, and keeps the root of Debian 11 and qemu.
+# DIRECTORY has the files, and gets the root of Debian 11 and qemu. Their downloads are kept in the cache directory.
 set -euo pipefail
 # shellcheck source=scripts/common.sh
 . "$(dirname "$0")/../../scripts/common.sh"
@@ -21,6 +21,7 @@ examples=(examples/{fenced_worker,guard,poll_loop,synchronize}) # the tests run 
 [[ $# -ge 2 && $1 == @(prepare|test) ]] || die "usage: prepare|test DIRECTORY [MACHINE]..."
 action=$1
 files=$(cd "$2" && pwd)
+cache=$cache_dir/machines
 shift 2
 [ $# -gt 0 ] || set -- empty debian11 aarch64
 
@@ -37,6 +38,14 @@ needs()
 	for program; do
 		command -v "$program" >/dev/null || skip "$program is not installed"
 	done
+}
+
+# keep FILE PATH: moves a file into the cache, which may be on another file system, so that it appears whole
+keep()
+{
+	mkdir -p "$cache"
+	mv "$1" "$2.new"
+	mv "$2.new" "$2"
 }
 
 # isolated FUNCTION ARGUMENT...: with mounts, a network and processes of its own, which end with it
@@ -113,15 +122,17 @@ test_empty()
 # Makes $files/bullseye, a root of Debian 11, and builds the tree in it.
 prepare_debian11()
 {
-	local root=$work/root image=$files/bullseye.tar
+	local root=$work/root image
 	local packages=g++,make,autoconf,automake,libtool,pkg-config,check,procps,python3
 	packages+=,libevent-dev,libhiredis-dev,libinih-dev,uthash-dev,libsystemd-dev
 
+	image=$cache/bullseye-$(echo "$packages" | cksum | cut -d' ' -f1).tar
 	rm -rf "$files/bullseye"
 	if [ ! -e "$image" ]; then
+		rm -f "$cache"/bullseye-*
 		timeout 900 mmdebstrap --quiet --variant=essential --include="$packages" bullseye \
 			"$work/new.tar" "$(debian_mirror)" || skip "mmdebstrap can't make a root of Debian 11"
-		mv "$work/new.tar" "$image"
+		keep "$work/new.tar" "$image"
 	fi
 	mkdir -p "$root"
 	tar -x -f "$image" -C "$root" --exclude='./dev/*'
@@ -147,10 +158,12 @@ test_debian11()
 # The qemu of Debian 12 has no PR_SET_CHILD_SUBREAPER. That of Debian 13 needs no library.
 prepare_aarch64()
 {
-	[ ! -e "$files/qemu-aarch64" ] || return 0
-	timeout 900 mmdebstrap --quiet --variant=extract --include=qemu-user trixie "$work/qemu" "$(debian_mirror)" ||
-		skip "mmdebstrap can't get qemu of Debian 13"
-	mv "$work/qemu/usr/bin/qemu-aarch64" "$files"
+	if [ ! -e "$cache/qemu-aarch64" ]; then
+		timeout 900 mmdebstrap --quiet --variant=extract --include=qemu-user trixie "$work/qemu" \
+			"$(debian_mirror)" || skip "mmdebstrap can't get qemu of Debian 13"
+		keep "$work/qemu/usr/bin/qemu-aarch64" "$cache/qemu-aarch64"
+	fi
+	cp "$cache/qemu-aarch64" "$files"
 }
 
 # Failures under qemu that say nothing about the file.
