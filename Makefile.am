@@ -55,6 +55,7 @@ nobase_dist_doc_DATA = \
 	doc/coming-from.md \
 	doc/compatibility.md \
 	doc/containers.md \
+	doc/install.md \
 	doc/jobs.md \
 	doc/limits.md \
 	doc/monitoring.md \
