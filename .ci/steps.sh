@@ -379,6 +379,13 @@ test_single()
 	"$src/tests/machines/single.sh" test "$ci/static"
 }
 
+# package_test NAME
+package_test()
+{
+	cd "$ci/gcc"
+	srcdir=$src /usr/bin/python3 "$src/tests/packages/check_$1.py"
+}
+
 test_packages()
 {
 	local kind architectures=(x86_64)
@@ -390,13 +397,29 @@ test_packages()
 			"$src/scripts/package" "$kind" "${architectures[@]}"
 	done
 	# The step `machines` has put qemu there.
-	PATH=$PATH:$ci/static srcdir=$src /usr/bin/python3 "$src/tests/node/check_packages.py"
+	PATH=$PATH:$ci/static package_test packages
 }
 
-test_git_install()
+test_installers()
 {
-	cd "$ci/gcc"
-	srcdir=$src /usr/bin/python3 "$src/tests/machines/check_git_install.py"
+	deps_install 'ccache cmd ccache'
+	package_test installers
+}
+
+test_bundlers()
+{
+	package_test bundlers
+}
+
+test_windows()
+{
+	deps_install 'wine cmd wine'
+	package_test windows
+}
+
+test_publishing()
+{
+	package_test publishing
 }
 
 # scripts/test covers only each pair of conditions.

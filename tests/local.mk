@@ -14,6 +14,7 @@ include tests/serve/local.mk
 include tests/client/local.mk
 include tests/python/local.mk
 include tests/node/local.mk
+include tests/packages/local.mk
 include tests/url/local.mk
 include tests/compat/local.mk
 include tests/sim/local.mk

@@ -3,7 +3,6 @@
 TESTS += tests/machines/check_container_examples.py tests/machines/check_machines.py
 EXTRA_DIST += \
 	tests/machines/check_container_examples.py \
-	tests/machines/check_git_install.py \
 	tests/machines/check_machines.py \
 	tests/machines/check_single.py \
 	tests/machines/emulate.py \

@@ -7,7 +7,7 @@ node_tests = \
 	tests/node/check_memory.sh \
 	tests/node/check_user.py
 TESTS += $(node_tests)
-EXTRA_DIST += $(node_tests) tests/node/check_packages.py tests/node/install_linters.sh tests/node/need_node.sh
+EXTRA_DIST += $(node_tests) tests/node/install_linters.sh tests/node/need_node.sh
 EXTRA_DIST += \
 	tests/node/tools.sh \
 	tests/conformance/compare \

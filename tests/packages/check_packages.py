@@ -3,12 +3,14 @@
 """Installs the wheel and the npm package in an empty directory, without a network, and takes locks with them.
 
 Run it in a build directory, after `scripts/package wheel` and `npm` with PACKAGE_DIR=./package. .ci/run does that.
+It tests the machines that the npm package was built for.
 """
 
 import glob
 import json
 import os
 import platform
+import re
 import shutil
 import signal
 import subprocess
@@ -20,22 +22,18 @@ import zipfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
+import project
 import world
 
 own_machine.enter()
 
-WHEELS = f"{world.BUILD}/package/wheel"
-[TARBALL] = glob.glob(f"{world.BUILD}/package/npm/redmutex-*.tgz")
+WHEELS = f"{project.PACKAGES}/wheel"
+[TARBALL] = glob.glob(f"{project.PACKAGES}/npm/redmutex-*.tgz")
 ELF_MACHINES = {"x86_64": 62, "aarch64": 183}
+with tarfile.open(TARBALL) as archive:
+    MACHINES = [machine for machine in ELF_MACHINES if f"package/bin/redmutex-linux-{machine}" in archive.getnames()]
 WORK = tempfile.mkdtemp()
-ENVIRONMENT = {
-    "HOME": f"{own_machine.HOMES}/me",
-    "PATH": f"{os.path.dirname(shutil.which('node'))}:/usr/bin:/bin",
-    "REDMUTEX_SOCKET": "user",
-    "PIP_CONFIG_FILE": "/dev/null",
-    "PIP_DISABLE_PIP_VERSION_CHECK": "1",
-    "npm_config_update_notifier": "false",
-}
+ENVIRONMENT = {**project.ENVIRONMENT, "REDMUTEX_SOCKET": "user"}
 PYTHON = f"{WORK}/venv/bin/python"
 PIP_INSTALL = [PYTHON, "-m", "pip", "install", "--quiet", "--no-index", "--find-links", WHEELS]
 NPM_COMMAND = f"{WORK}/node_modules/.bin/redmutex"
@@ -117,28 +115,31 @@ class Packages(unittest.TestCase):
         self.assert_daemon_is(f"{WORK}/target/redmutex/bin/redmutex")
 
     def test_pip_finds_a_wheel_for_each_machine_and_c_library(self):
-        wheels = glob.glob(f"{WHEELS}/*.whl")
-        for machine, number in ELF_MACHINES.items():
+        for machine in MACHINES:
             for libc in ("manylinux2014", "musllinux_1_1"):
                 with self.subTest(machine=machine, libc=libc):
-                    if not any(machine in os.path.basename(wheel) for wheel in wheels):
-                        self.skipTest(f"no wheel was built for {machine}")
                     target = f"{WORK}/{libc}_{machine}"
                     run([*PIP_INSTALL, "--only-binary=:all:", f"--platform={libc}_{machine}", "-t", target, "redmutex"])
                     with open(f"{target}/bin/redmutex", "rb") as program:
-                        self.assertEqual(program.read(20)[18], number)
+                        self.assertEqual(program.read(20)[18], ELF_MACHINES[machine])
 
-    def test_the_program_of_the_aarch64_wheel_takes_a_lock_under_qemu(self):
-        qemu, wheels = shutil.which("qemu-aarch64"), glob.glob(f"{WHEELS}/*aarch64.whl")
-        if not qemu or not wheels:
-            self.skipTest("this needs qemu-aarch64 and a wheel for aarch64")
-        run([*PIP_INSTALL, "--only-binary=:all:", "--platform=manylinux2014_aarch64", "-t", "emulated", "redmutex"])
-        program = [qemu, f"{WORK}/emulated/bin/redmutex"]
-        with world.Daemon("[mutex *]\nurl = local:\n", start=False) as daemon:
-            daemon.process = world.spawn([*program, "daemon", "-c", daemon.ini], daemon.log)
-            daemon.until_it_listens()
-            run([*program, "acquire", "--detach", "build"], REDMUTEX_SOCKET=daemon.path)
-            run(HOLDERS["Python"], status=9, REDMUTEX_SOCKET=daemon.path)
+    def test_pip_takes_the_pure_wheel_for_other_systems(self):
+        for system in ("win_amd64", "macosx_14_0_arm64"):
+            with self.subTest(system):
+                run([*PIP_INSTALL, "--only-binary=:all:", f"--platform={system}", "-t", system, "redmutex"])
+                self.assertTrue(os.path.exists(f"{WORK}/{system}/redmutex/py.typed"))
+                self.assertEqual(glob.glob(f"{WORK}/{system}/**/bin", recursive=True), [])
+
+    def test_the_programs_are_position_independent_and_need_no_library(self):
+        for machine in MACHINES:
+            headers = run(["readelf", "-ld", f"node_modules/redmutex/bin/redmutex-linux-{machine}"]).stdout
+            self.assertIn("type is DYN", headers)
+            self.assertNotRegex(headers, "INTERP|NEEDED|TEXTREL")
+
+    def test_the_program_has_the_stated_openssl(self):
+        with open(f"{WORK}/node_modules/redmutex/LICENSES-bundled.txt", encoding="utf-8") as file:
+            [version] = re.findall(r"^openssl ([\d.]+)-", file.read(), re.MULTILINE)
+        self.assertIn(f"OpenSSL {version} ", run([NPM_COMMAND, "--version"]).stdout)
 
     def test_the_packages_carry_the_licences_of_the_bundled_libraries(self):
         with zipfile.ZipFile(glob.glob(f"{WHEELS}/*linux*.whl")[0]) as wheel, tarfile.open(TARBALL) as tarball:
@@ -179,5 +180,40 @@ class Packages(unittest.TestCase):
     def test_the_npm_command_starts_no_other_program(self):
         self.assertEqual(run([NPM_COMMAND, "--version"], PATH="/nonexistent").stderr, "")
 
+    def test_the_npm_command_restores_lost_execute_bits(self):
+        os.chmod(f"{WORK}/node_modules/redmutex/bin/redmutex-linux-{platform.machine()}", 0o644)
+        self.assertEqual(run(HOLDERS["npm's command"]).stdout, "held\n")
 
-unittest.main(verbosity=2)
+
+class Containerfile(project.Project):
+    """Runs the instruction that installs the package in a slim image."""
+
+    def install_as_in(self, stage):
+        with open(f"{world.SRCDIR}/examples/containers/Containerfile", encoding="utf-8") as file:
+            [command] = re.findall(rf" AS {stage}\n.*?target=/package \\\n(.*?)\n", file.read(), re.DOTALL)
+        self.output_of(command.replace("/package", str(project.PACKAGES)))
+
+    def test_python_app(self):
+        self.output_of(f"{sys.executable} -m venv .")
+        self.environment["PATH"] = f"{self.directory}/bin"
+        self.install_as_in("python-app")
+        self.assert_locks_work("python main.py")
+
+    def test_node_app(self):
+        self.install_as_in("node-app")
+        self.assert_locks_work("node main.mjs")
+
+
+@unittest.skipUnless(shutil.which("qemu-aarch64"), "qemu-aarch64 is not installed")
+class Emulated(unittest.TestCase):
+    def test_the_program_of_the_aarch64_wheel_takes_a_lock_under_qemu(self):
+        run([*PIP_INSTALL, "--only-binary=:all:", "--platform=manylinux2014_aarch64", "-t", "emulated", "redmutex"])
+        program = [shutil.which("qemu-aarch64"), f"{WORK}/emulated/bin/redmutex"]
+        with world.Daemon("[mutex *]\nurl = local:\n", start=False) as daemon:
+            daemon.process = world.spawn([*program, "daemon", "-c", daemon.ini], daemon.log)
+            daemon.until_it_listens()
+            run([*program, "acquire", "--detach", "build"], REDMUTEX_SOCKET=daemon.path)
+            run(HOLDERS["Python"], status=9, REDMUTEX_SOCKET=daemon.path)
+
+
+unittest.main(verbosity=2, defaultTest=["Packages", "Containerfile", *(["Emulated"] if "aarch64" in MACHINES else [])])
