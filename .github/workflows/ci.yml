@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: MIT
-# Each job runs one group of steps of .ci/run, which does the same on any Debian 12 or 13.
+# The checks for each change. Each Debian job runs one group of steps of .ci/run; all.yml adds the slow steps.
 name: ci
 on:
   push:
   pull_request:
   workflow_dispatch:
-  schedule:
-    - cron: "17 3 * * *"
 permissions:
   contents: read
 jobs:
@@ -16,30 +14,34 @@ jobs:
       fail-fast: false
       matrix:
         release: ["12", "13"]
-        group: >-
-          ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name)
-          && '["lint", "tests", "sanitized"]' || '["lint", "tests", "sanitized", "heavy"]') }}
+        group: [lint, tests, sanitized, random, packages]
     runs-on: ubuntu-24.04
     container:
       image: debian:${{ matrix.release }}
-      # Tests create namespaces, and run systemd in a container. Without this they are skipped.
+      # Tests create namespaces.
       options: --privileged
-    timeout-minutes: 90
+    timeout-minutes: 60
+    env:
+      REDMUTEX_CACHE: /var/cache/redmutexd
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - run: bash .ci/run ${{ matrix.group }}
-        env:
-          CI: "true"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - uses: actions/cache@v4
+        with:
+          path: ${{ env.REDMUTEX_CACHE }}
+          key: ${{ matrix.group }}-${{ matrix.release }}-${{ github.sha }}
+          restore-keys: ${{ matrix.group }}-${{ matrix.release }}-
+      - run: .ci/run ${{ matrix.group }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
           name: logs-${{ matrix.group }}-debian-${{ matrix.release }}
-          path: |
-            build/ci/*.log
-            build/ci/coverage/*.txt
+          path: build/ci/*.log
   fedora:
     # Other releases of compiler, libc, hiredis and Redis than Debian's.
     runs-on: ubuntu-24.04
@@ -51,7 +53,7 @@ jobs:
       - run: >-
           dnf install -y git gcc gcc-c++ make autoconf automake libtool pkgconf-pkg-config libevent-devel
           hiredis-devel inih-devel uthash-devel systemd-devel openssl openssl-devel check-devel valkey-compat-redis
-          mandoc python3 procps-ng util-linux binutils findutils diffutils
+          mandoc python3 nodejs npm iproute procps-ng util-linux binutils findutils diffutils
       - uses: actions/checkout@v4
       - run: scripts/test
         env:
@@ -61,3 +63,22 @@ jobs:
         with:
           name: logs-fedora
           path: build/tests/*.log
+  other-systems:
+    name: libraries on ${{ matrix.os }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.x"
+      - uses: actions/setup-node@v4
+        with:
+          node-version: lts/*
+      - run: python tests/packages/check_other_system.py
