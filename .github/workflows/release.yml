@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-# Builds the files of a tagged release, and attaches them to it with their checksums. It publishes to no registry.
+# Builds the files of a tagged release, and attaches them to it with their checksums.
+# If the repository variable PUBLISH is "true", it also publishes to PyPI and npm. CONTRIBUTING.md has the setup.
 name: release
 on:
   push:
@@ -10,8 +11,10 @@ defaults:
   run:
     shell: bash
 jobs:
+  checks:
+    uses: ./.github/workflows/all.yml
   portable:
-    name: tarball, static files, wheels, npm package
+    name: tarball, static files, Python and npm packages
     runs-on: ubuntu-24.04
     container:
       image: debian:13
@@ -21,7 +24,7 @@ jobs:
     steps:
       - run: >-
           apt-get update && apt-get install -y --no-install-recommends
-          git ca-certificates xz-utils python3-venv qemu-user
+          git ca-certificates xz-utils python3-venv npm qemu-user redis-server
       - uses: actions/checkout@v4
       - name: Check that the tag matches the version
         run: grep -Fx "__version__ = \"${GITHUB_REF_NAME#v}\"" client/python/redmutex/_version.py
@@ -32,20 +35,24 @@ jobs:
           mkdir -p build && cd build
           ../configure
           make dist
-      - name: Build the static files, the wheels and the npm package
+      - name: Build the static files and the packages
         run: |
+          git config --global safe.directory "$PWD"
+          scripts/package sdist
           scripts/package wheel
+          # npm accepts a trusted publisher only if the package names its repository.
+          npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
           scripts/package npm
       - name: Install and test the packages
         working-directory: build
-        run: srcdir=.. ../tests/node/check_packages.py
+        run: srcdir=.. ../tests/packages/check_packages.py
       - name: Collect the files
         run: |
           mkdir dist
-          cp build/redmutexd-*.tar.xz build/static/redmutex-* build/package/{wheel,npm}/* dist
+          cp build/redmutexd-*.tar.xz build/static/redmutex-* build/package/{sdist,wheel,npm}/* dist
       - uses: actions/upload-artifact@v4
         with:
-          name: portable
+          name: files-portable
           path: dist/
           if-no-files-found: error
   debian:
@@ -76,12 +83,12 @@ jobs:
           done
       - uses: actions/upload-artifact@v4
         with:
-          name: debian-${{ matrix.release }}
+          name: files-debian-${{ matrix.release }}
           path: dist/
           if-no-files-found: error
   attach:
     name: attach the files to the release
-    needs: [portable, debian]
+    needs: [checks, portable, debian]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -93,6 +100,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
         with:
+          pattern: files-*
           path: dist
           merge-multiple: true
       - name: Compute the checksums
@@ -107,3 +115,36 @@ jobs:
               --notes-file notes.md
           gh release upload --clobber "$GITHUB_REF_NAME" dist/* SHA256SUMS
           gh release edit "$GITHUB_REF_NAME" --draft=false
+  pypi:
+    name: publish to PyPI
+    if: vars.PUBLISH == 'true'
+    needs: attach
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: publish
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: files-portable
+      - run: mkdir dist && mv redmutex-*.whl redmutex-*.tar.gz dist
+      - uses: pypa/gh-action-pypi-publish@release/v1
+  npm:
+    name: publish to npm
+    if: vars.PUBLISH == 'true'
+    needs: attach
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: publish
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: files-portable
+      # Trusted publishing needs npm 11.5.1 or later.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: "24"
+      - run: npm publish ./redmutex-*.tgz
