@@ -105,6 +105,13 @@ enum store_verb {
 	 * Answer: OK (scan)
 	 */
 	STORE_SCAN,
+	/*
+	 * Not for stores in this process: adds lines to the shared history at the key, or reads it.
+	 * The command is safe to repeat. The store does not log its refusal.
+	 *
+	 * Answer: OK (history)
+	 */
+	STORE_HISTORY,
 };
 
 /* The kind of value that a key has, if the answer is HELD. */
@@ -278,6 +285,16 @@ struct store_scan {
 	const char *keys; /* the answer: one key on each line; NULL: none */
 };
 
+/* history/shared_entries.h describes the lines. */
+struct store_history {
+	const char *added; /* the lines to add; NULL: read */
+	const char *name;  /* read only the lines of this encoded name; NULL: all */
+
+	/* The answer to a read. */
+	const char *lines;	/* not checked, and in any order; NULL: none */
+	const char *unwritable; /* why the server would refuse to add lines; NULL: it would not */
+};
+
 struct presave;
 struct backlog;
 struct record;
@@ -362,6 +379,7 @@ struct store_op {
 	struct store_extend extend;
 	struct store_look look;
 	struct store_scan scan;
+	struct store_history *history;
 	/* BREAK with OK: the deleted value (with slots: of the lowest one). May be NULL. */
 	const char *broken;
 

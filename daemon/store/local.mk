@@ -31,6 +31,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/quorum/decide.c \
 	daemon/store/quorum/footprint.c \
 	daemon/store/quorum/internal.h \
+	daemon/store/quorum/history.c \
 	daemon/store/quorum/scan.c \
 	daemon/store/quorum/slots.c \
 	daemon/store/quorum/watch.c \
@@ -70,6 +71,7 @@ lua_scripts = \
 	daemon/store/redis/lua/break.lua \
 	daemon/store/redis/lua/cooldown.lua \
 	daemon/store/redis/lua/extend.lua \
+	daemon/store/redis/lua/history.lua \
 	daemon/store/redis/lua/join.lua \
 	daemon/store/redis/lua/leave.lua \
 	daemon/store/redis/lua/look.lua \

@@ -334,6 +334,7 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 		op->contenders = 0;
 		break;
 	case STORE_SCAN:
+	case STORE_HISTORY:
 	case STORE_SERVE: /* there are no other hosts */
 		op->status = STORE_OK;
 		break;

@@ -29,9 +29,11 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 {
 	static struct store_key keys[3];
 	static struct script_room room;
+	struct store_history history = {0};
 	struct store_op op = {
 		.verb = (enum store_verb)(asked % (STORE_SCAN + 1)),
 		.key = keys,
+		.history = &history,
 		.fence.wanted = asked & 0x10,
 		.acquire.plain = (asked & 0x30) == 0x20 && how == 0,
 		.want = asked & 0x40,
@@ -46,6 +48,8 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	for (unsigned i = 0; i < 3 && !keys[i].key; i++)
 		store_key_init_slot(&keys[i], "k", i + 1);
 
+	if (op.verb == STORE_SCAN && how == 2)
+		op.verb = STORE_HISTORY;
 	strcpy(op.value, own);
 	if (reply->type == REDIS_REPLY_ERROR) {
 		CHECK(server_error_classify(reply->str) <= SERVER_ERROR_REDIRECT);
@@ -65,6 +69,7 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	CHECK((op.look.found != NULL) == (op.verb == STORE_LOOK));
 	for (unsigned i = 0; op.look.found && i < (how == 2 ? 3 : 1); i++)
 		CHECK(!op.look.found[i].holder || holds(reply, op.look.found[i].holder));
+	CHECK(!history.lines || holds(reply, history.lines));
 	if (op.fence.wanted && op.status == STORE_OK && op.verb <= STORE_REPLACE)
 		CHECK(op.fence.value > 0);
 	script_room_deinit(&room);

@@ -12,6 +12,7 @@ tests_sim_sim_SOURCES = \
 	daemon/store/quorum/decide.c \
 	daemon/store/quorum/footprint.c \
 	daemon/store/quorum/internal.h \
+	daemon/store/quorum/history.c \
 	daemon/store/quorum/scan.c \
 	daemon/store/quorum/slots.c \
 	daemon/store/slots.c \

@@ -514,7 +514,8 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 		rest(server, call, key, same);
 		break;
 	case STORE_SCAN:
-		assert(!"only LIST scans, which is not part of the core");
+	case STORE_HISTORY:
+		assert(!"only LIST and LOG need these verbs, and are not part of the core");
 		break;
 	case STORE_SERVE:
 		if (call->queuing.list)

@@ -208,7 +208,7 @@ static bool op_is_alone(const struct store_op *op)
 	case STORE_ACQUIRE:
 		return op->acquire.plain && !op->fence.wanted;
 	default:
-		return op->verb == STORE_RAISE;
+		return op->verb == STORE_RAISE || op->verb == STORE_HISTORY;
 	}
 }
 

@@ -593,6 +593,7 @@ void round_decide(struct round *round)
 		break;
 	case STORE_SERVE:
 	case STORE_SCAN:
+	case STORE_HISTORY:
 		assert(!"unexpected single-server verb in a quorum round");
 	}
 }

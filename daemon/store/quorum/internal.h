@@ -221,6 +221,9 @@ void footprints_end(const struct round *round);
 /* ------------------------------------------------------------------ scan.c */
 void quorum_scan(struct quorum *quorum, struct store_op *op);
 
+/* ------------------------------------------------------------------ history.c */
+void quorum_history(struct quorum *quorum, struct store_op *op);
+
 /* ------------------------------------------------------------------ slots.c */
 void quorum_acquire_slot(struct quorum *quorum, struct store_op *op);
 

@@ -463,6 +463,8 @@ static void quorum_submit(struct store *store, struct store_op *op)
 		advice_submit(quorum, op);
 	else if (op->verb == STORE_SCAN && !quorum->ending)
 		quorum_scan(quorum, op);
+	else if (op->verb == STORE_HISTORY && !quorum->ending)
+		quorum_history(quorum, op);
 	else if (op->verb == STORE_ACQUIRE)
 		quorum_acquire(quorum, op);
 	else

@@ -48,6 +48,7 @@
  *			PUBSUB NUMSUB
  *	announcements	TIME; GET, SET, DEL and PTTL of their keys
  *	scan		SCAN, without a script
+ *	history		EVAL; ZREVRANGE, ZSCORE, ZADD, ZREM, PEXPIRE and DEL of its own key
  *	no string at K	TYPE of K; HLEN and HKEYS, or ZREVRANGE, to recognise other locks
  *	raise		GET and SET of {K}:fence (for majorities of servers only)
  *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
@@ -506,6 +507,16 @@ static void write_scan(struct resp *out, const struct store_op *op, int64_t roun
 	free(pattern);
 }
 
+static void write_history(struct resp *out, const struct store_op *op)
+{
+	resp_command(out, "EVAL", 5);
+	resp_text(out, script_texts[SCRIPT_HISTORY]);
+	resp_integer(out, 1);
+	resp_text(out, op->key->key);
+	resp_text(out, op->history->name ? op->history->name : "");
+	resp_text(out, op->history->added ? op->history->added : "");
+}
+
 bool script_is_transaction(const struct store_op *op)
 {
 	return op->acquire.plain && op->fence.wanted && op->fence.origin;
@@ -533,6 +544,8 @@ void script_write(struct resp *out, const struct store_op *op, const struct scri
 		write_plain(out, op);
 	} else if (op->verb == STORE_SCAN) {
 		write_scan(out, op, caller->round_trip_us);
+	} else if (op->verb == STORE_HISTORY) {
+		write_history(out, op);
 	} else if (caller->probes_write) {
 		/*
 		 * The ZREM changes nothing, but as a write it makes the server check

@@ -50,6 +50,9 @@ enum script_id {
 	SCRIPT_STAY,
 	SCRIPT_SERVE,
 	SCRIPT_ADVISE,
+	/* Many daemons never need the next script, so it is sent with each of its commands. */
+	N_LOADED_SCRIPTS,
+	SCRIPT_HISTORY = N_LOADED_SCRIPTS,
 	N_SCRIPTS
 };
 

@@ -18,6 +18,7 @@
 static const int64_t PTTL_MAX_MS = INT64_C(315360000000);
 
 enum { HOLDER_MAX = 1024, BROKEN_MAX = 512, HOSTS_MAX = 1 << 18, KEY_MAX = 1024 };
+enum { HISTORY_MAX = 1 << 18 };
 
 /* Reads member i of an array. Return: false unless it is an integer or a string of digits. */
 static bool reply_integer(const redisReply *reply, size_t i, int64_t *integer)
@@ -313,6 +314,10 @@ static bool script_read_done(struct store_op *op, const redisReply *reply, struc
 	case STORE_CHECK:
 		return op->shared && reply_count(reply, 1, &op->contenders) &&
 		       reply_flag(reply, 2, &op->writer_waits);
+	case STORE_HISTORY:
+		op->history->lines = reply_lines(reply, 1, HISTORY_MAX);
+		op->history->unwritable = reply_words(reply, 2, sizeof(room->text));
+		return true;
 	case STORE_RAISE:
 	case STORE_COOLDOWN:
 	case STORE_SERVE:
@@ -377,7 +382,7 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 		return script_read_number(op, reply->integer);
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome))
 		return false;
-	if (op->verb == STORE_LOOK && outcome != SCRIPT_DONE)
+	if ((op->verb == STORE_LOOK || op->verb == STORE_HISTORY) && outcome != SCRIPT_DONE)
 		return false;
 	switch (outcome) {
 	case SCRIPT_DONE:
