@@ -24,6 +24,7 @@
 #include "serve/report/gauges.h"
 #include "serve/report/lock_log.h"
 #include "serve/report/metrics.h"
+#include "serve/report/shared_log.h"
 #include "serve/resume.h"
 #include "serve/scheduler.h"
 #include "serve/server_sections.h"
@@ -137,7 +138,8 @@ static bool stop_step(struct server *server)
 		return true;
 	}
 	if (server->phase == SERVER_RELEASING &&
-	    (over || (table_stopped(server->table) && !any_session(server, false)))) {
+	    (over || (table_stopped(server->table) && !any_session(server, false) &&
+		      !shared_log_is_writing(server->report.shared_log)))) {
 		if (!table_stopped(server->table))
 			log_warning("stopping with unconfirmed releases; the remaining locks will "
 				    "expire or be removed at the next start");
@@ -166,6 +168,7 @@ static void begin_stop(struct server *server, bool is_restart)
 	if (server->is_restarting)
 		sessions_part(server);
 	table_stop(server->table);
+	shared_log_flush(server->report.shared_log);
 	server->phase = SERVER_GRACE;
 	server->phase_end_us = server_now_us(server) + GRACE_US;
 }
@@ -480,6 +483,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	TAILQ_INIT(&server->dead);
 	server->report.stats.started_us = server_now_us(server);
 	timer_open(server);
+	server->report.shared_log = shared_log_new(server);
 	server->table = table_new(&table_env);
 	server_configure(server, NULL);
 	lock_log_configure(server, server->env.journal ? server->env.journal->path : NULL);
@@ -601,6 +605,7 @@ void server_free(struct server *server)
 		store_free(store->store);
 		store->store = NULL;
 	}
+	shared_log_free(server->report.shared_log);
 	gauges_stop(server);
 	table_free(server->table);
 	accounts_deinit(&server->accounts);

@@ -30,4 +30,7 @@
 /* ERR syntax from a daemon before 0.4.0: the name or pattern is valid only in later releases. */
 #define PROTO_TEXT_OLD_NAME_RULE " is 1 to 128 characters"
 
+/* Begins a warning of DAEMON status, which `redmutex log` shows, too. */
+#define PROTO_TEXT_NO_HISTORY "cannot write the shared history"
+
 #endif

@@ -29,6 +29,16 @@ enum line_status line_next(struct span *bytes, size_t limit, struct span *line)
 	return LINE_READY;
 }
 
+struct span span_take_until(struct span *text, char separator)
+{
+	const char *end = memchr(text->at, separator, text->len);
+	const struct span part = {text->at, end ? (size_t)(end - text->at) : text->len};
+	const size_t n_taken = part.len + (end != NULL);
+
+	*text = (struct span){text->at + n_taken, text->len - n_taken};
+	return part;
+}
+
 struct span word_next(struct span *line)
 {
 	const char *start = line->at;

@@ -29,4 +29,7 @@ enum line_status line_next(struct span *bytes, size_t limit, struct span *line);
  */
 struct span word_next(struct span *line);
 
+/* Takes the text before the next @separator off @text. */
+struct span span_take_until(struct span *text, char separator);
+
 #endif

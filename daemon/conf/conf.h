@@ -42,6 +42,7 @@ struct conf_mutex {
 	char *key_text; /* as written, or its default */
 	char *key;	/* with {name} replaced, except in a family */
 	bool has_default_key;
+	bool shared_history;
 	struct mutex_settings settings;
 	struct store_settings store;
 	char *keyspace; /* urls_keyspace(); NULL: the url has an error */

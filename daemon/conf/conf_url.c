@@ -23,6 +23,7 @@ static const struct {
 	{"key", "red_mutex_lock:{name}"},
 	{"host_timeout_seconds", "60"},
 	{"announce", "yes"},
+	{"shared_history", NULL},
 	{"expiration_in_seconds", NULL},
 	{"fence", NULL},
 	{"slots", NULL},
@@ -151,6 +152,7 @@ static char *split_urls(struct url_reader *r, const char *urls)
 
 static void add_sections(const struct url_reader *r, const char *urls)
 {
+	const char *announce = find_value(r, "announce");
 	struct conf_load *load = r->load;
 
 	conf_on_section(load, "redmutexd");
@@ -164,6 +166,8 @@ static void add_sections(const struct url_reader *r, const char *urls)
 			conf_on_entry(load, url_keys[i].key,
 				      value ? value : url_keys[i].default_text);
 	}
+	if (!find_value(r, "shared_history"))
+		conf_on_entry(load, "shared_history", announce ? announce : "yes");
 	conf_on_section(load, "mutex *");
 	for (size_t i = 0; i < r->n_parameters; i++) {
 		if (!is_for_one_lock(r->parameters[i].name))

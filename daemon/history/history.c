@@ -18,8 +18,6 @@
 #include "util/alloc.h"
 
 enum {
-	/* Leaves room in a reply for a tag. */
-	LINE_MAX_BYTES = PROTO_REPLY_MAX - 128,
 	/* The usual time is the median of 3 to 9 runs among the user's last 1,000 entries. */
 	USUAL_RUNS_MIN = 3,
 	USUAL_RUNS_MAX = 9,
@@ -68,8 +66,7 @@ static bool take_prefix(struct span *line, const char *prefix)
 	return true;
 }
 
-/* Removes the word and the id after it from the line. Return: the id; 0: the line is another one */
-static uint64_t take_lock_id(struct span *line, const char *word)
+uint64_t history_take_lock_id(struct span *line, const char *word)
 {
 	char digits[LOCK_ID_LEN + 1] = "";
 	struct span rest = *line;
@@ -86,7 +83,7 @@ static uint64_t take_lock_id(struct span *line, const char *word)
 static struct history_entry *entry_parse(struct span line)
 {
 	struct span item = line, text, name, command;
-	const uint64_t lock_id = take_lock_id(&item, "BEGIN ");
+	const uint64_t lock_id = history_take_lock_id(&item, "BEGIN ");
 	char decoded[PROTO_NAME_MAX + 1];
 	int64_t uid, held_ms, start_ms = 0;
 	struct history_entry *entry;
@@ -94,7 +91,7 @@ static struct history_entry *entry_parse(struct span line)
 	struct reply reply;
 
 	text = item;
-	if (line.len >= LINE_MAX_BYTES || !take_prefix(&text, "ITEM "))
+	if (line.len >= HISTORY_LINE_MAX || !take_prefix(&text, "ITEM "))
 		return NULL;
 	if (!reply_parse(item, &reply) || reply.n_words != 1)
 		return NULL;
@@ -266,7 +263,8 @@ static bool load(struct history *history)
 		if (entry)
 			insert(history, entry);
 		else
-			remove_entry(history, begun_find(history, take_lock_id(&line, "END ")));
+			remove_entry(history,
+				     begun_find(history, history_take_lock_id(&line, "END ")));
 	}
 	free(bytes);
 	return rest.len == 0;
@@ -413,35 +411,46 @@ static void write_job(struct reply_writer *w, const struct history_record *recor
 	}
 }
 
+void history_write_public(struct reply_writer *w, char *line, size_t size,
+			  const struct history_record *record)
+{
+	reply_begin(w, line, size, span_of(NULL), "ITEM");
+	reply_name(w, span_of(record->name));
+	reply_member_number(w, MEMBER_START, record->start_ms);
+	write_text(w, MEMBER_HOST, record->host);
+	write_text(w, MEMBER_USER, record->user);
+	if (!record->user)
+		reply_member_number(w, MEMBER_UID, record->uid);
+	if (record->pid > 0)
+		reply_member_number(w, MEMBER_PID, record->pid);
+	reply_member_number(w, MEMBER_WAITED, record->waited_ms);
+	reply_member_number(w, MEMBER_HELD, record->held_ms);
+	if (record->slot_mask)
+		reply_member_number(w, MEMBER_SLOT, __builtin_ctzll(record->slot_mask) + 1);
+	if (__builtin_popcountll(record->slot_mask) > 1)
+		reply_member_slots(w, MEMBER_SLOT_LIST, record->slot_mask);
+	reply_member(w, MEMBER_RESULT, record->result);
+	if (record->status != HISTORY_NO_STATUS)
+		reply_member_number(w, MEMBER_STATUS, record->status);
+	write_text(w, MEMBER_CAUSE, record->cause);
+	write_text(w, MEMBER_COMM, record->comm);
+	write_text(w, MEMBER_NOTE, record->note);
+}
+
 /* Writes an ITEM line. Return: its length, with the LF */
 static size_t write_item(char *line, size_t size, const struct history_record *record,
 			 const struct history_entry *begun)
 {
 	struct reply_writer w;
 
-	reply_begin(&w, line, size, span_of(NULL), "ITEM");
-	reply_name(&w, span_of(record->name));
-	reply_member_number(&w, MEMBER_START, record->start_ms);
-	reply_member_number(&w, MEMBER_UID, record->uid);
-	if (record->pid > 0)
-		reply_member_number(&w, MEMBER_PID, record->pid);
-	reply_member_number(&w, MEMBER_WAITED, record->waited_ms);
-	reply_member_number(&w, MEMBER_HELD, record->held_ms);
-	if (record->slot_mask)
-		reply_member_number(&w, MEMBER_SLOT, __builtin_ctzll(record->slot_mask) + 1);
-	if (__builtin_popcountll(record->slot_mask) > 1)
-		reply_member_slots(&w, MEMBER_SLOT_LIST, record->slot_mask);
-	reply_member(&w, MEMBER_RESULT, record->result);
-	if (record->status != HISTORY_NO_STATUS)
-		reply_member_number(&w, MEMBER_STATUS, record->status);
-	write_text(&w, MEMBER_NOTE, record->note);
+	history_write_public(&w, line, size, record);
 	write_job(&w, record, begun);
 	return reply_end(&w);
 }
 
 void history_begin(struct history *history, const struct history_record *record)
 {
-	char line[LINE_MAX_BYTES];
+	char line[HISTORY_LINE_MAX];
 	struct history_entry *entry;
 	size_t len;
 
@@ -460,7 +469,7 @@ void history_begin(struct history *history, const struct history_record *record)
 void history_add(struct history *history, const struct history_record *record)
 {
 	struct history_entry *begun = begun_find(history, record->lock_id), *entry;
-	char lines[LINE_MAX_BYTES];
+	char lines[HISTORY_LINE_MAX];
 	size_t at = 0, len;
 
 	if (begun)

@@ -20,11 +20,12 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#include "proto/span.h"
+#include "proto/reply.h"
 #include "util/keyed_hash.h"
 
 enum {
 	HISTORY_BYTES_MAX = 1 << 20, /* of all lines; the file has at most twice that */
+	HISTORY_LINE_MAX = PROTO_REPLY_MAX - 128, /* leaves room in a reply for a tag */
 	HISTORY_NO_STATUS = -1,
 };
 
@@ -41,6 +42,12 @@ struct history_record {
 	int status;	    /* the command's exit status, or HISTORY_NO_STATUS */
 	const char *note;
 	const char *command, *dir; /* private to the user */
+	const char *cause;	   /* of a loss */
+
+	/* Only for the shared history, where `user` replaces the uid. */
+	const char *host, *user, *comm;
+	int64_t ttl_ms;
+	bool is_job, is_shared;
 };
 
 enum history_state {
@@ -89,6 +96,12 @@ void history_move(const char *from, const char *to, bool keep);
 
 /* Identifies a lock across restarts, without revealing its token. Return: never 0. */
 uint64_t history_lock_id(const char *token);
+
+/* Removes the word and the id after it from the line. Return: the id; 0: the line is another one */
+uint64_t history_take_lock_id(struct span *line, const char *word);
+/* Begins an ITEM line with the members that other users may see. */
+void history_write_public(struct reply_writer *w, char *line, size_t size,
+			  const struct history_record *record);
 
 /* Both functions mask anything that looks like a token, and never wait for the disk. */
 /* Adds the entry of a lock that is held, unless it has one. */

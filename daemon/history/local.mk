@@ -4,4 +4,6 @@ daemon_history_libhistory_a_SOURCES = \
 	daemon/history/history.c \
 	daemon/history/history.h \
 	daemon/history/history_file.c \
-	daemon/history/history_file.h
+	daemon/history/history_file.h \
+	daemon/history/shared_entries.c \
+	daemon/history/shared_entries.h

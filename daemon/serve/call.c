@@ -108,6 +108,7 @@ void call_free(struct call *call)
 	free(call->warning);
 	free(call->note);
 	free(call->announce);
+	free(call->released);
 	free(call->command);
 	free(call->dir);
 	TAILQ_REMOVE(&session->calls, call, entry);

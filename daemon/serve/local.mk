@@ -42,8 +42,12 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/list.h \
 	daemon/serve/report/lock_log.c \
 	daemon/serve/report/lock_log.h \
+	daemon/serve/report/log_query.c \
+	daemon/serve/report/log_query.h \
 	daemon/serve/report/metrics.c \
 	daemon/serve/report/metrics.h \
+	daemon/serve/report/shared_log.c \
+	daemon/serve/report/shared_log.h \
 	daemon/serve/report/stats.c \
 	daemon/serve/report/stats.h \
 	daemon/serve/report/status.c \

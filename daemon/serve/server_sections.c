@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "serve/report/shared_log.h"
 #include "store/open.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -51,6 +52,7 @@ static void store_event(struct store_listener *listener, struct store *store,
 	struct server_store *mine = container_of(listener, struct server_store, listener);
 
 	table_store_event(mine->server->table, store, event);
+	shared_log_flush(mine->server->report.shared_log);
 }
 
 struct server_store *server_use_store(struct server *server, const struct store_settings *settings)
@@ -125,6 +127,7 @@ static void section_free(struct section *section)
 
 	mine->store->n_sections--;
 	conf_access_deinit(&mine->access);
+	free(mine->history_stem);
 	free(mine);
 	free(section->name);
 	free(section->key);
@@ -175,6 +178,21 @@ static void keep_store(struct server_store *store, const struct conf *old)
 	}
 }
 
+/*
+ * The keys of the shared history are auxiliary keys of a name that no lock can have. So the ACL
+ * rule of the locks covers them, and no release lists them as locks. Return: to be freed
+ */
+static char *history_stem(const char *key_text)
+{
+	static const char no_name[] = "\x1f";
+	char *name = strstr(key_text, "{name}") ? store_key_expand(key_text, no_name)
+						: xasprintf("%s%s", key_text, no_name);
+	char *stem = xasprintf(store_key_has_tag(name) ? "%s" : "{%s}", name);
+
+	free(name);
+	return stem;
+}
+
 struct section *server_make_section(struct server *server, const struct conf_mutex *conf)
 {
 	struct section *section = xcalloc(1, sizeof(*section));
@@ -182,6 +200,8 @@ struct section *server_make_section(struct server *server, const struct conf_mut
 
 	mine->store = server_use_store(server, &conf->store);
 	mine->store->n_sections++;
+	if (conf->shared_history && !mine->store->store->in_process)
+		mine->history_stem = history_stem(conf->key_text);
 	mine->access = (struct conf_access){
 		.users = ids_copy(&conf->access.users),
 		.groups = ids_copy(&conf->access.groups),

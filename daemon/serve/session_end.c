@@ -15,6 +15,7 @@
 #include "serve/holders/unread_proofs.h"
 #include "serve/report/list.h"
 #include "serve/report/lock_log.h"
+#include "serve/report/log_query.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
 
@@ -24,6 +25,8 @@ static void call_abandon(struct call *call)
 	call_answered(call);
 	if (call->list)
 		list_cancel(call);
+	else if (call->query)
+		log_query_cancel(call);
 	else if (verb_may_wait(call->verb))
 		request_cancel(&call->request);
 }

@@ -25,8 +25,11 @@ struct upgrade;
 struct history;
 struct list;
 struct listener;
+struct log_query;
 struct metrics;
 struct owner;
+struct released_lock;
+struct shared_log;
 
 /* ------------------------------------------------------------------ a client */
 
@@ -89,6 +92,8 @@ struct session {
 	int fd;
 	char comm[64]; /* the command name of the client's process, as of comm_us */
 	int64_t comm_us;
+	uint64_t last_batch;   /* of the shared history, for which its exit waits */
+	bool has_shared_lines; /* its locks have added lines since that batch */
 	enum session_state state;
 	struct session_list
 		*run_queue; /* the list of its account in which it waits to run; or NULL */
@@ -120,11 +125,13 @@ struct call {
 	LIST_ENTRY(call) owner_entry; /* in owner->calls: an ACQUIRE with owner=pid or pidfd */
 	TAILQ_ENTRY(call) listing_entry;
 	struct owner *owner;
-	struct mutex *mutex;   /* borrowed; valid while the core has the request */
-	struct list *list;     /* the progress of a LIST; NULL for other verbs */
-	char *note, *announce; /* owned; only an ACQUIRE has them */
-	char *command, *dir;   /* owned; the session's job when an ACQUIRE with keep= arrived */
-	char *warning;	       /* owned, like its timer: see detached_warning.h; NULL: none */
+	struct mutex *mutex;		/* borrowed; valid while the core has the request */
+	struct list *list;		/* the progress of a LIST; NULL for other verbs */
+	struct log_query *query;	/* of a LOG that reads the shared history; otherwise NULL */
+	struct released_lock *released; /* owned; see lock_log_release_failed(). May be NULL */
+	char *note, *announce;		/* owned; only an ACQUIRE has them */
+	char *command, *dir; /* owned; the session's job when an ACQUIRE with keep= arrived */
+	char *warning;	     /* owned, like its timer: see detached_warning.h; NULL: none */
 	struct event *warning_timer;
 	enum verb verb;
 	bool open;	  /* not answered yet */
@@ -203,6 +210,7 @@ struct server_store {
 	struct store_settings before; /* the old settings of `store`, while `next` is tried */
 	unsigned n_sections;	      /* the store is freed when this is 0 */
 	uint64_t save_id;	      /* its number in the records of an upgrade */
+	char history_failure[256];    /* why the shared history cannot be written; "": it can */
 	LIST_ENTRY(server_store) entry;
 };
 
@@ -211,6 +219,7 @@ struct section_access {
 	struct conf_access access;
 	struct conf_group priority_group; /* only `id` and `is_known` are set */
 	struct server_store *store;
+	char *history_stem; /* owned; begins the keys of its shared history. NULL: it has none */
 	struct section_gauges gauges, next_gauges; /* see struct gauges_state */
 	uint64_t save_id;			   /* its number in the records of an upgrade */
 };
@@ -258,7 +267,9 @@ struct server_report {
 	unsigned n_losses;
 	struct metrics *metrics;
 	struct history *history; /* NULL: it is turned off */
-	char host[65];		 /* the host name */
+	struct shared_log *shared_log;
+	LIST_HEAD(, log_query) queries;
+	char host[65]; /* the host name */
 };
 
 struct server {

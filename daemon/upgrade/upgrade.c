@@ -22,6 +22,8 @@
 #include "core/upgrade/table_presave.h"
 #include "history/history.h"
 #include "serve/fd_passing.h"
+#include "serve/report/log_query.h"
+#include "serve/report/shared_log.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
 #include "store/open.h"
@@ -528,6 +530,12 @@ static bool is_calm(struct upgrade *upgrade, unsigned n_commands)
 		!has_list(server));
 }
 
+static bool awaits_stores(const struct server *server, unsigned n_commands)
+{
+	return n_commands > table_n_checks(server->table) || !LIST_EMPTY(&server->report.queries) ||
+	       shared_log_is_writing(server->report.shared_log);
+}
+
 bool upgrade_step(struct server *server, bool has_more)
 {
 	struct upgrade *upgrade = server->upgrade;
@@ -568,13 +576,15 @@ bool upgrade_step(struct server *server, bool has_more)
 		upgrade->since_us = server_now_us(server);
 		upgrade->until_us = upgrade->since_us + DRAIN_US;
 		server_drain(server, true);
+		shared_log_flush(server->report.shared_log);
 		if (upgrade->release < RELEASE(0, 3)) {
 			end_waits(server);
 			return true; /* the next tick delivers the answers of the core */
 		}
 	}
-	if (n_commands > table_n_checks(server->table) && server_now_us(server) < upgrade->until_us)
+	if (awaits_stores(server, n_commands) && server_now_us(server) < upgrade->until_us)
 		return false;
+	log_queries_refuse(server);
 	execute(upgrade);
 	upgrade_cancel(server);
 	return true;

@@ -329,7 +329,7 @@ static void save_owners(struct saver *save)
  */
 static bool call_travels(const struct call *call, bool rehearse)
 {
-	if (rehearse && call->verb == VERB_WAIT)
+	if (call->query || (rehearse && call->verb == VERB_WAIT))
 		return false;
 	if (DAEMON_MISTAKE(upgrade_waiter_dropped) && call->verb == VERB_ACQUIRE)
 		return false;

@@ -3,6 +3,7 @@
 # scripts/fuzz links them with it.
 fuzz_targets = \
 	tests/fuzz/fuzz_conf \
+	tests/fuzz/fuzz_history \
 	tests/fuzz/fuzz_journal \
 	tests/fuzz/fuzz_proto \
 	tests/fuzz/fuzz_reply \
@@ -17,6 +18,8 @@ fuzz_world = tests/fuzz/fuzz_world.c tests/fuzz/fuzz_world.h
 
 tests_fuzz_fuzz_conf_SOURCES = tests/fuzz/fuzz_conf.c $(fuzz_main)
 tests_fuzz_fuzz_conf_LDADD = $(daemon_libs)
+tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz_history.c $(fuzz_main)
+tests_fuzz_fuzz_history_LDADD = $(daemon_libs)
 tests_fuzz_fuzz_journal_SOURCES = tests/fuzz/fuzz_journal.c tests/fuzz/fuzz_log.c $(fuzz_world) $(fuzz_main)
 tests_fuzz_fuzz_journal_LDADD = $(daemon_libs)
 tests_fuzz_fuzz_proto_SOURCES = tests/fuzz/fuzz_proto.c $(fuzz_main)

@@ -42,7 +42,7 @@ find_layer()
 own_allowed()
 {
 	local stores='store/open.h|store/settings.h|store/env.h'
-	local serve="serve/*|history/history.h|conf/*|core/*|$stores|util/*|common/*|proto/*"
+	local serve="serve/*|history/history.h|history/shared_entries.h|conf/*|core/*|$stores|util/*|common/*|proto/*"
 
 	case $1 in
 	proto) echo 'proto/*|*.def' ;;
@@ -83,7 +83,7 @@ order_of()
 		echo alloc histogram keyed_hash log path_error text thread tree spares record record_row
 		;;
 	history)
-		echo history_file history
+		echo history_file history shared_entries
 		;;
 	user)
 		echo state old_clients config_choice outdated slots user_config singleton
@@ -117,7 +117,7 @@ order_of()
 		echo redis/{watch,sentinel} redis/redis+redis/redis_private+redis/to_cluster
 		# stores made of other stores
 		echo cluster/cluster+cluster/internal+cluster/redirect+cluster/map
-		echo quorum/quorum+quorum/internal+quorum/advice+quorum/scan+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
+		echo quorum/quorum+quorum/internal+quorum/advice+quorum/scan+quorum/history+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
 		# from a url to a store
 		echo memory open
 		;;
@@ -131,10 +131,10 @@ order_of()
 	serve)
 		echo buffer socket_path holders/peer account fd_passing holders/{proof,survivors}
 		# the state of clients and their requests
-		echo env state server_sections scheduler holders/owner call holders/{lineage,enclosure}
+		echo env state scheduler report/shared_log server_sections holders/owner call holders/{lineage,enclosure}
 		# replies
 		echo session_output holders/detached_warning
-		echo report/{lock_log,elsewhere,key_walk,describe,gauges,status,stats,metrics,list} answer
+		echo report/{log_query,lock_log,elsewhere,key_walk,describe,gauges,status,stats,metrics,list} answer
 		# requests and connections
 		echo holders/unread_proofs session_end resume user_daemon verbs session listener
 		;;
@@ -170,7 +170,7 @@ order_of()
 		# the daemon, and the arguments that select it
 		echo errors user_daemon connection subcommand
 		# describing locks
-		echo job holder table lock_table
+		echo job holder table lock_table log_entry
 		# waiting for a lock
 		echo wait_options waiting_line wait
 		echo commands/commands

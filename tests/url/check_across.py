@@ -141,7 +141,6 @@ class Commands(AcrossCase):
     def test_refusals_name_an_alternative(self) -> None:
         url = f"{URL}?slots.a=4"
         for words, hint in (
-            (["log"], "redmutex list"),
             (["slots", "a", "3"], "?slots.NAME=3"),
             (["run", "--take", "2", "a", "--", "true"], "--user"),
             (["run", "--take", "all", "a", "--", "true"], "--user"),

@@ -296,7 +296,7 @@ static bool is_in_range(enum member member, struct span value)
 }
 
 /*
- * Copies host=, pid=, user=, note=, held= and silent= from the text in which another daemon
+ * Copies host=, pid=, user=, comm=, note=, held= and silent= from the text in which another daemon
  * describes a client. Other members are dropped, since that text is not trusted.
  */
 static void write_announced(struct reply_writer *w, struct span line)
@@ -304,6 +304,7 @@ static void write_announced(struct reply_writer *w, struct span line)
 	bool is_wanted[N_MEMBERS] = {
 		[MEMBER_HOST] = true, [MEMBER_PID] = true,  [MEMBER_USER] = true,
 		[MEMBER_NOTE] = true, [MEMBER_HELD] = true, [MEMBER_SILENT] = true,
+		[MEMBER_COMM] = true,
 	};
 	struct span word;
 	char value[PROTO_NOTE_MAX + 1];
@@ -543,6 +544,8 @@ char *describe_announce(struct session *session, const char *note, bool is_renew
 	}
 	if (note)
 		reply_member(&w, MEMBER_NOTE, note);
+	else if (comm_of(session))
+		reply_member(&w, MEMBER_COMM, session->comm);
 	/* The store's scripts expect this member at the end. */
 	reply_member(&w, MEMBER_RENEW, is_renewed ? "yes" : "no");
 	return xstrndup(line + 1, w.len - 1); /* without the space in front */

@@ -3,25 +3,12 @@
 
 #include "serve/report/elsewhere.h"
 
-#include <string.h>
-
 #include "core/clock.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "proto/proto.h"
 
 enum { WAITERS_MAX = 1000000 };
-
-/* Takes the text before the next @separator off @text. */
-static struct span take_until(struct span *text, char separator)
-{
-	const char *end = memchr(text->at, separator, text->len);
-	const struct span part = {text->at, end ? (size_t)(end - text->at) : text->len};
-	const size_t n_taken = part.len + (end != NULL);
-
-	*text = (struct span){text->at + n_taken, text->len - n_taken};
-	return part;
-}
 
 static bool parse_host(struct span line, struct remote_host *host)
 {
@@ -34,7 +21,7 @@ static bool parse_host(struct span line, struct remote_host *host)
 	times = word_next(&line);
 	host->n_times = 0;
 	while (times.len > 0 && host->n_times < min_us(STORE_WAITERS_TIMED, host->n_waiters) &&
-	       number_parse(take_until(&times, ','), 0, PROTO_TTL_MAX_MS, &ms))
+	       number_parse(span_take_until(&times, ','), 0, PROTO_TTL_MAX_MS, &ms))
 		host->waited_ms[host->n_times++] = age_ms + ms;
 	host->announced = line;
 	return host->n_times > 0;
@@ -43,7 +30,7 @@ static bool parse_host(struct span line, struct remote_host *host)
 bool remote_host_next(struct span *text, struct remote_host *host)
 {
 	while (text->len > 0)
-		if (parse_host(take_until(text, '\n'), host))
+		if (parse_host(span_take_until(text, '\n'), host))
 			return true;
 	return false;
 }

@@ -11,9 +11,12 @@
 
 #include "proto/name.h"
 
+#include "common/process.h"
 #include "common/secrets.h"
 #include "core/job.h"
 #include "history/history.h"
+#include "serve/report/log_query.h"
+#include "serve/report/shared_log.h"
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
 #include "serve/state.h"
@@ -22,7 +25,12 @@
 enum {
 	/* A lock that is no job's, and is not lost, needs this long a wait or hold for an entry. */
 	NOTABLE_MS = 1000,
-	LOG_ITEMS_MAX = 100,
+};
+
+/* The record of a lock whose RELEASE is open. Its other strings last as long as the call. */
+struct released_lock {
+	struct history_record record;
+	char note[PROTO_NOTE_MAX + 1];
 };
 
 void lock_log_configure(struct server *server, const char *state_file)
@@ -42,16 +50,23 @@ void lock_log_configure(struct server *server, const char *state_file)
 
 /* ------------------------------------------------------------------ recording */
 
-/* The session that acquired or owns the lock, if it has sent JOB; otherwise NULL. */
-static const struct session *job_session(const struct lock *lock)
+/* The session that acquired or owns the lock; NULL: none. */
+static struct session *session_of(const struct lock *lock)
 {
 	struct holder *holder = lock->acquirer ? lock->acquirer : lock->owner;
-	const struct session *session;
 
-	if (holder->class != &session_holder_class)
-		return NULL;
-	session = container_of(holder, struct session, holder);
-	return session->job.command && session->peer.uid == lock->credentials.uid ? session : NULL;
+	return holder->class == &session_holder_class ? container_of(holder, struct session, holder)
+						      : NULL;
+}
+
+/* The lock's session, if it has sent JOB; otherwise NULL. */
+static const struct session *job_session(const struct lock *lock)
+{
+	const struct session *session = session_of(lock);
+
+	return session && session->job.command && session->peer.uid == lock->credentials.uid
+		       ? session
+		       : NULL;
 }
 
 static int64_t wall_clock_ms(void)
@@ -101,8 +116,87 @@ static void begin(const struct session *session, const struct lock *lock)
 	history_begin(session->server->report.history, &record);
 }
 
-void lock_log_granted(const struct session *session, const struct lock *lock)
+/* A nested lock is part of its parent's job, and would only displace that from the last ten. */
+static bool is_shareable(const struct lock *lock)
 {
+	return shared_log_covers(mutex_section(lock->mutex)) && !lock->parent;
+}
+
+/* True if the shared history has the lock even if it is not lost. */
+static bool is_shared_from_grant(const struct lock *lock)
+{
+	return (lock->job || lock->hold_until_us) && is_shareable(lock);
+}
+
+/* Adds what other hosts need to know to a record. */
+static void describe_for_hosts(struct server *server, const struct lock *lock,
+			       struct history_record *record)
+{
+	struct account *account = account_find(&server->accounts, lock->credentials.uid);
+	struct session *session = session_of(lock);
+
+	if (session && !lock->note &&
+	    (*session->comm ||
+	     process_comm(session->peer.pid, session->comm, sizeof(session->comm))))
+		record->comm = session->comm;
+	record->host = server->report.host;
+	record->user = account ? account_name(account) : "";
+	record->command = record->dir = NULL;
+	record->ttl_ms = lock->lease.ttl_us / MS_US;
+	record->is_job = lock->job;
+	record->is_shared = lock->shared;
+}
+
+static void share(struct server *server, const struct lock *lock, struct history_record *record)
+{
+	struct session *session = session_of(lock);
+
+	describe_for_hosts(server, lock, record);
+	shared_log_add(server->report.shared_log, mutex_section(lock->mutex), record);
+	if (session)
+		session->has_shared_lines = true;
+}
+
+/* Gives the record to the holder's RELEASE, which may yet find that the lock was lost. */
+static void await_release(const struct lock *lock, const struct history_record *record)
+{
+	const struct session *session = session_of(lock);
+	struct call *call = session ? TAILQ_FIRST(&session->calls) : NULL;
+
+	while (call &&
+	       (call->verb != VERB_RELEASE || strcmp(call->request.token, lock->token) != 0))
+		call = TAILQ_NEXT(call, entry);
+	if (!call || !call->mutex)
+		return;
+	call->released = xcalloc(1, sizeof(*call->released));
+	call->released->record = *record;
+	call->released->record.note = call->released->note;
+	snprintf(call->released->note, sizeof(call->released->note), "%s",
+		 lock->note ? lock->note : "");
+}
+
+void lock_log_release_failed(const struct call *call)
+{
+	const struct section *section = mutex_section(call->mutex);
+	struct history_record record = call->released->record;
+
+	if (!shared_log_covers(section))
+		return;
+	record.result = lost_word(LOST_REPLACED);
+	record.cause = "its key was gone or taken at the release";
+	record.held_ms++; /* of two lines of one lock, readers take the one that ends later */
+	shared_log_add(call->session->server->report.shared_log, section, &record);
+	call->session->has_shared_lines = true;
+}
+
+void lock_log_granted(struct session *session, const struct lock *lock)
+{
+	if (is_shared_from_grant(lock)) {
+		struct history_record record = record_of(session->server, lock, NULL);
+
+		record.result = "unknown";
+		share(session->server, lock, &record);
+	}
 	if (records_all(session) && session->server->report.history)
 		begin(session, lock);
 }
@@ -125,11 +219,38 @@ static bool is_notable(const struct server *server, const struct lock *lock)
 	       history_has_begun(server->report.history, lock->token);
 }
 
+/* @session: from job_session(). @lost: NULL if the lock was not lost */
+static void note_end(struct server *server, const struct lock *lock, const struct session *session,
+		     const enum lost_reason *lost)
+{
+	const bool is_local = server->report.history &&
+			      (lost || records_all(session) || is_notable(server, lock));
+	const bool is_shared = lost ? is_shareable(lock) : is_shared_from_grant(lock);
+	struct history_record record;
+	struct loss_cause cause;
+
+	if (!is_local && !is_shared)
+		return;
+	record = record_of(server, lock, session);
+	if (lost) {
+		cause = lost_cause(lock, *lost);
+		record.result = lost_word(*lost);
+		record.cause = cause.text;
+	}
+	if (session && session->job.has_status)
+		record.status = (int)session->job.status;
+	if (is_local)
+		history_add(server->report.history, &record);
+	if (is_shared)
+		share(server, lock, &record);
+	if (is_shared && !lost)
+		await_release(lock, &record);
+}
+
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost)
 {
 	struct server *server = arg;
 	const struct session *session = job_session(lock);
-	struct history_record record;
 	enum lost_reason reason;
 
 	/* A job is stopped before its lease ends, so the core sees an ordinary release. */
@@ -139,14 +260,7 @@ void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *
 		table_count_loss(server->table, reason);
 		session_log_stop(session, lock, reason);
 	}
-	if (!server->report.history || !(lost || records_all(session) || is_notable(server, lock)))
-		return;
-	record = record_of(server, lock, session);
-	if (lost)
-		record.result = lost_word(*lost);
-	if (session && session->job.has_status)
-		record.status = (int)session->job.status;
-	history_add(server->report.history, &record);
+	note_end(server, lock, session, lost);
 }
 
 int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock)
@@ -274,10 +388,8 @@ void command_log(struct session *session, const struct request *request)
 	struct reply_writer w;
 	unsigned n = 0;
 
-	if (session->server->env.is_for_url) {
-		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
-			      "the daemon of a URL keeps no history; hint: use 'redmutex list' for "
-			      "current locks, or run redmutexd as a service");
+	if (session->server->env.is_for_url || request->all_hosts) {
+		log_query_start(session, request);
 		return;
 	}
 	if (!history) {

@@ -6,6 +6,7 @@
 
 #include "core/holder.h"
 
+struct call;
 struct request;
 struct server;
 struct session;
@@ -15,12 +16,14 @@ struct session;
 void lock_log_configure(struct server *server, const char *state_file);
 
 /* The session is about to learn the lock's token. A job gets its entry for an unknown end now. */
-void lock_log_granted(const struct session *session, const struct lock *lock);
+void lock_log_granted(struct session *session, const struct lock *lock);
 /* The session ends. Keeps its command for the locks that outlast it. */
 void lock_log_disconnected(const struct session *session);
 
 /* The core's table_env.lock_ended. @arg: the server */
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost);
+/* Corrects the shared history if the store has not found the lock of call->released. */
+void lock_log_release_failed(const struct call *call);
 /* The time for which the command of the lock's holder usually holds it; -1: not known. */
 int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock);
 

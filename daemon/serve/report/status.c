@@ -128,12 +128,17 @@ static void put_store_warnings(struct session *session, struct span tag,
 
 	for (size_t i = 0; i < visible->n_first; i++) {
 		const struct store *store = visible->first[i]->store;
+		const struct section_access *mine = visible->first[i]->access;
 		size_t first_user = 0;
 
 		while (visible->first[first_user]->store != store)
 			first_user++;
-		if (first_user == i)
-			store_warnings(store, put_store_warning, &reply);
+		if (first_user != i)
+			continue;
+		store_warnings(store, put_store_warning, &reply);
+		if (*mine->store->history_failure)
+			status_put_item(session, tag, "warning", PROTO_TEXT_NO_HISTORY ": %s",
+					mine->store->history_failure);
 	}
 }
 

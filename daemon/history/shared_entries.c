@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "history/shared_entries.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/line.h"
+#include "proto/name.h"
+
+#include "util/alloc.h"
+
+enum { TIE_BITS = 16 }; /* of the lock's id, which order entries that end in the same ms */
+#define TIME_MAX_MS (INT64_MAX >> (TIE_BITS + 1))
+
+/* The members that clients get. `max` limits a number, or the bytes of a text. */
+static const struct {
+	enum member member;
+	bool is_number;
+	int64_t max;
+} shown_members[] = {
+	{MEMBER_START, true, TIME_MAX_MS},    {MEMBER_HOST, false, PROTO_NOTE_MAX},
+	{MEMBER_USER, false, PROTO_NOTE_MAX}, {MEMBER_PID, true, INT32_MAX},
+	{MEMBER_WAITED, true, TIME_MAX_MS},   {MEMBER_HELD, true, TIME_MAX_MS},
+	{MEMBER_SLOT, true, PROTO_SLOTS_MAX}, {MEMBER_RESULT, false, PROTO_NOTE_MAX},
+	{MEMBER_STATUS, true, UINT8_MAX},     {MEMBER_CAUSE, false, PROTO_CAUSE_MAX},
+	{MEMBER_COMM, false, PROTO_NOTE_MAX}, {MEMBER_NOTE, false, PROTO_NOTE_MAX},
+};
+
+/* ------------------------------------------------------------------ lines */
+
+size_t shared_entry_format(const struct history_record *record, char line[PROTO_REPLY_MAX])
+{
+	const size_t len = (size_t)sprintf(line, "%016" PRIx64 " ", record->lock_id);
+	struct reply_writer w;
+
+	history_write_public(&w, line + len, HISTORY_LINE_MAX, record);
+	if (strcmp(record->result, "unknown") == 0) {
+		reply_member_number(&w, MEMBER_TTL, record->ttl_ms);
+		if (record->is_shared)
+			reply_member(&w, MEMBER_MODE, "shared");
+	}
+	return len + reply_end(&w);
+}
+
+char *shared_entry_encode_name(struct span name)
+{
+	char line[PROTO_LINE_MAX];
+	struct reply_writer w;
+
+	reply_begin(&w, line, sizeof(line), span_of(NULL), "");
+	reply_name(&w, name);
+	return xstrndup(line + 1, w.len - 1); /* without the space in front */
+}
+
+/* Return: the ITEM line for clients, to be freed */
+static char *shown_line(struct span name, const struct reply *reply)
+{
+	char line[HISTORY_LINE_MAX], text[PROTO_LINE_MAX];
+	struct reply_writer w;
+	int64_t number;
+
+	reply_begin(&w, line, sizeof(line), span_of(NULL), "ITEM");
+	reply_name(&w, name);
+	for (size_t i = 0; i < sizeof(shown_members) / sizeof(*shown_members); i++) {
+		const enum member member = shown_members[i].member;
+		const struct span value = reply_find(reply, member);
+		const int64_t max = shown_members[i].max;
+
+		if (shown_members[i].is_number && number_parse(value, 0, max, &number))
+			reply_member_number(&w, member, number);
+		if (!shown_members[i].is_number && percent_decode(value, text, (size_t)max + 1) > 0)
+			reply_member(&w, member, text);
+	}
+	return xstrndup(line, reply_end(&w) - 1);
+}
+
+/* Return: false if the line is damaged */
+static bool entry_parse(struct span line, struct shared_entry *entry)
+{
+	const uint64_t lock_id = history_take_lock_id(&line, "");
+	int64_t start_ms, held_ms, slot_no = 1, ttl_ms = INT64_MAX;
+	char decoded[PROTO_NAME_MAX + 1];
+	struct reply reply;
+
+	if (!lock_id || line.len >= HISTORY_LINE_MAX || !reply_parse(line, &reply) ||
+	    reply.kind != REPLY_ITEM || reply.n_words != 1 ||
+	    !name_decode(&reply.words[0], decoded))
+		return false;
+	if (!number_parse(reply_find(&reply, MEMBER_START), 1, TIME_MAX_MS, &start_ms) ||
+	    !number_parse(reply_find(&reply, MEMBER_HELD), 0, TIME_MAX_MS, &held_ms) ||
+	    reply_find(&reply, MEMBER_RESULT).len == 0)
+		return false;
+	number_parse(reply_find(&reply, MEMBER_SLOT), 1, PROTO_SLOTS_MAX, &slot_no);
+	reply_find_number(&reply, MEMBER_TTL, &ttl_ms);
+	*entry = (struct shared_entry){
+		.lock_id = lock_id,
+		.order = (start_ms + held_ms) << TIE_BITS | (int64_t)(lock_id % (1 << TIE_BITS)),
+		.start_ms = start_ms,
+		.ttl_ms = ttl_ms,
+		.slot_no = (unsigned)slot_no,
+		.is_shared = span_equals(reply_find(&reply, MEMBER_MODE), "shared"),
+		.is_open = span_equals(reply_find(&reply, MEMBER_RESULT), "unknown"),
+		.name = xstrndup(reply.words[0].at, reply.words[0].len),
+		.line = shown_line(reply.words[0], &reply),
+	};
+	return true;
+}
+
+static void entry_deinit(struct shared_entry *entry)
+{
+	free(entry->name);
+	free(entry->line);
+}
+
+/* ------------------------------------------------------------------ lists */
+
+void shared_entries_parse(struct shared_entries *entries, struct span lines)
+{
+	while (lines.len > 0 && entries->n < SHARED_ENTRIES_MAX) {
+		if (entries->n == entries->size) {
+			entries->size = 2 * entries->size + 16;
+			entries->list =
+				xrealloc(entries->list, entries->size, sizeof(*entries->list));
+		}
+		entries->n +=
+			entry_parse(span_take_until(&lines, '\n'), &entries->list[entries->n]);
+	}
+}
+
+static int compare_newest_first(const void *a, const void *b)
+{
+	const struct shared_entry *x = a, *y = b;
+
+	return (x->order < y->order) - (x->order > y->order);
+}
+
+/* Members of a quorum may have different lines of one lock. The most complete one comes first. */
+static int compare_by_lock(const void *a, const void *b)
+{
+	const struct shared_entry *x = a, *y = b;
+
+	if (x->lock_id != y->lock_id)
+		return x->lock_id < y->lock_id ? -1 : 1;
+	return x->is_open != y->is_open ? x->is_open - y->is_open : compare_newest_first(a, b);
+}
+
+void shared_entries_sort(struct shared_entries *entries)
+{
+	struct shared_entry *list = entries->list;
+	size_t n = 1;
+
+	if (entries->n == 0)
+		return;
+	qsort(list, entries->n, sizeof(*list), compare_by_lock);
+	for (size_t i = 1; i < entries->n; i++) {
+		if (list[i].lock_id == list[n - 1].lock_id)
+			entry_deinit(&list[i]);
+		else
+			list[n++] = list[i];
+	}
+	entries->n = n;
+	qsort(list, n, sizeof(*list), compare_newest_first);
+}
+
+void shared_entries_deinit(struct shared_entries *entries)
+{
+	for (size_t i = 0; i < entries->n; i++)
+		entry_deinit(&entries->list[i]);
+	free(entries->list);
+}
+
+/* ------------------------------------------------------------------ open entries */
+
+bool shared_entries_supersede(const struct shared_entries *entries,
+			      const struct shared_entry *entry)
+{
+	for (size_t i = 0; i < entries->n && !entry->is_shared; i++) {
+		const struct shared_entry *other = &entries->list[i];
+
+		if (other->start_ms > entry->start_ms && other->slot_no == entry->slot_no &&
+		    strcmp(other->name, entry->name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool has_same(const struct reply *a, const struct reply *b, enum member member)
+{
+	const struct span x = reply_find(a, member), y = reply_find(b, member);
+
+	return x.len == y.len && (x.len == 0 || memcmp(x.at, y.at, x.len) == 0);
+}
+
+bool shared_entry_may_be_holder(const struct shared_entry *entry, const char *announced)
+{
+	char line[PROTO_REPLY_MAX];
+	struct reply own, holder;
+	int64_t silent_ms;
+
+	/* The store describes only one of the hosts that share a lock. */
+	if (!announced || entry->is_shared)
+		return true;
+	snprintf(line, sizeof(line), "OK %s", announced);
+	if (!reply_parse(span_of(line), &holder) || !reply_parse(span_of(entry->line), &own))
+		return true;
+	/* With a hold, the key of a dead holder outlasts its lease. */
+	if (reply_find_number(&holder, MEMBER_SILENT, &silent_ms) && silent_ms >= entry->ttl_ms)
+		return false;
+	return has_same(&own, &holder, MEMBER_HOST) && has_same(&own, &holder, MEMBER_PID);
+}

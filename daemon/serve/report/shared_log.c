@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "serve/report/shared_log.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "history/shared_entries.h"
+#include "serve/scheduler.h"
+#include "util/alloc.h"
+
+enum {
+	/* A longer batch loses its older half. A key has no room for more. */
+	SHARED_BATCH_BYTES = 65536,
+	/* The server reads the whole key for each write. So after a burst, writes are paced. */
+	BURST_WRITES = 20,
+};
+#define PACE_US SECOND_US
+#define RETRY_US (5 * SECOND_US)
+
+struct batch {
+	struct shared_log *log;
+	LIST_ENTRY(batch) entry;
+	struct key_set *key;
+	enum shared_log_part part;
+	char *lines;
+	size_t len;
+	uint64_t number; /* once it is sent: ascending, from 1 on */
+	struct store_history history;
+	struct store_op op;
+};
+
+struct shared_log {
+	struct server *server;
+	LIST_HEAD(, batch) queued, sent;
+	uint64_t n_sent;
+	struct event timer;
+	int64_t due_us;	  /* of the timer; CLOCK_NEVER: it is not set */
+	int64_t paced_us; /* when the writes so far would be done, at one in PACE_US */
+	bool has_new;	  /* a queued line has never been sent */
+};
+
+/* ------------------------------------------------------------------ sections */
+
+static const char *stem_of(const struct section *section)
+{
+	return ((const struct section_access *)section->access)->history_stem;
+}
+
+bool shared_log_is_same(const struct section *a, const struct section *b)
+{
+	return a->store == b->store && strcmp(stem_of(a), stem_of(b)) == 0;
+}
+
+struct key_set *shared_log_key(const struct section *section, enum shared_log_part part)
+{
+	char *name =
+		xasprintf("%s:%s", stem_of(section), part == SHARED_LOG_JOBS ? "jobs" : "locks");
+	struct key_set *key = key_set_new_at((struct section *)section, name, 1);
+
+	free(name);
+	return key;
+}
+
+void shared_log_note_failure(const struct section *section, const char *text)
+{
+	struct server_store *store = ((const struct section_access *)section->access)->store;
+
+	snprintf(store->history_failure, sizeof(store->history_failure), "%s", text ? text : "");
+}
+
+/* ------------------------------------------------------------------ batches */
+
+static struct batch *find_queued(const struct shared_log *log, const struct section *section,
+				 enum shared_log_part part)
+{
+	struct batch *batch;
+
+	LIST_FOREACH (batch, &log->queued, entry)
+		if (batch->part == part && shared_log_is_same(batch->key->section, section))
+			break;
+	return batch;
+}
+
+static void batch_free(struct batch *batch)
+{
+	LIST_REMOVE(batch, entry);
+	key_set_unref(batch->key);
+	free(batch->lines);
+	free(batch);
+}
+
+static void batch_append(struct batch *batch, const char *lines, size_t len)
+{
+	batch->lines = xrealloc(batch->lines, batch->len + len + 1, 1);
+	*(char *)mempcpy(batch->lines + batch->len, lines, len) = '\0';
+	batch->len += len;
+	if (batch->len > SHARED_BATCH_BYTES) {
+		const char *kept =
+			strchr(batch->lines + batch->len - SHARED_BATCH_BYTES / 2, '\n') + 1;
+
+		batch->len = strlen(kept);
+		memmove(batch->lines, kept, batch->len + 1);
+	}
+}
+
+/* ------------------------------------------------------------------ sending */
+
+static void send_by(struct shared_log *log, int64_t due_us)
+{
+	const int64_t left_us = max_us(due_us - server_now_us(log->server), 0);
+
+	if (due_us >= log->due_us)
+		return;
+	log->due_us = due_us;
+	evtimer_add(&log->timer, (&(struct timeval){left_us / SECOND_US, left_us % SECOND_US}));
+}
+
+/* Queues a batch again, ahead of the lines that were added meanwhile. */
+static void retry(struct batch *batch)
+{
+	struct shared_log *log = batch->log;
+	struct batch *later = find_queued(log, batch->key->section, batch->part);
+
+	if (later) {
+		batch_append(batch, later->lines, later->len);
+		batch_free(later);
+	}
+	LIST_REMOVE(batch, entry);
+	LIST_INSERT_HEAD(&log->queued, batch, entry);
+	send_by(log, server_now_us(log->server) + RETRY_US);
+}
+
+/* False if a reload has left the batch as the only user of its store, which may never be back. */
+static bool is_store_configured(const struct batch *batch)
+{
+	const struct table *table = batch->log->server->table;
+
+	for (size_t i = 0; i < table_n_sections(table); i++)
+		if (table_section_at(table, i)->store == batch->key->store)
+			return true;
+	return false;
+}
+
+static void batch_done(struct store_op *op)
+{
+	struct batch *batch = container_of(op, struct batch, op);
+
+	shared_log_note_failure(batch->key->section, op_is_answered(op) ? NULL : op->text);
+	if (op_is_answered(op) || op->lasting || !is_store_configured(batch))
+		batch_free(batch);
+	else
+		retry(batch);
+}
+
+static void send_queued(struct shared_log *log)
+{
+	struct batch *batch;
+
+	log->has_new = false;
+	while ((batch = LIST_FIRST(&log->queued))) {
+		LIST_REMOVE(batch, entry);
+		LIST_INSERT_HEAD(&log->sent, batch, entry);
+		batch->number = ++log->n_sent;
+		batch->history.added = batch->lines;
+		batch->op = (struct store_op){
+			.verb = STORE_HISTORY,
+			.key = batch->key->keys,
+			.history = &batch->history,
+			.done = batch_done,
+		};
+		store_submit(batch->key->store, &batch->op);
+	}
+}
+
+static void timer_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct shared_log *log = arg;
+
+	(void)fd;
+	(void)what;
+	server_tick(log->server);
+	log->due_us = CLOCK_NEVER;
+	if (log->has_new) {
+		const int64_t now_us = server_now_us(log->server);
+
+		log->paced_us =
+			min_us(max_us(log->paced_us, now_us), now_us + BURST_WRITES * PACE_US) +
+			PACE_US;
+	}
+	send_queued(log);
+}
+
+void shared_log_add(struct shared_log *log, const struct section *section,
+		    const struct history_record *record)
+{
+	const enum shared_log_part part = record->is_job ? SHARED_LOG_JOBS : SHARED_LOG_LOCKS;
+	struct batch *batch = find_queued(log, section, part);
+	char line[PROTO_REPLY_MAX];
+
+	if (!batch) {
+		batch = xcalloc(1, sizeof(*batch));
+		batch->log = log;
+		batch->key = shared_log_key(section, part);
+		batch->part = part;
+		LIST_INSERT_HEAD(&log->queued, batch, entry);
+	}
+	batch_append(batch, line, shared_entry_format(record, line));
+	log->has_new = true;
+	send_by(log,
+		log->server->phase == SERVER_RUNNING ? log->paced_us - BURST_WRITES * PACE_US : 0);
+}
+
+void shared_log_flush(struct shared_log *log)
+{
+	if (LIST_EMPTY(&log->queued))
+		return;
+	send_queued(log);
+	send_by(log,
+		0); /* stores write their commands during a tick, so make sure of another one */
+}
+
+bool shared_log_is_writing(const struct shared_log *log)
+{
+	return log->has_new || !LIST_EMPTY(&log->sent);
+}
+
+bool shared_log_delays_exit(struct session *session)
+{
+	struct shared_log *log = session->server->report.shared_log;
+	const struct batch *batch;
+
+	if (session->has_shared_lines) {
+		session->has_shared_lines = false;
+		shared_log_flush(log);
+		session->last_batch = log->n_sent;
+	}
+	LIST_FOREACH (batch, &log->sent, entry)
+		if (batch->number <= session->last_batch)
+			return true;
+	return false;
+}
+
+struct shared_log *shared_log_new(struct server *server)
+{
+	struct shared_log *log = xcalloc(1, sizeof(*log));
+
+	log->server = server;
+	log->due_us = CLOCK_NEVER;
+	evtimer_assign(&log->timer, server->base, timer_cb, log);
+	return log;
+}
+
+void shared_log_free(struct shared_log *log)
+{
+	struct batch *batch, *next;
+
+	for (batch = LIST_FIRST(&log->queued); batch; batch = next) {
+		next = LIST_NEXT(batch, entry);
+		batch_free(batch);
+	}
+	evtimer_del(&log->timer);
+	free(log);
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+/* Lines of the shared history. Whatever is stored, clients get well-formed items. */
+#include "config.h"
+
+#include "fuzz.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "history/shared_entries.h"
+#include "proto/name.h"
+
+static void check_entry(const struct shared_entry *entry)
+{
+	struct reply reply;
+
+	CHECK(entry->order > 0 && entry->slot_no >= 1 && entry->slot_no <= PROTO_SLOTS_MAX);
+	CHECK(name_valid(span_of(entry->name)) && strlen(entry->line) < HISTORY_LINE_MAX);
+	for (const char *at = entry->line; *at; at++)
+		CHECK(*at >= ' ' && *at <= '~');
+	CHECK(reply_parse(span_of(entry->line), &reply));
+	CHECK(reply.kind == REPLY_ITEM && reply.n_words == 1 && reply.tag.len == 0);
+	CHECK(reply_find(&reply, MEMBER_COMMAND).len + reply_find(&reply, MEMBER_UID).len == 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	char *announced = strndup((const char *)data, size);
+	struct shared_entries entries = {0};
+
+	shared_entries_parse(&entries, (struct span){(const char *)data, size});
+	shared_entries_sort(&entries);
+	for (size_t i = 0; i < entries.n; i++) {
+		check_entry(&entries.list[i]);
+		CHECK(i == 0 || entries.list[i].order <= entries.list[i - 1].order);
+		shared_entries_supersede(&entries, &entries.list[i]);
+		shared_entry_may_be_holder(&entries.list[i], announced);
+	}
+	shared_entries_deinit(&entries);
+	free(announced);
+	return 0;
+}
