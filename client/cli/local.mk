@@ -30,6 +30,8 @@ command_sources = \
 	client/cli/live_screen.h \
 	client/cli/lock_table.c \
 	client/cli/lock_table.h \
+	client/cli/log_entry.c \
+	client/cli/log_entry.h \
 	client/cli/main.c \
 	client/cli/message.c \
 	client/cli/message.h \

@@ -130,6 +130,8 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 {
 	char name[REDMUTEX_NAME_SIZE] = "", result[32], note[PROTO_NOTE_MAX + 1];
 	char command[PROTO_JOB_TEXT_MAX + 1], directory[PROTO_JOB_TEXT_MAX + 1];
+	char host[PROTO_NOTE_MAX + 1], user[PROTO_NOTE_MAX + 1], comm[PROTO_NOTE_MAX + 1];
+	char cause[PROTO_CAUSE_MAX + 1];
 	struct log_reader *reader = arg;
 	const struct redmutex_log_entry entry = {
 		.size = sizeof(entry),
@@ -145,6 +147,10 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 		.pid = rm_reply_number(reply, MEMBER_PID, -1),
 		.status = rm_reply_number(reply, MEMBER_STATUS, -1),
 		.slot_mask = rm_reply_slot_mask(reply),
+		.cause = cause,
+		.host = host,
+		.user = user,
+		.comm = comm,
 	};
 
 	if (reader->stopped || percent_decode(reply->words[0], name, sizeof(name)) < 0)
@@ -153,17 +159,23 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 	rm_reply_text(reply, MEMBER_NOTE, note, sizeof(note));
 	rm_reply_text(reply, MEMBER_COMMAND, command, sizeof(command));
 	rm_reply_text(reply, MEMBER_DIR, directory, sizeof(directory));
+	rm_reply_text(reply, MEMBER_CAUSE, cause, sizeof(cause));
+	rm_reply_text(reply, MEMBER_HOST, host, sizeof(host));
+	rm_reply_text(reply, MEMBER_USER, user, sizeof(user));
+	rm_reply_text(reply, MEMBER_COMM, comm, sizeof(comm));
 	pthread_mutex_unlock(&rm->mutex);
 	reader->stopped = reader->fn(rm, &entry, reader->arg) != 0;
 	pthread_mutex_lock(&rm->mutex);
 }
 
-int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
+static int read_log(struct redmutex *rm, const char *name, bool all_hosts, redmutex_log_fn *fn,
+		    void *arg)
 {
 	struct log_reader reader = {.fn = fn, .arg = arg};
 	struct rm_ask ask = {
 		.verb = VERB_LOG,
 		.name = name != NULL ? name : "*",
+		.all_hosts = all_hosts,
 		.reply_item = read_entry,
 		.arg = &reader,
 	};
@@ -179,4 +191,14 @@ int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *ar
 		ask.before = wait.result.count;
 	} while (error == 0 && ask.before > 0 && !reader.stopped);
 	return error;
+}
+
+int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
+{
+	return read_log(rm, name, false, fn, arg);
+}
+
+int redmutex_log_all_hosts(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
+{
+	return read_log(rm, name, true, fn, arg);
 }

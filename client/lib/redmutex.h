@@ -878,6 +878,9 @@ struct redmutex_log_entry {
 	int64_t waited_ms, held_ms;
 	int64_t uid, pid, status; /* -1 if unknown */
 	uint64_t slot_mask;	  /* the slots held, with bit 0 for slot 1; 0: none. Since: 0.6 */
+	const char *cause;	  /* as in struct redmutex_event. Since: 0.7 */
+	/* Only in the shared history, which has no uid, command or directory. Since: 0.7 */
+	const char *host, *user, *comm;
 };
 
 /* Receives one history entry. Return 0 to continue, or nonzero to stop. Since: 0.5 */
@@ -890,6 +893,16 @@ typedef int redmutex_log_fn(redmutex_t *rm, const struct redmutex_log_entry *ent
  * Return: 0 or an error, possibly after some calls to fn. Since: 0.5
  */
 REDMUTEX_EXPORT int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg);
+
+/*
+ * redmutex_log_all_hosts - like redmutex_log(), for the history that hosts share through Redis
+ *
+ * With a URL, redmutex_log() reads that history too.
+ *
+ * Return: as redmutex_log(); REDMUTEX_EUNSUPPORTED without shared_history. Since: 0.7
+ */
+REDMUTEX_EXPORT int redmutex_log_all_hosts(redmutex_t *rm, const char *name, redmutex_log_fn *fn,
+					   void *arg);
 
 /*
  * redmutex_set_slots - set how many clients can hold a lock at once, on the user's daemon

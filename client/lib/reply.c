@@ -171,7 +171,7 @@ static void explain_age(struct redmutex_result *result)
 			"upgrade the service with 'systemctl kill --kill-who=main "
 			"--signal=SIGUSR2 redmutexd'; with --user, retry when the daemon is idle";
 	} else if (option == OPTION_BIT(OPTION_HOSTS)) {
-		result->text = "the daemon is older than 0.5.0 and cannot list locks on other "
+		result->text = "the daemon is too old to show this for other "
 			       "hosts; hint: upgrade it";
 	} else if (strstr(result->text, PROTO_TEXT_OLD_NAME_RULE) != NULL) {
 		result->text =

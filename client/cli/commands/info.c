@@ -10,6 +10,7 @@
 #include "client/cli/holder.h"
 #include "client/cli/job.h"
 #include "client/cli/json.h"
+#include "client/cli/log_entry.h"
 #include "client/cli/message.h"
 
 enum { WAITERS_SHOWN = 10 };
@@ -136,12 +137,52 @@ static void print_store(const struct redmutex_info *info)
 		print_field("Hint", printable(hint_of(info->failure)).s);
 }
 
+static int print_last_job(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+{
+	struct text job = log_entry_user(entry), result = log_entry_result(entry);
+
+	(void)rm, (void)arg;
+	text_add(&job, " on %s, started %s",
+		 entry->host[0] != '\0' ? printable(entry->host).s : "this host",
+		 log_entry_start(entry, true).s);
+	if (!log_entry_has_unknown_end(entry))
+		text_add(&result, " after %s", time_text(entry->held_ms).s);
+	print_field("Last job", job.s);
+	print_field("Command", log_entry_command(entry).s);
+	print_field("Result", result.s);
+	print_field("Cause", printable(entry->cause).s);
+	return 1;
+}
+
+static int json_last_job(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+{
+	(void)rm, (void)arg;
+	fputs(",\"last_job\":", stdout);
+	log_entry_json(entry);
+	return 1;
+}
+
+/* If nobody holds the lock, calls @fn with its newest entry in the history, if there is any. */
+static void find_last_job(redmutex_t *rm, const struct redmutex_info *info, redmutex_log_fn *fn)
+{
+	/* In the history, `*` stands for all names. */
+	if (info->holder != REDMUTEX_HOLDER_NONE || info->locked == REDMUTEX_LOCKED_UNKNOWN ||
+	    strcmp(info->name, "*") == 0)
+		return;
+	/* For a lock in Redis, this host's own history could name a job that was not the last. */
+	if (strcmp(info->url, "local:") == 0)
+		redmutex_log(rm, info->name, fn, NULL);
+	else
+		redmutex_log_all_hosts(rm, info->name, fn, NULL);
+}
+
 static void print_info(redmutex_t *rm, const struct redmutex_info *info,
 		       const struct redmutex_info *slots, int n_slots)
 {
 	printf("%s: %s\n", visible(info->name).s, state_text(info).s);
 	print_store(info);
 	print_holder(info);
+	find_last_job(rm, info, print_last_job);
 	print_waiters(rm, info);
 	for (int i = 0; i < n_slots; i++)
 		print_slot(&slots[i]);
@@ -149,7 +190,7 @@ static void print_info(redmutex_t *rm, const struct redmutex_info *info,
 		puts("\nSlots are numbered from 1 here, but from 0 in --slot-env.");
 }
 
-static void json_info_with_slots(const struct redmutex_info *info,
+static void json_info_with_slots(redmutex_t *rm, const struct redmutex_info *info,
 				 const struct redmutex_info *slots, int n_slots)
 {
 	json_info(info);
@@ -164,6 +205,7 @@ static void json_info_with_slots(const struct redmutex_info *info,
 		}
 		putchar(']');
 	}
+	find_last_job(rm, info, json_last_job);
 	puts("}");
 }
 
@@ -182,7 +224,7 @@ static int info_main(struct invocation *inv)
 		return error;
 	n_slots = connection_list_slots(&inv->conn, &info, &slots);
 	if (json)
-		json_info_with_slots(&info, slots, n_slots);
+		json_info_with_slots(inv->conn.rm, &info, slots, n_slots);
 	else
 		print_info(inv->conn.rm, &info, slots, n_slots);
 	return n_slots < 0 ? n_slots : EXIT_DONE;

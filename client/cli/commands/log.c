@@ -10,22 +10,25 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/holder.h"
-#include "client/cli/job.h"
 #include "client/cli/json.h"
+#include "client/cli/log_entry.h"
 #include "client/cli/message.h"
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
 #include "common/input.h"
+#include "proto/error_texts.h"
 
 static const struct table_column columns[] = {
 	{"START", 0},
 	{"NAME", COLUMN_NAME},
+	{"HOST", COLUMN_OPTIONAL},
 	{"USER", COLUMN_MINOR},
 	{"WAITED", 0},
 	{"HELD", 0},
 	{"SLOTS", COLUMN_OPTIONAL},
 	{"RESULT", 0},
 	{"COMMAND", COLUMN_OPTIONAL},
+	{"CAUSE", 0},
 };
 
 /* The selected entries, newest first. Their strings are copies. */
@@ -112,6 +115,10 @@ static int select_entry(redmutex_t *rm, const struct redmutex_log_entry *entry, 
 	copy->note = copy_text(entry->note);
 	copy->command = copy_text(entry->command);
 	copy->directory = copy_text(entry->directory);
+	copy->host = copy_text(entry->host);
+	copy->user = copy_text(entry->user);
+	copy->comm = copy_text(entry->comm);
+	copy->cause = copy_text(entry->cause);
 	return (int64_t)selection->n == selection->max_entries;
 }
 
@@ -125,118 +132,80 @@ static void selection_deinit(struct log_selection *selection)
 		free((char *)entry->note);
 		free((char *)entry->command);
 		free((char *)entry->directory);
+		free((char *)entry->host);
+		free((char *)entry->user);
+		free((char *)entry->comm);
+		free((char *)entry->cause);
 	}
 	free(selection->entries);
 }
 
 /* ---- printing ---- */
 
-/* True if the daemon has not seen the lock end, and so does not know how long it was held. */
-static bool has_unknown_end(const struct redmutex_log_entry *entry)
-{
-	return strcmp(entry->result, "unknown") == 0;
-}
-
 static void print_json(const struct log_selection *selection)
 {
 	struct json_array array = {false};
 
 	for (size_t i = selection->n; i-- > 0;) {
-		const struct redmutex_log_entry *entry = &selection->entries[i];
-
 		json_array_next(&array);
-		fputs("{\"name\":", stdout);
-		json_string(entry->name);
-		json_number("start_ms", entry->start_ms);
-		json_number("waited_ms", entry->waited_ms);
-		json_number("held_ms", has_unknown_end(entry) ? -1 : entry->held_ms);
-		if (entry->slot_mask != 0)
-			json_number("slot", __builtin_ffsll((long long)entry->slot_mask));
-		json_slots(entry->slot_mask);
-		json_text("result", entry->result);
-		json_number("status", entry->status);
-		json_number("uid", entry->uid);
-		json_number("pid", entry->pid);
-		json_text("note", entry->note);
-		json_text("command", entry->command);
-		json_text("directory", entry->directory);
-		putchar('}');
+		log_entry_json(&selection->entries[i]);
 	}
 	json_array_end(&array);
-}
-
-static struct text start_text(int64_t start_ms, bool with_date)
-{
-	const time_t start = (time_t)(start_ms / 1000);
-	struct text text = {""};
-	struct tm tm;
-
-	if (localtime_r(&start, &tm) != NULL)
-		strftime(text.s, sizeof(text.s), with_date ? "%b %d %H:%M:%S" : "%H:%M:%S", &tm);
-	return text;
-}
-
-static struct text result_text(const struct redmutex_log_entry *entry)
-{
-	const char *result = entry->result;
-
-	if (strcmp(result, "replaced") == 0 || strcmp(result, "unavailable") == 0 ||
-	    strcmp(result, "shutdown") == 0)
-		return text_of("lost");
-	if (entry->status >= 0 &&
-	    (strcmp(result, "released") == 0 || strcmp(result, "owner_ended") == 0))
-		return text_of("exit %jd", (intmax_t)entry->status);
-	return strcmp(result, "owner_ended") == 0 ? text_of("ended") : printable(result);
-}
-
-static struct text command_text(const struct redmutex_log_entry *entry)
-{
-	struct text text = printable(entry->command[0] != '\0' ? entry->command : entry->note);
-
-	if (entry->directory[0] != '\0')
-		text_add(&text, " (%s)", printable(directory_text(entry->directory).s).s);
-	return text;
 }
 
 static void print_table(const struct log_selection *selection)
 {
 	struct text_table table = {
 		.columns = columns,
-		.n_columns = COUNT(columns),
+		.n_columns = COUNT(columns) - 1, /* without causes, COMMAND gets the rest */
 		.width = screen_width(STDOUT_FILENO),
 	};
 	struct tm today = midnight(time(NULL));
 	const int64_t today_ms = mktime(&today) * INT64_C(1000);
 	bool with_date = false;
 
-	for (size_t i = 0; i < selection->n; i++)
+	for (size_t i = 0; i < selection->n; i++) {
 		with_date |= selection->entries[i].start_ms < today_ms;
+		if (selection->entries[i].cause[0] != '\0')
+			table.n_columns = COUNT(columns);
+	}
 	for (size_t i = selection->n; i-- > 0;) {
 		const struct redmutex_log_entry *entry = &selection->entries[i];
 
 		table_append(
 			&table, ROW_PLAIN,
-			(const char *[]){start_text(entry->start_ms, with_date).s,
-					 visible(entry->name).s, user_name(entry->uid).s,
-					 time_text(entry->waited_ms).s,
-					 has_unknown_end(entry) ? "" : time_text(entry->held_ms).s,
-					 slots_text(entry->slot_mask, 1).s, result_text(entry).s,
-					 command_text(entry).s});
+			(const char *[]){
+				log_entry_start(entry, with_date).s, visible(entry->name).s,
+				printable(entry->host).s, log_entry_user(entry).s,
+				time_text(entry->waited_ms).s,
+				log_entry_has_unknown_end(entry) ? "" : time_text(entry->held_ms).s,
+				slots_text(entry->slot_mask, 1).s, log_entry_result(entry).s,
+				log_entry_command(entry).s, printable(entry->cause).s});
 	}
 	table_flush(&table);
 	if (selection->n == 0 && isatty(STDOUT_FILENO))
 		puts("No entries.");
 }
 
+/* A history that cannot be written would suggest that nothing has run. */
+static void warn_if_unwritable(redmutex_t *rm, const char *key, const char *value, void *arg)
+{
+	(void)rm, (void)arg;
+	if (strcmp(key, "warning") == 0 && strstr(value, PROTO_TEXT_NO_HISTORY) == value)
+		print_error("warning: %s", printable(value).s);
+}
+
 static int log_main(struct invocation *inv)
 {
 	struct log_selection selection = {0};
 	char *since = NULL;
-	bool json = false;
+	bool json = false, all_hosts = false;
 	const struct option_spec specs[] = {
 		OPT_STRING(0, "since", &since, "WHEN", "Show only entries newer than WHEN"),
 		OPT_NUMBER('n', "lines", &selection.max_entries, "N", 1, INT32_MAX,
 			   "Show only the last N entries"),
+		OPT_BOOL(0, "all-hosts", &all_hosts,
+			 "Show the shared history (default with a URL)"),
 		OPT_JSON(&json),
 	};
 	int error;
@@ -250,11 +219,14 @@ static int log_main(struct invocation *inv)
 			    "2026-12-24, or 'yesterday'",
 			    visible(since).s);
 	connection_open_checked(&inv->conn);
-	error = redmutex_log(inv->conn.rm, inv->name, select_entry, &selection);
+	error = (all_hosts ? redmutex_log_all_hosts : redmutex_log)(inv->conn.rm, inv->name,
+								    select_entry, &selection);
 	if (error == 0 && json)
 		print_json(&selection);
 	else if (error == 0)
 		print_table(&selection);
+	if (error == 0 && (all_hosts || inv->conn.url != NULL))
+		redmutex_status(inv->conn.rm, warn_if_unwritable, NULL);
 	selection_deinit(&selection);
 	return error;
 }

@@ -231,6 +231,12 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	}
 }
 
+static int stop_reading(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+{
+	(void)rm, (void)entry, (void)arg;
+	return 1;
+}
+
 static bool is_remote(const struct section_status *section)
 {
 	return section->url != NULL && section->key != NULL;
@@ -264,6 +270,9 @@ static void ask_stores(struct status *status, struct connection *conn)
 		if (is_remote(&status->sections[i]) &&
 		    exchange_await(conn, &status->sections[i].exchange) == REDMUTEX_ETIMEDOUT)
 			return;
+	/* A daemon for a URL may be new. By reading the history, it learns if it could write it. */
+	if (conn->url != NULL && has_asked && status->sections[0].state == STATE_CONNECTED)
+		redmutex_log(conn->rm, NULL, stop_reading, NULL);
 	/* A store that has only just connected may have new warnings. */
 	if (has_asked)
 		redmutex_status(conn->rm, on_warning, &status->warnings);

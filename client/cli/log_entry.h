@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_CLI_LOG_ENTRY_H
+#define REDMUTEX_CLI_LOG_ENTRY_H
+/* An entry of the history, in words and in JSON. */
+#include <stdbool.h>
+
+#include "client/cli/text.h"
+#include "client/lib/redmutex.h"
+
+/* True if no daemon has seen the lock end, so that it is not known how long it was held. */
+bool log_entry_has_unknown_end(const struct redmutex_log_entry *entry);
+
+struct text log_entry_start(const struct redmutex_log_entry *entry, bool with_date);
+struct text log_entry_user(const struct redmutex_log_entry *entry);
+struct text log_entry_result(const struct redmutex_log_entry *entry);
+struct text log_entry_command(const struct redmutex_log_entry *entry);
+
+/* Prints a whole object. */
+void log_entry_json(const struct redmutex_log_entry *entry);
+
+#endif
