@@ -967,6 +967,16 @@ class Alone(unittest.TestCase):
         self.advance(session, 89, end_s=90)
         self.assertEqual([round(left) for left in self.warnings], [5])
 
+    def test_busy_holder_gives_a_restarting_daemon_five_seconds(self):
+        for returns_s, is_lost in ((204, False), (206, True)):
+            session, lock = self.leased(waited=0)
+            self.now_ns += 200 * 10**9
+            session.end(redmutex.Closed())
+            self.advance(session, returns_s)
+            session.open()
+            self.advance(session, 210, end_s=290)
+            self.assertEqual(lock.gone is not None, is_lost)
+
     def test_replies_of_later_versions_are_understood(self):
         reply = _wire.Reply("@7 OK AAAA ttl=5 colour=green fence=9007199254740993")
         self.assertEqual((reply.tag, reply.words, reply.number("fence")), ("7", ["AAAA"], 2**53 + 1))

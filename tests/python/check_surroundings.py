@@ -3,7 +3,9 @@
 """The Python package in special situations: forks, the end of the program, gevent, a busy daemon."""
 
 import asyncio
+import copy
 import datetime
+import decimal
 import os
 import socket
 import subprocess
@@ -81,6 +83,21 @@ assert "Info" in dir(redmutex) and inspect.signature(redmutex.lock).parameters["
                 self.assertTrue(600 < lock.extend(20 * minute) <= 1200)
                 self.assertFalse(lock.lost.wait(moment) or client.lock("times").acquire(timeout=moment))
             self.assertTrue(client.wait("times", minute))
+
+    def test_times_can_be_decimals(self):
+        minute = decimal.Decimal(60)
+        with redmutex.Client(timeout=minute) as client, client.lock("times", wait=minute, ttl=10 * minute) as lock:
+            self.assertTrue(300 < lock.left <= 600 < lock.extend(20 * minute))
+
+    def test_lock_can_be_copied_and_faked(self):
+        class Fake(redmutex.Lock):
+            def __init__(self, name):
+                self.name, self.token, self.fence = name, "token", 7
+
+        self.assertEqual(Fake("a").string, "token")
+        with redmutex.Client() as client, client.lock("copied") as lock:
+            copy.copy(lock).release()
+            self.assertFalse(lock.held or client.exists("copied"))
 
     def test_fork_finds_no_thread_of_the_package(self):
         """Python 3.12 and later warn if there are threads at a fork, even if a hook has just started them."""

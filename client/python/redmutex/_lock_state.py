@@ -23,6 +23,7 @@ NOTICE_NS = 5000 * MS_NS  # EVENT EXPIRING comes this long before a lease ends, 
 # How long the daemon has to answer a query for a lease that has already ended by our clock:
 LAST_ANSWER_NS = 100 * MS_NS  # if the lease had not been renewed just before its end
 ANSWER_NS = 1000 * MS_NS  # if this process was stopped or busy, so that the lease may have been renewed
+RESTART_NS = 5000 * MS_NS  # if the daemon is restarting too
 
 
 class LockState:

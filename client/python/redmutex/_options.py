@@ -69,7 +69,7 @@ def in_seconds(time: Any, argument: str) -> float:
     """Convert a timedelta, without importing `datetime`."""
     if not hasattr(time, "__float__") and not hasattr(time, "total_seconds"):
         raise TypeError(f"{argument} must be a number of seconds or a timedelta, not {time!r}")
-    seconds: float = time.total_seconds() if hasattr(time, "total_seconds") else time
+    seconds: float = time.total_seconds() if hasattr(time, "total_seconds") else float(time)
     return seconds
 
 
@@ -82,7 +82,7 @@ def milliseconds(argument: str, time: Seconds, min_ms: int, max_ms: int = TIME_M
     seconds = in_seconds(time, argument)
     if math.isfinite(seconds) and min_ms <= (result := to_ms(seconds)) <= max_ms:
         return str(result)
-    raise Invalid(f"{argument} must be between {min_ms / 1000:g} and {max_ms // 1000} seconds, not {seconds!r}")
+    raise Invalid(f"{argument} must be between {min_ms / 1000:g} and {max_ms // 1000} seconds, not {time!r}")
 
 
 def integer(argument: str, number: object, minimum: int, maximum: int) -> str:

@@ -16,7 +16,7 @@ from typing import Callable, Mapping, Optional, Sequence
 from ._clock import MS_NS, NEVER_NS, now_ns
 from ._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Unavailable, UnlockFail, from_code
 from ._job import job_options
-from ._lock_state import ANSWER_NS, LAST_ANSWER_NS, PAUSE_NS, LockState, released
+from ._lock_state import ANSWER_NS, LAST_ANSWER_NS, PAUSE_NS, RESTART_NS, LockState, released
 from ._log import logger
 from ._transport import Input, Output
 from ._version import __version__
@@ -349,7 +349,7 @@ class Session:
                 continue
             if not lock.is_unconfirmed:  # a daemon that keeps crashing must not postpone the loss
                 lock.is_unconfirmed = True
-                lock.await_answer(now_ns(), ANSWER_NS)
+                lock.await_answer(now_ns(), RESTART_NS)
             lock.channel.reconnect_in_background()
             self.due_ns = 0
         self.had_proof, self.has_proof = self.had_proof or self.has_proof, False
