@@ -6,13 +6,17 @@ import asyncio
 import copy
 import datetime
 import decimal
+import inspect
 import os
+import pathlib
 import socket
 import subprocess
 import sys
 import threading
 import time
+import typing
 import unittest
+import unittest.mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
@@ -179,19 +183,48 @@ atexit.register(last)
 """)
         self.assertEqual(printed, ["True True False"])
 
-    def test_gevent_can_patch_after_the_import(self):
-        python = world.python_with("gevent")
-        printed = self.run_program("""
-import redmutex
-from gevent import monkey; monkey.patch_all()
-import gevent
+    def run_greenlets(self, library, patch):
+        before = "import redmutex; redmutex.acquire('a').release()"
+        program = """
+import threading, time, redmutex
 def work(number):
     with redmutex.lock("a", wait=60):
-        gevent.sleep(0)
-        return number
-print([job.get(60) for job in [gevent.spawn(work, number) for number in range(5)]])
-""", python)  # fmt: skip
-        self.assertEqual(printed, ["[0, 1, 2, 3, 4]"])
+        served.append(number)
+served, lost = [], threading.Event()
+threads = [threading.Thread(target=work, args=[number]) for number in range(5)]
+lock = redmutex.acquire("a", on_lost=lambda _: lost.set())
+for number, thread in enumerate(threads):
+    thread.start()
+    while redmutex.info("a").waiters <= number:
+        time.sleep(0.001)
+redmutex.break_("a")
+for thread in threads:
+    thread.join()
+print(served, lost.wait(60))
+"""
+        python = world.python_with(library)
+        for setup in (patch, f"{before}\n{patch}", f"import os; os.environ['REDMUTEX_URL'] = 'memory://'\n{patch}"):
+            self.assertEqual(self.run_program(setup + program, python), ["[0, 1, 2, 3, 4] True"], setup)
+
+    def test_gevent_can_patch_before_the_import_or_after_the_first_lock(self):
+        self.run_greenlets("gevent", "from gevent import monkey; monkey.patch_all()")
+
+    def test_eventlet_can_patch_before_the_import_or_after_the_first_lock(self):
+        quiet = "import warnings; warnings.simplefilter('ignore')"  # eventlet says that it is deprecated
+        self.run_greenlets("eventlet", f"{quiet}; import eventlet; eventlet.monkey_patch()")
+
+    def test_mocks_and_type_hints_see_the_real_methods(self):
+        for module in (redmutex, redmutex.aio):
+            for cls, method in ((module.Client, "exists"), (module.Guard, "release"), (module.Lock, "check")):
+                mock = getattr(unittest.mock.Mock(spec=cls), method)
+                self.assertEqual(isinstance(mock, unittest.mock.AsyncMock), module is redmutex.aio)
+                for _, thing in [("", cls), *inspect.getmembers(cls, inspect.isfunction)]:
+                    typing.get_type_hints(thing)
+            self.assertIs(typing.get_type_hints(module.info)["return"], redmutex.Info)
+
+    def test_socket_can_be_a_path(self):
+        with redmutex.Client(pathlib.Path(self.daemon.path)) as client:
+            self.assertFalse(client.exists("path"))
 
     def test_connection_waits_for_its_turn_at_a_crowded_socket(self):
         process = world.Process()

@@ -65,6 +65,20 @@ class UserDaemon(unittest.TestCase):
                        f"import os, sys\nvars(os).pop('pidfd_open', None)\n{setup}\n{program}"]  # fmt: skip
             self.assertEqual(subprocess.check_output(command, env=ENV, text=True, timeout=WAIT_S), f"{owner}\n")
 
+    def test_first_lock_imports_nothing(self):
+        """uWSGI may fork at that moment, and its workers would hang in the same import."""
+        program = """
+import contextlib, sys, redmutex
+before = set(sys.modules)
+redmutex.acquire("imports", hold=1, on_lost=print).release()
+with contextlib.suppress(redmutex.AlreadyLocked):
+    redmutex.acquire("imports", wait=0)
+with contextlib.suppress(redmutex.Invalid):
+    redmutex.Client(url="redis://:x").ping()
+print(set(sys.modules) - before)
+"""
+        self.assertEqual(self.run_program(program), "set()\n")
+
     def test_task_starts_it(self):
         self.assertEqual(self.run_program(TASKS), "gpu True\n")
 

@@ -14,7 +14,7 @@ from ._blocking import run_blocking
 from ._callers import Caller
 from ._deadlock import Block
 from ._errors import Invalid
-from ._fields import with_fields_of
+from ._fields import is_async, with_fields_of
 from ._guard import BaseGuard, T
 from ._locks import BaseLock, BaseLocks, BaseLost, Held
 from ._options import LockOptions, Seconds, in_seconds
@@ -102,11 +102,8 @@ class Guard(BaseGuard[T]):
         if self._options.cancel:
             raise Invalid("cancel=True requires redmutex.aio.lock()")
         for callback in (self._options.on_lost, self._options.on_expiring):
-            if callback is not None:
-                import inspect  # slow to import
-
-                if inspect.iscoroutinefunction(callback):
-                    raise Invalid("an async callback requires redmutex.aio.lock()")
+            if callback is not None and is_async(callback):
+                raise Invalid("an async callback requires redmutex.aio.lock()")
 
     @overload
     def acquire(self) -> T: ...

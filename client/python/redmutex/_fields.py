@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
 if TYPE_CHECKING:
@@ -24,9 +25,18 @@ else:
         return cls
 
 
-__all__ = ["record", "with_fields_of"]
+__all__ = ["is_async", "record", "with_fields_of"]
 
 R = TypeVar("R")
+CO_COROUTINE = 0x80
+
+
+def is_async(function: object) -> bool:
+    """Like inspect.iscoroutinefunction()."""
+    while isinstance(function, functools.partial):
+        function = function.func
+    flags = getattr(getattr(function, "__code__", None), "co_flags", None)
+    return isinstance(flags, int) and bool(flags & CO_COROUTINE)
 
 
 def with_fields_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Callable[Concatenate[Any, P], R]]:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import _thread
 import functools
 import sys
 import threading
@@ -23,9 +24,17 @@ WATCHER_IDLE = 1.0  # it exits after this long without work
 
 
 def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
+    """Unlike Thread.start(), this does not wait. Waiting would run other greenlets while the caller holds a mutex."""
+
+    def start() -> None:
+        try:
+            thread.start()
+        except RuntimeError:  # no further thread is allowed
+            function()
+
     thread = threading.Thread(target=function, name="redmutex", daemon=True)
     try:
-        thread.start()
+        _thread.start_new_thread(start, ())
     except RuntimeError:  # since Python 3.12.1, atexit handlers cannot start threads
         return None
     return thread
@@ -166,15 +175,21 @@ class ThreadConnection(Connection):
 
     def keep_reading(self) -> None:
         if self.needs_reader():
-            self.watcher_needed.ring()
-            self.watcher = self.watcher or start_thread(self.watch)
+            self.wake_watcher()
+
+    def wake_watcher(self) -> None:
+        """Called with the mutex held."""
+        if self.watcher is None:
+            self.watcher_needed = Bell()  # gevent may have replaced threading.Lock since the last one
+            self.watcher = start_thread(self.watch)
+        self.watcher_needed.ring()
 
     def needs_reader(self) -> bool:
         return bool(self.watched or self.session.abandoned)
 
     def call_back(self, function: Callable[..., Any], *args: object) -> None:
         self.callbacks.append(functools.partial(function, *args))
-        self.watcher_needed.ring()
+        self.wake_watcher()
         self.session.wake_all()
 
     def watch(self) -> None:
