@@ -361,6 +361,16 @@ class WithLocks(Base):
         until("the second callback", lambda: notified)
         self.assertIs(hooked[0].exc_type, ZeroDivisionError)
 
+    def test_exit_in_a_callback_is_reported_and_stops_no_other(self):
+        notified = []
+        self.client.acquire("a", on_lost=lambda _: sys.exit(1))
+        self.client.acquire("b", on_lost=notified.append)
+        with self.assertLogs("redmutex", "ERROR") as logs:
+            self.other.break_("a")
+            self.other.break_("b")
+            until("the second callback", lambda: notified)
+        self.assertIn("SIGTERM", logs.output[0])
+
     def test_owner_none_outlives_the_connection(self):
         lock = self.client.acquire("a", owner="none", ttl=30)
         self.client.close()

@@ -15,6 +15,7 @@ from ._blocking import run_blocking
 from ._clock import monotonic, now_ns
 from ._connection import Connection, R
 from ._lock_state import LockState
+from ._log import logger
 from ._realm import Realm
 from ._session import Call
 from ._transport import Transport
@@ -209,5 +210,8 @@ class ThreadConnection(Connection):
     def run_callback(self) -> None:
         try:
             self.callbacks.popleft()()
-        except Exception:
+        except SystemExit:
+            logger().exception("sys.exit() in a callback cannot stop the program\n"
+                               "hint: use os.kill(os.getpid(), signal.SIGTERM)")  # fmt: skip
+        except BaseException:
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
