@@ -15,6 +15,7 @@ python_tests = \
 	tests/python/check_nested.py \
 	tests/python/check_python.py \
 	tests/python/check_queues.py \
+	tests/python/check_redis_py.py \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \
 	tests/python/check_surroundings.py \

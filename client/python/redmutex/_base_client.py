@@ -65,6 +65,7 @@ class BaseClient(Generic[One, All]):
         All times are in seconds, or a `datetime.timedelta`.
 
         wait: Raise `AlreadyLocked` after waiting this long. 0 tries once. The default is no limit.
+        blocking_timeout: redis-py's name for `wait`.
         ttl: The lease duration. The lock expires after this time unless it is extended or renewed.
         renew: Whether the daemon renews the lease while the owner is alive. Defaults to True if `ttl` is not set,
             and to the configured value otherwise.

@@ -108,18 +108,31 @@ class Guard(BaseGuard[T]):
     @overload
     def acquire(self) -> T: ...
     @overload
-    def acquire(self, blocking: Optional[bool] = ..., timeout: Optional[Seconds] = ...) -> Union[T, Literal[False]]: ...
+    def acquire(
+        self,
+        blocking: Optional[bool] = ...,
+        timeout: Optional[Seconds] = ...,
+        *,
+        blocking_timeout: Optional[Seconds] = ...,
+    ) -> Union[T, Literal[False]]: ...
 
-    def acquire(self, blocking: Optional[bool] = None, timeout: Optional[Seconds] = None) -> Any:
+    def acquire(
+        self,
+        blocking: Optional[bool] = None,
+        timeout: Optional[Seconds] = None,
+        *,
+        blocking_timeout: Optional[Seconds] = None,
+    ) -> Any:
         """Acquire the lock and return it. Call `release()` on this object or on the result.
 
         blocking: If False, do not wait.
         timeout: How many seconds to wait. -1 means no limit.
+        blocking_timeout: redis-py's name for `timeout`.
 
-        With either argument, this returns False if the lock is busy, like `threading.Lock.acquire()`. With neither, it
+        With any argument, this returns False if the lock is busy, like `threading.Lock.acquire()`. With none, it
         uses the `wait` passed to `lock()`, and raises `AlreadyLocked` on timeout.
         """
-        return run_blocking(self._acquire_with(Caller(), blocking, timeout)) or False
+        return run_blocking(self._acquire_with(Caller(), blocking, timeout, blocking_timeout)) or False
 
     def release(self, rest: bool = True) -> None:
         """Release the lock most recently acquired by this thread or task or, failing that, by any other.
@@ -128,6 +141,14 @@ class Guard(BaseGuard[T]):
         With `rest=False`, a lock with `hold=` skips its cooldown.
         """
         run_blocking(_held.release(self._pop_to_release().states, rest))
+
+    def check(self) -> float:
+        """Call `Lock.check()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
+        return run_blocking(_held.check(self._current().states))
+
+    def extend(self, ttl: Optional[Seconds] = None) -> float:
+        """Call `Lock.extend()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
+        return run_blocking(_held.extend(self._current().states, ttl))
 
     def locked(self) -> bool:
         """Return whether the lock (or any lock in the group) is held on any host."""
@@ -246,6 +267,8 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
 
     def list(self, pattern: Optional[str] = None, *, all_hosts: Optional[bool] = None) -> List[redmutex.Info]:
         """List the configured and active locks that this user can access. In `pattern`, * matches any text.
+
+        The list also has the patterns of the configuration, such as "*". Their `family` is True.
 
         all_hosts: Include locks used only on other hosts. This scans all keys in each store. It is the default with a
             URL.

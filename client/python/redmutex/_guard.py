@@ -44,6 +44,14 @@ class BaseGuard(Generic[T]):
         state = f"acquired at {', '.join(lines)}" if lines else "not held"
         return f"<{class_name(self)} {self._names()}: {state}>"
 
+    @property
+    def left(self) -> float:
+        """The remaining lease time in seconds of the lock that `release()` would release, or 0 if there is none."""
+        try:
+            return _held.left(self._current().states)
+        except UnlockFail:
+            return 0.0
+
     def _names(self) -> str:
         return ", ".join(request.name for request in self._requests)
 
@@ -58,8 +66,14 @@ class BaseGuard(Generic[T]):
                 return True
         return False
 
-    async def _acquire_with(self, me: Caller, blocking: Optional[bool], timeout: Optional[Seconds]) -> Optional[T]:
-        """Return None if the lock is busy and the caller passed `blocking` or `timeout`."""
+    async def _acquire_with(
+        self, me: Caller, blocking: Optional[bool], timeout: Optional[Seconds], blocking_timeout: Optional[Seconds]
+    ) -> Optional[T]:
+        """Return None if the lock is busy and the caller passed any of the arguments."""
+        if blocking_timeout is not None and (blocking is None or blocking):
+            if timeout is not None:
+                raise Invalid("timeout and blocking_timeout cannot be used together")
+            timeout = blocking_timeout
         wait, how = self._options.time_limit, How.PLAIN if blocking is None else How.QUIET
         if blocking is not None and not blocking:
             if timeout not in (None, -1):
@@ -111,6 +125,14 @@ class BaseGuard(Generic[T]):
             return False
         me = Caller()
         return self._failed.pop(me.key(), None) == current_job() and not self._is_owned()
+
+    def _current(self) -> Grant[T]:
+        """The locks that release() would release."""
+        me, grants = Caller(), self._grants[::-1]
+        has_failed = bool(self._failed) and self._failed.get(me.key()) == current_job() and not self._is_owned()
+        if has_failed or not grants:
+            raise UnlockFail(f"lock {self._names()!r} was not acquired through this object, or is already released")
+        return closest(grants, me, in_block=False)
 
     def _pop(self, in_block: bool) -> Optional[Grant[T]]:
         """Remove and return the locks to release: those of the same call, task or thread, or else the newest."""

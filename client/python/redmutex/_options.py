@@ -33,7 +33,6 @@ ROUNDING_MS = 0.0005  # 1.1 * 1000 is slightly more than 1100
 # What the arguments of other lock libraries are called here.
 FOREIGN_ARGUMENTS = {
     "timeout": "use wait= to set a timeout, or ttl= to limit how long the lock is held",
-    "blocking_timeout": "use wait= to set a timeout",
     "blocking": "use wait=0 to try once",
     "expire": "use ttl= to limit how long the lock is held",
 }
@@ -125,9 +124,14 @@ class LockOptions:
     cancel: bool = False
     take: Union[int, Literal["all"]] = 1
     nested: Optional[bool] = None
+    blocking_timeout: Optional[Seconds] = None
 
     def __post_init__(self) -> None:
         checked_name(self.name)
+        if self.blocking_timeout is not None:
+            if self.wait is not None:
+                raise Invalid("wait and blocking_timeout cannot be used together")
+            self.wait, self.blocking_timeout = checked_wait("blocking_timeout", self.blocking_timeout), None
         self.wait = checked_wait("wait", self.wait)
         #: Whether closing the client releases the lock.
         self.ends_with_client = self.owner in (None, "connection") and self.owner_pidfd is None

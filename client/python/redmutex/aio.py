@@ -143,16 +143,35 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
     @overload
     async def acquire(self) -> T: ...
     @overload
-    async def acquire(self, blocking: Optional[bool] = ..., timeout: Optional[Seconds] = ...
-                      ) -> Union[T, Literal[False]]: ...  # fmt: skip
+    async def acquire(
+        self,
+        blocking: Optional[bool] = ...,
+        timeout: Optional[Seconds] = ...,
+        *,
+        blocking_timeout: Optional[Seconds] = ...,
+    ) -> Union[T, Literal[False]]: ...
 
-    async def acquire(self, blocking: Optional[bool] = None, timeout: Optional[Seconds] = None) -> Any:
+    async def acquire(
+        self,
+        blocking: Optional[bool] = None,
+        timeout: Optional[Seconds] = None,
+        *,
+        blocking_timeout: Optional[Seconds] = None,
+    ) -> Any:
         """Acquire the lock; see `redmutex.Guard.acquire()`."""
-        return await self._acquire_with(Caller(), blocking, timeout) or False
+        return await self._acquire_with(Caller(), blocking, timeout, blocking_timeout) or False
 
     async def release(self, rest: bool = True) -> None:
         """Release the lock most recently acquired by this thread or task or, failing that, by any other."""
         await _held.release(self._pop_to_release().states, rest)
+
+    async def check(self) -> float:
+        """Call `Lock.check()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
+        return await _held.check(self._current().states)
+
+    async def extend(self, ttl: Optional[Seconds] = None) -> float:
+        """Call `Lock.extend()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
+        return await _held.extend(self._current().states, ttl)
 
     async def locked(self) -> bool:
         """Return whether the lock (or any lock in the group) is held on any host."""

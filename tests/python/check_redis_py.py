@@ -1,0 +1,58 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Code that comes from redis-py or django-redis, as doc/coming-from.md describes it."""
+
+import asyncio
+import concurrent.futures
+import os
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+from world import SRCDIR, WAIT_S
+
+PACKAGE = os.path.join(SRCDIR, "client", "python")
+sys.path.insert(0, PACKAGE)
+
+import redmutex
+import redmutex.aio
+import redmutex.testing
+
+
+class LockObject(unittest.TestCase):
+    def test_has_the_methods_of_the_acquired_lock(self) -> None:
+        lock = redmutex.lock("a", ttl=600)
+        with redmutex.testing.broker() as locks:
+            self.assertEqual(lock.left, 0)
+            self.assertRaises(redmutex.UnlockFail, lock.extend)
+            lock.acquire()
+            self.assertGreater(lock.extend(lock.left + 600), 1000)
+            self.assertGreater(lock.check(), 1000)
+            locks.lose("a")
+            self.assertRaises(redmutex.LockLost, lock.check)
+
+    def test_has_them_with_asyncio(self) -> None:
+        async def main() -> None:
+            lock = redmutex.aio.lock("a", ttl=600)
+            self.assertTrue(await lock.acquire(blocking_timeout=WAIT_S))
+            self.assertGreater(min(await lock.extend(1200), await lock.check(), lock.left), 1000)
+
+        with redmutex.testing.broker():
+            asyncio.run(main())
+
+    def test_thread_that_was_refused_does_not_see_the_lock_of_another(self) -> None:
+        lock = redmutex.lock("a")
+        with redmutex.testing.broker(), lock, concurrent.futures.ThreadPoolExecutor() as pool:
+            refused = pool.submit(lambda: lock.acquire(blocking=False) or lock.check())
+            self.assertIsInstance(refused.exception(WAIT_S), redmutex.UnlockFail)
+
+    def test_blocking_timeout_limits_the_wait(self) -> None:
+        with redmutex.testing.broker() as locks, locks.hold("a"):
+            self.assertIs(redmutex.lock("a").acquire(blocking_timeout=0.01), False)
+            self.assertIs(redmutex.lock("a").acquire(blocking=False, blocking_timeout=3600), False)
+            self.assertRaises(redmutex.AlreadyLocked, redmutex.lock("a", blocking_timeout=0.01).acquire)
+            self.assertRaises(redmutex.Invalid, redmutex.lock, "a", wait=1, blocking_timeout=2)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
