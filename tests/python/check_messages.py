@@ -107,7 +107,7 @@ class Mistakes(unittest.TestCase):
             self.assertNotIn("#", done.stderr)
             self.assertRegex(done.stderr, r"\nredmutex.ConnectFailed: redmutexd is not running "
                                           r"\(no socket at .*-missing\)\n"
-                                          r"hint: start the service, or set REDMUTEX_SOCKET=user")  # fmt: skip
+                                          r"hint: set REDMUTEX_URL .* REDMUTEX_SOCKET=user")  # fmt: skip
 
 
 @unittest.mock.patch("redmutex._connection.LONG_WAIT", 0.05)

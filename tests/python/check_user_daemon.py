@@ -190,7 +190,7 @@ with redmutex.lock_all("gpu", "free"):
 
     @needs_no_installation
     def test_missing_command_is_reported(self):
-        self.assertIn("ConnectFailed: cannot start your redmutexd: 'redmutex' is not in PATH\nhint: ",
+        self.assertIn("ConnectFailed: cannot start the user daemon: 'redmutex' is not in PATH\nhint: ",
                       self.run_program(SYNC, PATH="/usr/bin:/bin"))  # fmt: skip
 
     @needs_no_installation

@@ -18,6 +18,8 @@ from ._lock_state import LockState
 from ._options import LockOptions, Seconds, checked_name, checked_wait
 from ._waits import Acquire, Wait
 
+NO_LOCK = " instead of a lock"  # in the daemon's message, if the key holds the application's data
+
 
 class How(enum.Enum):
     """The ways to acquire a lock."""
@@ -78,7 +80,7 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     except AlreadyLocked as error:
         if own:
             raise Deadlock(own.held_here()) from None
-        if how in (How.BLOCK, How.PLAIN):  # otherwise nobody sees the message
+        if how in (How.BLOCK, How.PLAIN) and NO_LOCK not in str(error):  # the other ways show no message
             error.args = (await describe_holder(channel, name) or str(error),)
         raise
     finally:

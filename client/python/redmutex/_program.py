@@ -116,7 +116,7 @@ def run_program(daemon: str, arguments: list[str], request: Optional[str] = None
 
 def start_user_daemon() -> None:
     """Return when a suitable daemon is running. Raise the command's error otherwise."""
-    program, status, lines = run_program("your redmutexd", ["--user", "ping"])
+    program, status, lines = run_program("the user daemon", ["--user", "ping"])
     message = "\n".join(lines)
     if status != 0:
         kind = Denied if status == Denied.exit_status else ConnectFailed

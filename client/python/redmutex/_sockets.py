@@ -140,7 +140,10 @@ def connect_error(address: str, error: OSError) -> Error:
     if error.errno == errno.EAGAIN:
         return TimedOut(f"cannot connect to {address}: too many pending connections")
     if error.errno == errno.ENOENT:
-        hint = "start the service, or set REDMUTEX_SOCKET=user for per-user locks"
+        hint = (
+            "set REDMUTEX_URL to share locks through Redis; "
+            "for locks on this machine only, set REDMUTEX_SOCKET=user or start the system service"
+        )
         return ConnectFailed(f"redmutexd is not running (no socket at {address})\nhint: {hint}")
     if error.errno == errno.ECONNREFUSED:  # the service has failed, and per-user locks would be other locks
         hint = "see 'systemctl status redmutexd'"

@@ -109,6 +109,6 @@ def connect(is_first: bool) -> SocketTransport:
         start_user_daemon()
         is_first = False
     raise ConnectFailed(
-        f"cannot reach your redmutexd at /tmp/redmutexd-{outer_uid(os.geteuid())}/redmutexd.sock\n"
+        f"cannot reach the user daemon at /tmp/redmutexd-{outer_uid(os.geteuid())}/redmutexd.sock\n"
         "hint: see 'redmutex --user status'"
     )
