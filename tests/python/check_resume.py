@@ -11,8 +11,10 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
 import unittest
+import unittest.mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
@@ -39,6 +41,18 @@ RESTART, CRASH = signal.SIGUSR1, signal.SIGKILL
 
 def open_descriptors():
     return len(os.listdir("/proc/self/fd"))
+
+
+@contextlib.contextmanager
+def delayed_reconnect(client):
+    over = threading.Event()
+
+    async def sleep(_):
+        over.wait(WAIT_S)
+
+    with unittest.mock.patch.object(client._pool.current(), "sleep", sleep):
+        yield
+    over.set()
 
 
 class Base(unittest.TestCase):
@@ -181,7 +195,7 @@ class InMemory(Base):
                 for index, client in enumerate(clients):
                     waiters.append(pool.submit(wait, index, client))
                     until("the waiter", lambda: self.other.info("a").waiters == len(waiters))
-                connecting.enter_context(clients[0]._pool.current().connecting)  # the first waiter comes back last
+                connecting.enter_context(delayed_reconnect(clients[0]))  # the first waiter comes back last
                 self.restart(number)
                 until("the later waiters", lambda: self.other.info("a").waiters == 3)
                 connecting.close()

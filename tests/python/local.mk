@@ -9,6 +9,7 @@ python_tests = \
 	tests/python/check_guard.py \
 	tests/python/check_install.sh \
 	tests/python/check_lint.sh \
+	tests/python/check_login.py \
 	tests/python/check_memory.py \
 	tests/python/check_memory_broker.sh \
 	tests/python/check_messages.py \

@@ -70,8 +70,8 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
             request.options = {"nest": "yes", **request.options}  # a single try would not nest by default
     if _backlog.may_be_needed(connection) and request.wait != 0 and request.wanted.keeps_order:
         start = monotonic()
-        await channel.ensure_connected(request.wait)  # the tasks that wait for this must not all pass at once
-        await _backlog.await_turn(connection, name, request.wait)
+        await channel.ensure_connected(request, start)  # the tasks that wait for this must not all pass at once
+        await _backlog.await_turn(connection, name, time_left(request.wait, start))
         request.wait = time_left(request.wait, start)
     try:
         await channel.send(request)

@@ -4,12 +4,14 @@
 from __future__ import annotations
 
 import contextlib
+import copy
+import math
 from typing import Mapping, Optional, Protocol, Sequence
 
 from ._address import Url, daemon_address, is_in_memory, was_stopped
 from ._clock import monotonic
-from ._connect import open_transport
-from ._connection import Connection
+from ._connect import Target, open_transport
+from ._connection import Connection, Failure
 from ._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut
 from ._lock_state import LockState
 from ._realm import current_realm
@@ -21,6 +23,7 @@ RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
 RETRY_MAX = 0.05  # the longest pause between two attempts to connect; a new daemon waits 250 ms for its waiters
 OUTAGE = 15.0  # after this long without a daemon, the background attempts slow down
 OUTAGE_RETRY = 1.0
+LOGIN = 4.0  # a login always has this long; only a longer wait can extend it
 WAIT_MIN = 0.001  # a wait of 0 would be a single try, which does not nest
 
 
@@ -56,15 +59,11 @@ class Request:
     """What a caller wants from the daemon. Each attempt to get it is a `Call`."""
 
     wait: Optional[float] = 0  #: how long the daemon may wait for a lock
+    patience = RECONNECT_MAX  #: how long the caller is prepared to wait for a restarting daemon
     is_repeated = False  #: a daemon has exited without answering it
 
     def __init__(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> None:
         self.verb, self.words, self.options = verb, words, options
-
-    @property
-    def patience(self) -> Optional[float]:
-        """How long the caller is prepared to wait for a daemon, if there is a limit."""
-        return RECONNECT_MAX
 
     def new_call(self, left: Optional[float]) -> Call:
         """left: what remains of `wait`."""
@@ -125,7 +124,7 @@ class Channel:
 
     async def _prepare(self, request: Request, start: float) -> None:
         """Get the connection ready for the request's next attempt."""
-        await self.ensure_connected(request.patience)
+        await self.ensure_connected(request, start)
         if request.is_repeated:
             # The last daemon may have granted this request. That lock ends when the old proof is closed.
             await self._await_resumed()
@@ -147,27 +146,25 @@ class Channel:
     async def connect(self) -> None:
         """Try once to connect, even after close()."""
         self.connection.closed = False
-        await self.connection.connect(self._open)
+        await self._connect()
 
-    async def ensure_connected(self, wait: Optional[float]) -> None:
-        """Connect, with retries, for a call that would wait `wait` seconds for a lock."""
+    async def ensure_connected(self, request: Request, start: float) -> None:
+        """Connect, with retries, for a request that began at `start`."""
         connection, patience = self.connection, self.settings.reconnect
         if patience is None:
-            usual = RECONNECT_MAX if wait is None else min(max(wait, RECONNECT_MIN), RECONNECT_MAX)
-            patience = usual if self.pool.was_connected else 0
+            patience = min(max(request.patience, RECONNECT_MIN), RECONNECT_MAX) if self.pool.was_connected else 0
         deadline, pause = monotonic() + patience, RETRY
         while connection.session.ended is not None:
             if connection.closed or (self.settings.reconnect == 0 and connection.session.n_ended > 0):
                 raise Closed("the client was closed" if connection.closed else "")
             try:
-                await connection.connect(self._open)
-                return
+                await self._connect(time_left(request.wait, start))
             except (ConnectFailed, TimedOut):
                 left = deadline - monotonic()
                 if left <= 0:
                     raise
-            await connection.sleep(min(pause, left))
-            pause = min(2 * pause, RETRY_MAX)
+                await connection.sleep(min(pause, left))
+                pause = min(2 * pause, RETRY_MAX)
 
     def reconnect_in_background(self) -> None:
         """Reconnect for the locks that have outlived a transport, even if the program makes no calls."""
@@ -188,7 +185,7 @@ class Channel:
                 await connection.sleep(OUTAGE_RETRY)
                 continue
             try:
-                await connection.connect(self._open)
+                await self._connect()
                 await self._await_resumed()
             except Error:
                 # If clients start the daemon, each attempt has run a program that could not start it.
@@ -199,12 +196,35 @@ class Channel:
     def _may_reconnect(self) -> bool:
         return not self.connection.closed and self.settings.reconnect != 0
 
-    async def _open(self) -> None:
-        if self.connection.session.ended is not None:
-            address, is_first = self.address(), not self.pool.was_connected
-            transport = await open_transport(self.connection, address, self.settings.connect_timeout, is_first)
-            self.connection.open(transport, address)
-            self.pool.was_connected |= not is_in_memory(address)
+    async def _connect(self, wait: Optional[float] = 0) -> None:
+        """Try once to connect. Callers with about the same wait share an attempt, or each would fail in turn.
+
+        This can return without a connection, if the attempt was another caller's and has ended too soon.
+        """
+        address = self.address()
+        if not isinstance(address, Url) or is_in_memory(address) or (wait is not None and wait <= LOGIN):
+            wait = 0
+        target, start = Target(address, self.settings.connect_timeout, wait, not self.pool.was_connected), monotonic()
+        failure = await self.connection.share(wait and math.ceil(wait), lambda: self._open(target))
+        if failure is not None:
+            had_too_little_time = wait and failure.is_out_of_time and start + wait > monotonic() + RECONNECT_MIN
+            if not had_too_little_time:
+                raise copy.copy(failure.error)
+
+    async def _open(self, target: Target) -> Optional[Failure]:
+        connection, start = self.connection, monotonic()
+        if connection.session.ended is not None:
+            try:
+                transport = await open_transport(connection, target)
+            except Error as error:
+                return Failure(error, is_out_of_time=monotonic() >= start + (target.wait or math.inf))
+            with connection.mutex:
+                if connection.session.ended is not None and not connection.closed:
+                    connection.open(transport, target.address)
+                    self.pool.was_connected |= not is_in_memory(target.address)
+                else:
+                    transport.close()
+        return None
 
     async def close(self) -> None:
         connection, session = self.connection, self.connection.session
@@ -212,6 +232,6 @@ class Channel:
             connection.tick()
             if session.ended is not None and session.locks and self._may_reconnect():
                 with contextlib.suppress(Error):
-                    await connection.connect(self._open)  # the daemon was restarted, and the next one has the locks
+                    await self._connect()  # the daemon was restarted, and the next one has the locks
         connection.closed = True
         await connection.close("the client was closed")

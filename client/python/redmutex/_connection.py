@@ -9,7 +9,7 @@ import sys
 import threading
 import weakref
 from abc import ABC, abstractmethod
-from typing import Any, Callable, ClassVar, Coroutine, Optional, TypeVar
+from typing import Any, Callable, ClassVar, Coroutine, NamedTuple, Optional, TypeVar
 
 from ._address import Url
 from ._clock import monotonic, now_ns
@@ -27,6 +27,16 @@ LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts st
 LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
 CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
 QUIT_TIMEOUT = 5.0
+
+
+class Failure(NamedTuple):
+    """Why an attempt to connect has failed."""
+
+    error: Error
+    is_out_of_time: bool  #: it took all of its caller's wait, so that a longer wait might have helped
+
+
+Attempt = Callable[[], Coroutine[Any, Any, Optional[Failure]]]
 
 
 class Connection(ABC):
@@ -52,15 +62,13 @@ class Connection(ABC):
 
     # ---- implemented for threads and for asyncio
 
-    connecting: Any  #: a lock, held during an attempt to connect
-
     @staticmethod
     def current_loop() -> object:
         """The caller's event loop, if each loop needs a connection of its own."""
 
     @abstractmethod
-    async def connect(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Call the function with `connecting` held."""
+    async def share(self, key: object, attempt: Attempt) -> Optional[Failure]:
+        """Make an attempt to connect, or wait for the one with this key that another caller is making."""
 
     @abstractmethod
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:

@@ -4,16 +4,18 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import functools
 import inspect
 import os
 from typing import Any, AsyncGenerator, Callable, Coroutine, Optional
 
 from ._clock import now_ns
-from ._connection import Connection, R
+from ._connection import Attempt, Connection, Failure, R
 from ._lock_state import LockState
 from ._realm import Realm
 from ._session import Call
+from ._threads import start_thread
 from ._transport import Transport
 
 running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
@@ -27,7 +29,7 @@ class LoopConnection(Connection):
 
     def __init__(self, realm: Realm) -> None:
         super().__init__(realm)
-        self.connecting = asyncio.Lock()
+        self.attempts: dict[object, asyncio.Task[Optional[Failure]]] = {}
         self.loop = asyncio.get_running_loop()
         self.timer: Optional[asyncio.TimerHandle] = None
         self.timer_due = 0.0
@@ -37,18 +39,32 @@ class LoopConnection(Connection):
     def current_loop() -> object:
         return asyncio.get_running_loop()
 
-    async def connect(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        async with self.connecting:
-            await attempt()
-            if self.end_of_loop is None:
-                self.end_of_loop = self.close_with_the_loop()
-                await self.end_of_loop.__anext__()
+    async def share(self, key: object, attempt: Attempt) -> Optional[Failure]:
+        if self.end_of_loop is None:
+            self.end_of_loop = self.close_with_the_loop()
+            await self.end_of_loop.__anext__()
+        if key not in self.attempts:
+            self.attempts[key] = self.loop.create_task(attempt())
+            self.attempts[key].add_done_callback(lambda _: self.attempts.pop(key))
+        task = self.attempts[key]
+        await asyncio.wait([task])  # it continues for the others if this caller is cancelled
+        return task.result()
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
     async def call_blocking(self, function: Callable[..., R], *args: object) -> R:
-        return await self.loop.run_in_executor(None, function, *args)
+        """Not in the loop's executor, because asyncio.run() would wait for a login that nobody needs any more."""
+        future: concurrent.futures.Future[R] = concurrent.futures.Future()
+        future.set_running_or_notify_cancel()
+
+        def run() -> None:
+            try:
+                future.set_result(function(*args))
+            except Exception as error:
+                future.set_exception(error)
+
+        return await asyncio.wrap_future(future) if start_thread(run) else function(*args)
 
     def close_if_obsolete(self) -> bool:
         if not self.loop.is_closed() or self.realm.pid != os.getpid():

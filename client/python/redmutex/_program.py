@@ -6,9 +6,10 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import signal
 import socket
 import sys
-from typing import Optional
+from typing import Mapping, Optional
 
 from ._errors import ConnectFailed, Denied, Invalid
 from ._log import logger
@@ -68,7 +69,7 @@ def explain_exec_error(program: str, error: OSError) -> str:
     return problem
 
 
-def communicate(argv: list[str], request: Optional[str]) -> tuple[int, list[str]]:
+def communicate(argv: list[str], request: Optional[str], variables: Mapping[str, str]) -> tuple[int, list[str]]:
     """Return the exit status, and the lines of standard error and of the answer to a request.
 
     Importing subprocess would double the time.
@@ -81,7 +82,7 @@ def communicate(argv: list[str], request: Optional[str]) -> tuple[int, list[str]
         os.set_blocking(theirs.fileno(), True)  # gevent's sockets only pretend to block
         streams = [(os.POSIX_SPAWN_DUP2, theirs.fileno(), stream) for stream in (0, 1, 2)]
         discard = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)] if request is None else []
-        pid = os.posix_spawn(argv[0], argv, os.environ, file_actions=[*streams, *discard])
+        pid = os.posix_spawn(argv[0], argv, {**os.environ, **variables}, file_actions=[*streams, *discard])
         try:
             theirs.close()
             with contextlib.suppress(ConnectionError):  # the program may exit without reading
@@ -92,17 +93,23 @@ def communicate(argv: list[str], request: Optional[str]) -> tuple[int, list[str]
                     lines.append(os.fsdecode(line).rstrip("\n"))
                     if line.startswith((b"socket ", b"error ")):
                         break  # the end may never come, if another thread has forked meanwhile
+        except BaseException:  # the caller was interrupted, and a login can take minutes
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+            raise
         finally:
             with contextlib.suppress(ChildProcessError):  # the application may reap all of its children
                 status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
     return status, lines
 
 
-def run_program(daemon: str, arguments: list[str], request: Optional[str] = None) -> tuple[str, int, list[str]]:
+def run_program(
+    daemon: str, arguments: list[str], request: Optional[str] = None, variables: Mapping[str, str] = {}
+) -> tuple[str, int, list[str]]:
     """Return the program, its exit status and its output. Raise ConnectFailed if it could not run."""
     program = find_program() or BUNDLED  # then exec tells what is wrong with the package's program
     try:
-        status, lines = communicate([program, *arguments], request)
+        status, lines = communicate([program, *arguments], request, variables)
     except OSError as error:
         raise ConnectFailed(f"cannot start {daemon}: {explain_exec_error(program, error)}") from None
     if status < 0:
@@ -125,9 +132,10 @@ def start_user_daemon() -> None:
         logger().warning("%s", message)
 
 
-def start_url_daemon(url: str) -> str:
+def start_url_daemon(url: str, wait: Optional[float]) -> str:
     """Return the path of the socket, once the daemon has logged in to the server."""
-    program, status, lines = run_program("the URL daemon", ["url-socket"], url)
+    wait_ms = -1 if wait is None else round(wait * 1000)
+    program, status, lines = run_program("the URL daemon", ["url-socket"], url, {"REDMUTEX_WAIT_MS": str(wait_ms)})
     for line in lines:
         word, _, text = line.partition(" ")
         if word == "socket":

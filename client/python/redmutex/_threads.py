@@ -13,7 +13,7 @@ from typing import Any, Callable, Coroutine, Optional
 
 from ._blocking import run_blocking
 from ._clock import monotonic, now_ns
-from ._connection import Connection, R
+from ._connection import Attempt, Connection, Failure, R
 from ._lock_state import LockState
 from ._log import logger
 from ._realm import Realm
@@ -58,6 +58,14 @@ class Bell:
         return self.silent.acquire(True, -1 if timeout is None else min(timeout, threading.TIMEOUT_MAX))
 
 
+class Outcome:
+    """The result of an attempt to connect. It has no failure if its thread was interrupted."""
+
+    def __init__(self) -> None:
+        self.pending = threading.Lock()
+        self.failure: Optional[Failure] = None
+
+
 class ThreadConnection(Connection):
     """No thread is dedicated to reading. One of the waiting threads, the leader, reads for all of them.
 
@@ -68,7 +76,7 @@ class ThreadConnection(Connection):
 
     def __init__(self, realm: Realm) -> None:
         super().__init__(realm)
-        self.connecting = threading.Lock()
+        self.attempts: dict[object, Outcome] = {}
         self.leader: Optional[Bell] = None
         self.polled: Optional[Transport] = None  # the leader is polling it, and closes it if it has ended
         self.watched: set[str] = set()  # the tokens of the locks with callbacks
@@ -76,9 +84,17 @@ class ThreadConnection(Connection):
         self.watcher: Optional[threading.Thread] = None
         self.watcher_needed = Bell()
 
-    async def connect(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        with self.connecting:
-            await attempt()
+    async def share(self, key: object, attempt: Attempt) -> Optional[Failure]:
+        own = Outcome()
+        with own.pending:
+            try:
+                if (outcome := self.attempts.setdefault(key, own)) is own:
+                    own.failure = await attempt()
+            finally:
+                if self.attempts.get(key) is own:
+                    del self.attempts[key]
+        with outcome.pending:
+            return outcome.failure
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)

@@ -23,6 +23,8 @@ class Wait(Request):
 
     def __init__(self, channel: Channel, name: str, wait: Optional[float]) -> None:
         self.channel, self.words, self.wait = channel, [name], wait
+        if wait is not None:
+            self.patience = wait
 
     def new_call(self, left: Optional[float]) -> Call:
         options = {**self.options, "wait": "forever" if left is None else str(to_ms(left))}
@@ -35,10 +37,6 @@ class Wait(Request):
 
     def _complete(self, call: Call, options: dict[str, str]) -> None:
         """Add what depends on the daemon and on earlier attempts."""
-
-    @property
-    def patience(self) -> Optional[float]:
-        return self.wait
 
 
 class Acquire(Wait):
