@@ -118,7 +118,7 @@ with freezegun.freeze_time("2001-01-01") as frozen:
     import redmutex.aio
     kept = redmutex.acquire("kept", ttl=600)
     frozen.tick(86400)
-    print(kept.held, kept.lost.wait(0.01), redmutex.acquire("a", ttl=0.05).lost.wait(60))
+    print(kept.held, kept.lost.wait(0.01), redmutex.acquire("a", ttl=0.05, on_lost=id).lost.wait(60))
     print(redmutex.wait("kept", 0.01), asyncio.run(redmutex.aio.wait("kept", 0.01)))
 kept.release()
 """

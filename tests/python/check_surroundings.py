@@ -135,7 +135,7 @@ with redmutex.Client() as other:
     os.wait()
     assert not locks[0].held
     assert locks[1].lost
-for look in (lambda lock: lock.check(), lambda lock: lock.release()):
+for look in (lambda lock: lock.check(), lambda lock: lock.release()) * 2:
     try:
         look(locks.pop())
     except redmutex.LockLost:

@@ -6,14 +6,13 @@ from __future__ import annotations
 import enum
 from typing import Any, Callable, Optional, Sequence, Union
 
-from . import _backlog, _verbs
+from . import _backlog, _held, _verbs
 from ._busy import describe_busy
 from ._callers import Caller
 from ._channel import Channel, Request, time_left
 from ._clock import monotonic
 from ._deadlock import is_stuck
 from ._errors import AlreadyLocked, Deadlock, Error
-from ._held import release_each
 from ._lock_state import LockState
 from ._options import LockOptions, Seconds, checked_name, checked_wait
 from ._waits import Acquire, Wait
@@ -55,7 +54,7 @@ async def acquire_all(
         for lock in locks[:-1]:
             lock.raise_if_gone()
     except BaseException:
-        await release_each(locks, rest=False)
+        await _held.release(locks, rest=False, ignored=(Error,))
         raise
     return handles
 

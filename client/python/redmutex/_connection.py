@@ -14,7 +14,7 @@ from typing import Any, Callable, ClassVar, Coroutine, NamedTuple, Optional, Typ
 from ._address import Url
 from ._clock import monotonic, now_ns
 from ._errors import Closed, Error, TimedOut
-from ._lock_state import LockState, released
+from ._lock_state import LockState, released, unreported
 from ._log import logger
 from ._realm import Realm
 from ._session import Call, Session
@@ -97,6 +97,10 @@ class Connection(ABC):
     def call_from_any_thread(self, method: Callable[..., object], *args: object) -> None:
         """Call one of the connection's methods: at once, unless its event loop is running in another thread."""
         method(*args)
+
+    @abstractmethod
+    def read_events(self) -> None:
+        """Read what has arrived, unless another thread does that."""
 
     def catch_up(self) -> None:
         """Read what has arrived, unless update() does that."""
@@ -342,7 +346,11 @@ if sys.platform != "win32":
 
 def _at_exit() -> None:
     for connection in all_connections():
+        if connection.session.locks and connection.realm.pid == os.getpid():
+            connection.read_events()
         connection.quit_if_init()
+    for lock in unreported.copy():
+        lock.log_loss()
 
 
 # Registered this early, it runs after the program's own handlers, which may still need their locks.

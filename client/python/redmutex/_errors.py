@@ -6,7 +6,7 @@ The first line of each docstring is the exception's default message.
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Any, ClassVar
 
 
 class Error(Exception):
@@ -120,17 +120,18 @@ class LockLost(UnlockFail, exit_status=76):
     """A lock was lost while it was held.
 
     `name` is the lock's name. `reason` is "expired", "replaced", "released", "unavailable", "broken", "shutdown" or
-    "disconnected".
+    "disconnected". `detail` is what the daemon saw, such as the store's error, or is empty.
     """
 
-    def __init__(self, name: str, reason: str) -> None:
-        cause = f" ({LOSS_CAUSES[reason]})" if reason in LOSS_CAUSES else ""
-        super().__init__(f"lock {name!r} was lost: {reason}{cause}")
+    def __init__(self, name: str, reason: str, detail: str = "") -> None:
+        cause = detail or LOSS_CAUSES.get(reason)
+        super().__init__(f"lock {name!r} was lost: {reason}" + (f" ({cause})" if cause else ""))
         self.name = name
         self.reason = reason
+        self.detail = detail
 
-    def __reduce__(self) -> "tuple[type[LockLost], tuple[str, str]]":
-        return (LockLost, (self.name, self.reason))
+    def __reduce__(self) -> tuple[Any, ...]:
+        return LockLost, (self.name, self.reason), {"args": self.args, "detail": self.detail}
 
 
 LOSS_CAUSES = {

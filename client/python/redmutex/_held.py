@@ -46,13 +46,9 @@ async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
             leases.append(await _verbs.extend(lock.channel.for_caller(), lock.name, lock.token, ttl))
         except UnlockFail as error:
             lock.raise_if_gone()
-            raise LockLost(lock.name, "expired") from error
+            lock.is_end_reported = True
+            raise lock.new_loss("expired") from error
     return min(leases)
-
-
-async def release(locks: Sequence[LockState], rest: bool) -> None:
-    for error in await release_each(locks, rest):
-        raise error
 
 
 def enter_block(locks: Sequence[LockState], caller: Caller, block: Block) -> None:
@@ -62,17 +58,18 @@ def enter_block(locks: Sequence[LockState], caller: Caller, block: Block) -> Non
 
 async def leave_block(locks: Sequence[LockState], failed: bool) -> None:
     """Release at the end of a `with` block. If the block `failed` with an exception, raise no other."""
-    for error in await release_each(locks, rest=True, leaving=True):
-        if not failed and not isinstance(error, (Unavailable, TimedOut)):  # the daemon releases it later
-            raise error
+    # The daemon completes a release that is late.
+    await release(locks, True, ignored=(Error,) if failed else (Unavailable, TimedOut), leaving=True)
 
 
-async def release_each(locks: Sequence[LockState], rest: bool, leaving: bool = False) -> list[Error]:
-    """Return the errors. If the wait is interrupted, release the remaining locks without waiting.
+async def release(
+    locks: Sequence[LockState], rest: bool, ignored: tuple[type[Error], ...] = (), leaving: bool = False
+) -> None:
+    """Release all locks, and raise the first error. If the wait is interrupted, release the rest without waiting.
 
     leaving: skip the locks that were released inside their block, and those of the parent process.
     """
-    errors = []
+    first = None
     try:
         for lock in reversed(locks):
             lock.block = None
@@ -81,19 +78,28 @@ async def release_each(locks: Sequence[LockState], rest: bool, leaving: bool = F
             if lock.gone is None or not leaving or lock.loss:
                 try:
                     await _release_one(lock, was_held, rest)
+                except ignored:
+                    pass
                 except Error as error:
-                    errors.append(error)
+                    if first is None:
+                        first = error
+                        lock.is_end_reported |= isinstance(error, LockLost)
+            if lock.loss:
+                lock.log_loss()
     except BaseException:
         for lock in locks:
             lock.connection.give_up(lock, rest)
         raise
-    return errors
+    if first is not None:
+        raise first
 
 
 async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     session = lock.connection.session
     # A stopping daemon keeps others out for one more second, so a block that ends by then was protected.
     if not was_held and not (lock.loss and lock.loss.reason == "shutdown" and lock.n_ended == session.n_ended):
+        if lock.loss:
+            raise copy.copy(lock.loss)  # the caller knows whether it reaches the program
         lock.raise_if_gone()
     # A blocked event loop has not kept up with the renewals. Then only the daemon's reply shows that the lock was held.
     is_overdue = not was_held and lock.gone is None
@@ -123,5 +129,5 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
 
 def _lose(lock: LockState, reason: str) -> LockLost:
     """Record a loss that came to light during the release."""
-    lock.gone = LockLost(lock.name, reason)
+    lock.gone = lock.new_loss(reason)
     return copy.copy(lock.gone)

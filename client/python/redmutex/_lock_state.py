@@ -5,12 +5,15 @@ from __future__ import annotations
 
 import copy
 import functools
+import os
+import weakref
 from typing import TYPE_CHECKING, Any, Callable, Optional
 
 from ._callers import Caller
 from ._clock import MS_NS, NEVER_NS, now_ns
 from ._deadlock import Block
 from ._errors import Error, LockLost, UnlockFail
+from ._log import logger
 from ._options import LockOptions
 from ._wire import Reply
 
@@ -25,6 +28,8 @@ LAST_ANSWER_NS = 100 * MS_NS  # if the lease had not been renewed just before it
 ANSWER_NS = 1000 * MS_NS  # if this process was stopped or busy, so that the lease may have been renewed
 RESTART_NS = 5000 * MS_NS  # if the daemon is restarting too
 
+unreported: set[LockState] = set()  # lost locks to log at the exit, unless the program is told before
+
 
 class LockState:
     """The session updates it, with the connection's mutex held. The program sees it through a `Lock`."""
@@ -33,6 +38,8 @@ class LockState:
     block: Optional[Block] = None  # the `with` block that will release it
     interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
     gone: Optional[Error] = None  # why the lock is no longer held
+    detail = ""  # the store's last error, or what else the daemon has said about a loss
+    is_end_reported = False  # by an exception, a callback or the log
     is_releasing = False
     is_release_unanswered = False  # a daemon exited without answering its RELEASE, and may have carried it out
     is_resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
@@ -128,8 +135,21 @@ class LockState:
     def loss(self) -> Optional[LockLost]:
         return self.gone if isinstance(self.gone, LockLost) else None
 
+    def new_loss(self, reason: str) -> LockLost:
+        return LockLost(self.name, reason, self.detail)
+
+    def log_loss(self) -> None:
+        """Log a loss that the program has not been told of."""
+        unreported.discard(self)
+        if self.loss and not self.is_end_reported and self.connection.realm.pid == os.getpid():
+            self.is_end_reported = True
+            # A detached lock is meant to expire, or to be released by another process.
+            if not (self.options.owner == "none" and self.loss.reason in ("expired", "released")):
+                logger().warning("%s", self.loss)
+
     def take_error(self) -> Error:
         """The exception for a caller that uses the lock although it is no longer held."""
+        self.is_end_reported = self.gone is not None
         return copy.copy(self.gone or released(self.name))
 
     def raise_if_gone(self) -> None:
@@ -143,7 +163,11 @@ class LockState:
             if self.interrupt is not None:
                 self.connection.call_back(self.interrupt)
             if self.options.on_lost is not None:
+                self.is_end_reported = True
                 self.connection.call_back(self.options.on_lost, self.handle)
+            else:
+                unreported.add(self)
+                weakref.finalize(self.handle, self.log_loss).atexit = False  # no exception can report it after that
         self.connection.untrack(self)
         self.handle = None
 

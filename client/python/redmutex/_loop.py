@@ -129,6 +129,9 @@ class LoopConnection(Connection):
         else:
             method(*args)
 
+    def read_events(self) -> None:
+        self.call_from_any_thread(self.tick)
+
     def catch_up(self) -> None:
         if self.loop is asyncio.get_running_loop() and self.realm.pid == os.getpid():
             while self.tick():  # a block that never yields has missed the events about its lock
@@ -159,5 +162,5 @@ class LoopConnection(Connection):
 
 
 def settle(future: "asyncio.Future[None]") -> None:
-    if not future.done():
+    if not future.done() and not future.get_loop().is_closed():
         future.set_result(None)

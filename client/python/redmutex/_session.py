@@ -24,7 +24,7 @@ from ._wire import REPLY_MAX, Reply, percent_decode, request_line, version_numbe
 
 JOB_TAG = "job"  # its reply is ignored
 #: Options that a request can do without, if the daemon is too old for them. See section 14 of PROTOCOL.md.
-DISPENSABLE = frozenset({"id", "nest", "parent", "reclaim", "rest", "since", "stoppable"})
+DISPENSABLE = frozenset({"id", "lost", "nest", "parent", "reclaim", "rest", "since", "stoppable"})
 
 
 class Call:
@@ -143,9 +143,9 @@ class Session:
         call.abandoned = True
         return self.send(call)
 
-    def release(self, lock: LockState, rest: bool = True) -> None:
+    def release(self, lock: LockState, options: Mapping[str, str] = {}) -> None:
         """Release a lock without waiting for the reply, now or over the next socket."""
-        call = Call("RELEASE", [lock.name, lock.token], {} if rest else {"rest": "no"})
+        call = Call("RELEASE", [lock.name, lock.token], options)
         call.abandoned = True
         call.must_arrive = not lock.is_bound  # otherwise closing the socket and its proof releases the lock too
         if self.ended is None:
@@ -156,7 +156,8 @@ class Session:
     def give_up(self, lock: LockState, error: Error, rest: bool = True) -> None:
         """End a lock in this process now, and release it without waiting for the reply."""
         if lock.gone is None:
-            self.release(lock, rest)
+            options = {} if rest else {"rest": "no"}
+            self.release(lock, {**options, "lost": "yes"} if isinstance(error, LockLost) else options)
             self.forget(lock, error)
 
     def abandon(self, call: Call) -> None:
@@ -186,7 +187,7 @@ class Session:
             self.start("INFO", [lock.name, lock.token])
             lock.await_answer(now, ANSWER_NS if lock.query_ns < lock.until_ns else LAST_ANSWER_NS)
         if 0 < lock.answer_by_ns <= now:
-            self.give_up(lock, LockLost(lock.name, "expired"))
+            self.give_up(lock, lock.new_loss("expired"))
             return NEVER_NS
         if now >= lock.warn_ns:
             lock.warn_ns = NEVER_NS
@@ -247,14 +248,16 @@ class Session:
                 call.has_progressed = call.verb == "LIST"
         if len(reply.words) >= 3 and reply.words[0] == "WARNING":
             logger().warning("lock %r: %s", *map(percent_decode, reply.words[1:3]))
-        if len(reply.words) < 4 or reply.words[0] not in ("LOST", "EXPIRING"):
+        if len(reply.words) < 4 or reply.words[0] not in ("CAUSE", "LOST", "EXPIRING"):
             return  # from a later version
         lock, detail = self.locks.get(reply.words[2]), reply.words[3]
         if lock is None:
             return  # released before the event arrived
-        if reply.words[0] == "LOST":
+        if reply.words[0] == "CAUSE":
+            lock.detail = percent_decode(detail)
+        elif reply.words[0] == "LOST":
             lock.is_resumable = False
-            self.forget(lock, LockLost(lock.name, detail))
+            self.forget(lock, lock.new_loss(detail))
         elif detail.isdigit() and not lock.is_releasing:
             is_repeat, lock.warned = lock.warned == "clock", "daemon"
             if not is_repeat:
@@ -308,13 +311,14 @@ class Session:
             if call.verb == "RESUME":
                 self._attach(lock, call.reply)
             lock.is_unconfirmed = False
+            lock.detail = (call.reply.decoded("failure") or "").partition("; hint: ")[0]
             lock.confirm_lease(call.sent_ns, call.ttl_ns())
             self.wake_all()
         elif call.verb == "INFO" and isinstance(call.error, UnlockFail):
-            self.forget(lock, LockLost(lock.name, "disconnected" if lock.is_polled else "expired"))
+            self.forget(lock, lock.new_loss("disconnected" if lock.is_polled else "expired"))
         elif call.verb == "RESUME" and not isinstance(call.error, ShuttingDown):
             if lock.is_bound:
-                self.forget(lock, LockLost(lock.name, "disconnected"))
+                self.forget(lock, lock.new_loss("disconnected"))
             else:
                 self._poll(lock)  # an older daemon may have kept the lock for its process
         self.due_ns = min(self.due_ns, lock.query_ns, lock.warn_ns)
@@ -345,7 +349,7 @@ class Session:
         self.calls = {}
         for lock in [*self.locks.values()]:
             if lock.ends_with_socket():
-                self.forget(lock, LockLost(lock.name, "disconnected"))
+                self.forget(lock, lock.new_loss("disconnected"))
                 continue
             if not lock.is_unconfirmed:  # a daemon that keeps crashing must not postpone the loss
                 lock.is_unconfirmed = True

@@ -159,11 +159,14 @@ class ThreadConnection(Connection):
                 for wake in [*self.session.waiters.values()][:1]:
                     wake()
 
-    def _update(self, lock: LockState) -> None:
+    def read_events(self) -> None:
         with self.mutex:
             if self.leader is None:
                 while self.tick(self.session.ended is None and self.transport.may_have_input()):
                     pass
+
+    def _update(self, lock: LockState) -> None:
+        self.read_events()
         if lock.until_ns <= now_ns():
             run_blocking(self.refresh(lock))
 

@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""What the application learns: losses in its log, and events for its metrics."""
+
+import asyncio
+import contextlib
+import logging.handlers
+import os
+import pickle
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+import world
+from world import SRCDIR, WAIT_S
+
+PACKAGE = os.path.join(SRCDIR, "client", "python")
+sys.path.insert(0, PACKAGE)
+
+import redmutex
+import redmutex.aio
+import redmutex.testing
+
+
+def run(program: str, python: str = sys.executable, **variables: str) -> str:
+    env = dict(os.environ, PYTHONPATH=PACKAGE, **variables)
+    return subprocess.check_output([python, "-c", program], env=env, stderr=subprocess.STDOUT, text=True,
+                                   timeout=WAIT_S)  # fmt: skip
+
+
+class Base(unittest.TestCase):
+    def setUp(self) -> None:
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        self.locks = stack.enter_context(redmutex.testing.broker())
+        self.log = logging.handlers.BufferingHandler(100)
+        logging.getLogger("redmutex").handlers = [self.log]
+
+    def logged(self) -> list[str]:
+        return [record.getMessage().partition(" (")[0] for record in self.log.buffer]
+
+
+class Log(Base):
+    def test_loss_behind_another_exception_is_logged_once(self) -> None:
+        async def main() -> None:
+            async with redmutex.aio.lock("b"):
+                self.locks.lose("b", "broken")
+                raise KeyError
+
+        with self.assertRaises(KeyError), redmutex.lock("a"):
+            self.locks.lose("a")
+            raise KeyError
+        self.assertRaises(KeyError, asyncio.run, main())
+        self.assertEqual(self.logged(), ["lock 'a' was lost: replaced", "lock 'b' was lost: broken"])
+
+    def test_second_loss_of_a_group_is_logged(self) -> None:
+        with self.assertRaisesRegex(redmutex.LockLost, "'b'"), redmutex.lock_all("a", "b"):
+            self.locks.lose("a")
+            self.locks.lose("b")
+        self.assertEqual(self.logged(), ["lock 'a' was lost: replaced"])
+
+    def test_loss_of_a_lock_that_the_program_has_dropped_is_logged_at_once(self) -> None:
+        redmutex.acquire("a")
+        self.locks.lose("a")
+        self.assertEqual(self.logged(), ["lock 'a' was lost: replaced"])
+
+    def test_delivered_or_intended_loss_is_not_logged(self) -> None:
+        async def main() -> None:
+            async with redmutex.aio.lock("a", cancel=True):
+                self.locks.lose("a")
+                await asyncio.sleep(WAIT_S)
+
+        self.assertRaises(redmutex.LockLost, asyncio.run, main())
+        with self.assertRaises(redmutex.LockLost), redmutex.lock("a") as lock:
+            self.locks.lose("a")
+            lock.check()
+        with self.assertRaises(KeyError), redmutex.lock("a", on_lost=id):
+            self.locks.lose("a")
+            raise KeyError
+        redmutex.acquire("a", owner="none")
+        self.locks.lose("a", "expired")
+        self.assertEqual(self.logged(), [])
+
+    def test_loss_that_nobody_looked_at_is_logged_at_the_exit(self) -> None:
+        program = "import redmutex; lock = redmutex.acquire('a'); redmutex.Client().break_('a')"
+        self.assertRegex(run(program, REDMUTEX_URL="memory://"), r"^lock 'a' was lost: broken .*\n$")
+
+    @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
+    def test_message_says_what_the_daemon_saw(self) -> None:
+        program = """
+import redmutex, socket
+lock = redmutex.acquire("a", ttl=2, renew=True)
+with socket.socket(socket.AF_UNIX) as redis:
+    redis.connect({!r})
+    redis.sendall(b"{}\\n")
+    lock.lost.wait()
+"""
+        with world.Redis() as redis, world.Daemon(f"[mutex a]\nurl = {redis.url}\nkey = a\n") as daemon:
+            for command, text in (("DEL a", "replaced .*disappeared"), ("SHUTDOWN", redis.path)):
+                self.assertRegex(run(program.format(redis.path, command), REDMUTEX_SOCKET=daemon.path), text)
+
+    def test_detail_survives_pickling(self) -> None:
+        error = pickle.loads(pickle.dumps(redmutex.LockLost("a", "unavailable", "refused")))
+        self.assertEqual((error.detail, str(error)), ("refused", "lock 'a' was lost: unavailable (refused)"))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
