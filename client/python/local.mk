@@ -16,6 +16,7 @@ python_package = \
 	client/python/redmutex/_connection.py \
 	client/python/redmutex/_deadlock.py \
 	client/python/redmutex/_errors.py \
+	client/python/redmutex/_events.py \
 	client/python/redmutex/_fields.py \
 	client/python/redmutex/_guard.py \
 	client/python/redmutex/_held.py \

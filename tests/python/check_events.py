@@ -13,7 +13,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
-from world import SRCDIR, WAIT_S
+from world import SRCDIR, WAIT_S, until
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 sys.path.insert(0, PACKAGE)
@@ -103,6 +103,49 @@ with socket.socket(socket.AF_UNIX) as redis:
     def test_detail_survives_pickling(self) -> None:
         error = pickle.loads(pickle.dumps(redmutex.LockLost("a", "unavailable", "refused")))
         self.assertEqual((error.detail, str(error)), ("refused", "lock 'a' was lost: unavailable (refused)"))
+
+
+class Listeners(Base):
+    def setUp(self) -> None:
+        super().setUp()
+        self.events: list[redmutex.Event] = []
+        self.addCleanup(redmutex.remove_listener, redmutex.add_listener(self.events.append))
+
+    def seen(self) -> str:
+        return ", ".join(f"{event.kind} {event.name}" for event in self.events)
+
+    def test_each_attempt_and_each_lock_ends_in_one_event(self) -> None:
+        with self.locks.hold("b"):
+            self.assertRaises(redmutex.AlreadyLocked, redmutex.acquire_all, "a", "b", wait=0.05)
+        self.locks.set_available(False)
+        self.assertRaises(redmutex.Unavailable, redmutex.acquire, "c", wait=0)
+        self.assertEqual(self.seen(), "acquired a, busy b, released a, failed c")
+        acquired, busy, released, failed = self.events
+        self.assertTrue(0.04 < acquired.waited + released.held < WAIT_S and 0 < busy.waited <= released.held)
+        self.assertIsInstance(failed.error, redmutex.Unavailable)
+
+    def test_loss_is_announced_once_and_without_a_call(self) -> None:
+        lock = redmutex.acquire("a")
+        self.locks.lose("a", "broken")
+        until("the event", lambda: len(self.events) == 2)
+        self.assertRaises(redmutex.LockLost, lock.release)
+        self.assertEqual((self.seen(), self.events[1].reason), ("acquired a, lost a", "broken"))
+
+    def test_cancelled_task_and_end_of_the_loop(self) -> None:
+        async def main() -> None:
+            await redmutex.aio.acquire("a")
+            await asyncio.wait_for(redmutex.aio.acquire("a"), 0.01)
+
+        self.assertRaises(asyncio.TimeoutError, asyncio.run, main())
+        self.assertEqual(self.seen(), "acquired a, failed a, released a")
+
+    def test_listener_may_use_the_client_and_may_fail(self) -> None:
+        broken = redmutex.add_listener(lambda event: redmutex.exists(event.name) / 0)
+        with redmutex.lock("a") as lock:
+            self.assertTrue(lock.held)
+        redmutex.remove_listener(broken)
+        redmutex.acquire("a", wait=0).release()
+        self.assertEqual([record.exc_info[0] for record in self.log.buffer], [ZeroDivisionError] * 2)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ from ._channel import Channel, Request, time_left
 from ._clock import monotonic
 from ._deadlock import is_stuck
 from ._errors import AlreadyLocked, Deadlock, Error
+from ._events import Event, emit, listeners
 from ._lock_state import LockState
 from ._options import LockOptions, Seconds, checked_name, checked_wait
 from ._waits import Acquire, Wait
@@ -48,7 +49,7 @@ async def acquire_all(
     try:
         for options in wanted:
             request = Acquire(channel, options, time_left(wait, start), me, new_handle)
-            await acquire(channel, request, how)
+            await (acquire_and_announce if listeners else acquire)(channel, request, how)
             locks.append(request.lock)
             handles.append(request.handle)
         for lock in locks[:-1]:
@@ -57,6 +58,21 @@ async def acquire_all(
         await _held.release(locks, rest=False, ignored=(Error,))
         raise
     return handles
+
+
+async def acquire_and_announce(channel: Channel, request: Acquire, how: How) -> None:
+    start = monotonic()
+    try:
+        await acquire(channel, request, how)
+    except BaseException as error:
+        is_busy = isinstance(error, AlreadyLocked) and not isinstance(error, Deadlock)
+        emit(Event("busy" if is_busy else "failed", request.wanted.name, monotonic() - start, error=error))
+        raise
+    try:
+        request.lock.announce(monotonic() - start)
+    except BaseException:  # such as KeyboardInterrupt; the caller will never see the lock
+        channel.connection.give_up(request.lock, rest=False)
+        raise
 
 
 async def acquire(channel: Channel, request: Acquire, how: How) -> None:

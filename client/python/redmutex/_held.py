@@ -84,12 +84,15 @@ async def release(
                     if first is None:
                         first = error
                         lock.is_end_reported |= isinstance(error, LockLost)
-            if lock.loss:
-                lock.log_loss()
     except BaseException:
         for lock in locks:
             lock.connection.give_up(lock, rest)
         raise
+    finally:
+        for lock in locks:
+            if lock.announced or lock.loss:
+                lock.log_loss()
+                lock.announce_end()
     if first is not None:
         raise first
 

@@ -13,6 +13,7 @@ from ._callers import Caller
 from ._clock import MS_NS, NEVER_NS, now_ns
 from ._deadlock import Block
 from ._errors import Error, LockLost, UnlockFail
+from ._events import Event, emit
 from ._log import logger
 from ._options import LockOptions
 from ._wire import Reply
@@ -38,6 +39,7 @@ class LockState:
     block: Optional[Block] = None  # the `with` block that will release it
     interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
     gone: Optional[Error] = None  # why the lock is no longer held
+    announced: Optional[list[Event]] = None  # its event "acquired", until one thread takes it to announce the end
     detail = ""  # the store's last error, or what else the daemon has said about a loss
     is_end_reported = False  # by an exception, a callback or the log
     is_releasing = False
@@ -68,7 +70,7 @@ class LockState:
         self.until_ns = sent_ns + self.ttl_ns
         self.set_lease(self.until_ns, sent_ns)
         # After a long wait the lease's start is unknown. Estimate it until the first query is answered.
-        now = now_ns()
+        self.granted_ns = now = now_ns()
         if now - sent_ns > self.ttl_ns // 16:
             self.until_ns = now + self.ttl_ns * 15 // 16
 
@@ -168,8 +170,29 @@ class LockState:
             else:
                 unreported.add(self)
                 weakref.finalize(self.handle, self.log_loss).atexit = False  # no exception can report it after that
+        if self.announced and not self.is_releasing:
+            self.connection.call_back(self.announce_end)
         self.connection.untrack(self)
         self.handle = None
+
+    # ---- listeners
+
+    def announce(self, waited: float) -> None:
+        event = Event("acquired", self.name, waited)
+        emit(event)
+        self.announced = [event]
+        self.announce_end()
+
+    def announce_end(self) -> None:
+        """Does nothing if the lock is still held, or if its end has been announced."""
+        if self.gone is None or not self.announced or self.connection.realm.pid != os.getpid():
+            return
+        try:
+            waited = self.announced.pop().waited
+        except IndexError:
+            return
+        held, loss = (now_ns() - self.granted_ns) / 1e9, copy.copy(self.loss)
+        emit(Event("lost" if loss else "released", self.name, waited, held, loss.reason if loss else None, loss))
 
 
 @functools.lru_cache(maxsize=256)

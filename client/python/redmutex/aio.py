@@ -28,6 +28,7 @@ from ._errors import (
     Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
     UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
 )  # fmt: skip
+from ._events import Event, add_listener, remove_listener
 from ._fields import with_fields_of
 from ._guard import BaseGuard, T
 from ._info import Info
@@ -38,11 +39,11 @@ from ._options import LockOptions, Seconds
 
 __all__ = [
     "AlreadyLocked", "Cancelled", "Client", "Closed", "ConnectFailed",
-    "Deadlock", "Denied", "Error", "Forked", "Guard", "Info", "Internal", "Invalid", "Limit",
+    "Deadlock", "Denied", "Error", "Event", "Forked", "Guard", "Info", "Internal", "Invalid", "Limit",
     "LineTooLong", "Lock", "LockLost", "Locks", "Lost", "ProtocolError", "ShuttingDown", "Superseded",
     "Syntax", "TimedOut", "Unavailable", "UnknownCommand", "UnknownMutex", "UnlockFail", "Unsupported",
-    "acquire", "acquire_all", "break_", "client", "dequeue", "exists", "extend", "info", "list", "lock",
-    "lock_all", "ping", "queue", "release", "set_slots", "stats", "wait",
+    "acquire", "acquire_all", "add_listener", "break_", "client", "dequeue", "exists", "extend", "info", "list", "lock",
+    "lock_all", "ping", "queue", "release", "remove_listener", "set_slots", "stats", "wait",
 ]  # fmt: skip
 
 F = TypeVar("F", bound=Callable[..., Any])

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: MIT
+"""Listeners, with which an application counts and times its locks."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Callable, Literal, NamedTuple, Optional, TypeVar
+
+from ._fields import is_async
+from ._log import logger
+
+
+class Event(NamedTuple):
+    """What a listener receives. Times are in seconds. Later releases may add fields.
+
+    Each attempt to acquire a lock ends in "acquired", "busy" or "failed". Each lock ends in "released" or "lost".
+    """
+
+    kind: Literal["acquired", "busy", "failed", "released", "lost"]
+    name: str
+    waited: float
+    held: Optional[float] = None  #: for "released" and "lost"
+    reason: Optional[str] = None  #: for "lost", as in `LockLost`
+    error: Optional[BaseException] = None  #: for "busy", "failed" and "lost"
+
+
+Listener = Callable[[Event], object]
+L = TypeVar("L", bound=Listener)
+
+listeners: list[Listener] = []
+
+
+def add_listener(listener: L) -> L:
+    """Call the function with each `Event` of all clients in this process. This also works as a decorator.
+
+    The function may be called in any thread, and should not block. Its exceptions are logged.
+    """
+    if not callable(listener) or is_async(listener):
+        raise TypeError(f"a listener must be a function that is not async, not {listener!r}")
+    if listener not in listeners:
+        listeners.append(listener)
+    return listener
+
+
+def remove_listener(listener: Listener) -> None:
+    """Stop calling the function, if it is a listener."""
+    with contextlib.suppress(ValueError):
+        listeners.remove(listener)
+
+
+def emit(event: Event) -> None:
+    """Called without a connection's mutex, so that a listener may use the client."""
+    for listener in [*listeners]:
+        try:
+            listener(event)
+        except Exception:
+            logger().exception("a listener failed on the event %r of lock %r", event.kind, event.name)
