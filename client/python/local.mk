@@ -18,6 +18,7 @@ python_package = \
 	client/python/redmutex/_errors.py \
 	client/python/redmutex/_events.py \
 	client/python/redmutex/_fields.py \
+	client/python/redmutex/_goodbye.py \
 	client/python/redmutex/_guard.py \
 	client/python/redmutex/_held.py \
 	client/python/redmutex/_info.py \

@@ -8,11 +8,12 @@ import copy
 import math
 from typing import Mapping, Optional, Protocol, Sequence
 
+from . import _goodbye
 from ._address import Url, daemon_address, is_in_memory, was_stopped
 from ._clock import monotonic
 from ._connect import Target, open_transport
 from ._connection import Connection, Failure
-from ._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut
+from ._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut, Unavailable
 from ._lock_state import LockState
 from ._realm import current_realm
 from ._session import Call
@@ -116,6 +117,9 @@ class Channel:
                     return call
                 if not call.was_too_new:
                     raise call.error
+            except (Unavailable, TimedOut):
+                _goodbye.keep_until_exit(connection)
+                raise
             except (Closed, ShuttingDown):
                 if not (reconnect and (repeat or not call.is_written) and await self._await_end(n_ended)):
                     raise
@@ -234,4 +238,4 @@ class Channel:
                 with contextlib.suppress(Error):
                     await self._connect()  # the daemon was restarted, and the next one has the locks
         connection.closed = True
-        await connection.close("the client was closed")
+        await _goodbye.close(connection, "the client was closed")

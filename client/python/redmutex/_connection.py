@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import atexit
 import os
 import sys
 import threading
@@ -11,10 +10,9 @@ import weakref
 from abc import ABC, abstractmethod
 from typing import Any, Callable, ClassVar, Coroutine, NamedTuple, Optional, TypeVar
 
-from ._address import Url
-from ._clock import monotonic, now_ns
+from ._clock import now_ns
 from ._errors import Closed, Error, TimedOut
-from ._lock_state import LockState, released, unreported
+from ._lock_state import LockState, released
 from ._log import logger
 from ._realm import Realm
 from ._session import Call, Session
@@ -25,8 +23,6 @@ R = TypeVar("R")
 IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
 LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
-CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
-QUIT_TIMEOUT = 5.0
 
 
 class Failure(NamedTuple):
@@ -77,6 +73,14 @@ class Connection(ABC):
     async def wait_without_reading(self, call: Call, timeout: Optional[float]) -> bool:
         """Like wait(), for a call that another thread or task completes, rather than a reply."""
         return await self.wait(lambda: call.done, timeout, call)
+
+    async def wait_at_exit(self, done: Callable[[], object], timeout: float, call: Call) -> bool:
+        """Like wait(), but this always blocks the thread."""
+        return await self.wait(done, timeout, call)
+
+    def idle_thread(self) -> Optional[int]:
+        """The ident of the connection's own thread, unless that has a callback to run."""
+        return None
 
     @abstractmethod
     async def sleep(self, seconds: float) -> None:
@@ -285,35 +289,28 @@ class Connection(ABC):
                 self.old_transports.append(self.transport)
             self.close_old_proofs()
 
-    def close_now(self, reason: str) -> None:
-        """End the socket and its locks at the program's request, which does not count as a loss."""
+    def withdraw_waiters(self) -> list[Call]:
+        """Cancel the waiting requests, and return them. Their callers are not told, and never get a lock."""
+        with self.mutex:
+            calls = [call for call in self.session.calls.values() if call.is_waiting()]
+            for call in calls:
+                self.session.withdraw(call)
+            self.flush()
+        return calls
+
+    def forget_locks(self, reason: str) -> None:
+        """End the locks at the program's request, which does not count as a loss."""
         with self.mutex:
             for lock in [*self.session.locks.values()]:
                 if lock.options.ends_with_client and (lock.is_unconfirmed or not lock.is_bound):
-                    self.session.release(lock)
+                    self.session.release(lock)  # the others end with the transport
                 self.session.forget(lock, Closed(f"lock {lock.name!r} is no longer usable: {reason}"))
             self.flush()
-            self.quit_if_init()
+
+    def close_now(self, reason: str) -> None:
+        with self.mutex:
+            self.forget_locks(reason)
             self.end(Closed(reason))
-
-    def quit_if_init(self) -> None:
-        """As pid 1, wait until a private daemon has released our locks. The kernel kills it when we exit."""
-        if self.realm.pid == 1 and isinstance(self.address, Url) and self.session.ended is None:
-            with self.mutex:
-                call, deadline = self.session.start("QUIT"), monotonic() + QUIT_TIMEOUT
-                self.flush()
-                while not call.done and (left := deadline - monotonic()) > 0:
-                    self.transport.wait_for_input(left)
-                    self._tick(True)
-
-    async def close(self, reason: str) -> None:
-        """Like close_now(), but first release locks granted to cancelled requests, if they would outlive the socket."""
-        try:
-            await self.wait(
-                lambda: all("owner" not in call.options for call in [*self.session.abandoned]), CLOSE_TIMEOUT
-            )
-        finally:
-            self.close_now(reason)
 
     def leave_to_parent(self) -> None:
         """In a forked child: close the inherited socket and proofs. The daemon does not notice."""
@@ -342,16 +339,3 @@ def _after_fork_in_child() -> None:
 
 if sys.platform != "win32":
     os.register_at_fork(after_in_child=_after_fork_in_child)
-
-
-def _at_exit() -> None:
-    for connection in all_connections():
-        if connection.session.locks and connection.realm.pid == os.getpid():
-            connection.read_events()
-        connection.quit_if_init()
-    for lock in unreported.copy():
-        lock.log_loss()
-
-
-# Registered this early, it runs after the program's own handlers, which may still need their locks.
-atexit.register(_at_exit)

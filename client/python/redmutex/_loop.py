@@ -10,7 +10,8 @@ import inspect
 import os
 from typing import Any, AsyncGenerator, Callable, Coroutine, Optional
 
-from ._clock import now_ns
+from . import _goodbye
+from ._clock import monotonic, now_ns
 from ._connection import Attempt, Connection, Failure, R
 from ._lock_state import LockState
 from ._realm import Realm
@@ -78,7 +79,7 @@ class LoopConnection(Connection):
             yield
         finally:
             self.end_of_loop = None
-            await self.close("the event loop was closed")
+            await _goodbye.close(self, "the event loop was closed")
 
     def open(self, transport: Transport, address: str) -> None:
         super().open(transport, address)
@@ -118,6 +119,16 @@ class LoopConnection(Connection):
                 if timer is not None:
                     timer.cancel()
         return True
+
+    async def wait_at_exit(self, done: Callable[[], object], timeout: float, call: Call) -> bool:
+        """The loop has stopped, or runs in another thread and may be blocked."""
+        deadline = monotonic() + timeout
+        with self.mutex:
+            while not done() and (left := deadline - monotonic()) > 0:
+                self.transport.wait_for_input(min(left, self.next_tick()))
+                super().tick()
+        self.read_events()  # wakes such a loop for the other replies that were read here
+        return bool(done())
 
     def _update(self, lock: LockState) -> None:
         if lock.until_ns <= now_ns():  # the loop was blocked

@@ -75,6 +75,7 @@ class Session:
         self.unknown_options: set[str] = set()  # the dispensable ones that this daemon has refused
         self.asked_for_proof = False  # over this socket
         self.has_sent_job = False  # over this socket
+        self.has_used_locks = False  # it has sent ACQUIRE or RELEASE
         self.has_proof = False  # the socket's owner has received the descriptor that proves this process is alive
         self.had_proof = False  # the same for any earlier socket
         self.due_ns = NEVER_NS  # when check_leases() has work to do
@@ -128,6 +129,8 @@ class Session:
         if not self.has_sent_job and call.verb in ("ACQUIRE", "RESUME"):
             self.has_sent_job = True
             self.out += request_line(JOB_TAG, "JOB", (), job_options())
+        if not self.has_used_locks:
+            self.has_used_locks = call.verb in ("ACQUIRE", "RELEASE")
         if self.unknown_options:
             call.options = {key: value for key, value in call.options.items() if key not in self.unknown_options}
         self._n_calls += 1
@@ -168,9 +171,28 @@ class Session:
         elif call.tag in self.calls and call.verb in ("ACQUIRE", "WAIT"):
             self.start("CANCEL", [call.tag])
             if call.verb == "ACQUIRE":
-                self.abandoned.add(call)
+                self.abandoned.add(self.calls[call.tag])
+
+    def withdraw(self, call: Call) -> None:
+        """Abandon a call whose caller is still waiting. A copy receives the reply."""
+        self.calls[call.tag] = stand_in = copy.copy(call)
+        stand_in.wake = None
+        self.abandon(stand_in)
+
+    def fail(self, call: Call, error: Error) -> None:
+        call.error = copy.copy(error)
+        self._done(call)
 
     # ---- leases
+
+    def shorten_leases(self, ttl_ns: int) -> None:
+        """The daemon is about to shorten the leases of the locks that the connection owns."""
+        now = now_ns()
+        for lock in self.locks.values():
+            if lock.is_bound and lock.until_ns > now + ttl_ns:
+                lock.ttl_ns = ttl_ns
+                lock.set_lease(now + ttl_ns * 15 // 16, now)  # less the drift
+                self.due_ns = 0
 
     def check_leases(self) -> None:
         """End the locks whose lease has expired, and query those that may have been renewed."""
@@ -344,8 +366,7 @@ class Session:
             if call.must_arrive and not call.done:
                 self.unreleased.append(call)
             elif not call.done:
-                call.error = copy.copy(error)
-                self._done(call)
+                self.fail(call, error)
         self.calls = {}
         for lock in [*self.locks.values()]:
             if lock.ends_with_socket():

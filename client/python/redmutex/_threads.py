@@ -204,6 +204,10 @@ class ThreadConnection(Connection):
             self.watcher = start_thread(self.watch)
         self.watcher_needed.ring()
 
+    def idle_thread(self) -> Optional[int]:
+        watcher = self.watcher
+        return watcher.ident if watcher and not self.callbacks else None
+
     def needs_reader(self) -> bool:
         return bool(self.watched or self.session.abandoned)
 
@@ -228,9 +232,11 @@ class ThreadConnection(Connection):
 
     def run_callback(self) -> None:
         try:
-            self.callbacks.popleft()()
+            self.callbacks[0]()
         except SystemExit:
             logger().exception("sys.exit() in a callback cannot stop the program\n"
                                "hint: use os.kill(os.getpid(), signal.SIGTERM)")  # fmt: skip
         except BaseException:
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
+        finally:
+            self.callbacks.popleft()

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: MIT
+"""Closes connections, and says goodbye to a URL daemon then and when the program exits.
+
+Such a daemon dies with its container, so it must finish our releases while this process is still running.
+"""
+
+from __future__ import annotations
+
+import atexit
+import os
+import sys
+import threading
+from collections import deque
+from typing import Any, Callable, Coroutine, Mapping
+
+from ._address import Url, is_in_memory
+from ._blocking import run_blocking
+from ._clock import MS_NS, monotonic
+from ._connection import Connection, all_connections
+from ._errors import Closed, Unavailable, UnknownCommand
+from ._lock_state import unreported
+from ._log import logger
+from ._options import to_ms
+from ._session import Call
+
+WAIT_MAX = 5.0  # for the store to confirm the releases of one process
+WAIT_MIN = 0.1
+REPLY_TIMEOUT = 1.0  # in addition
+LEASE_NS = 5000 * MS_NS  # of the locks that a goodbye does not release
+CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
+
+Wait = Callable[[Callable[[], object], float, Call], Coroutine[Any, Any, bool]]
+
+_kept: deque[Connection] = deque(maxlen=8)
+_outage_end = 0.0  # until then, goodbyes are short, because an earlier one has waited in vain
+
+
+def is_expected(connection: Connection) -> bool:
+    session, address = connection.session, connection.address
+    return session.ended is None and session.has_used_locks and isinstance(address, Url) and not is_in_memory(address)
+
+
+def keep_until_exit(connection: Connection) -> None:
+    """The daemon has to clean up after a request. Say goodbye even if the program drops the client."""
+    if is_expected(connection) and connection not in _kept.copy():
+        _kept.append(connection)
+
+
+async def ask(connection: Connection, wait: Wait, verb: str, options: Mapping[str, str], timeout: float) -> Call:
+    call = Call(verb, (), options)
+    with connection.mutex:
+        if connection.session.ended is not None:
+            connection.session.fail(call, Closed())
+        else:
+            connection.session.send(call)
+            connection.flush()
+    await wait(lambda: call.done, timeout, call)
+    return call
+
+
+async def say_goodbye(connection: Connection, wait: Wait, reason: str, deadline: float, release: bool) -> None:
+    global _outage_end
+    names = [lock.name for lock in [*connection.session.locks.values()] if lock.is_bound]
+    if release:
+        connection.forget_locks(reason)
+    else:
+        with connection.mutex:
+            connection.session.shorten_leases(LEASE_NS)
+    left = WAIT_MIN if monotonic() < _outage_end else max(WAIT_MIN, deadline - monotonic())
+    options = {"wait": str(to_ms(left)), "release": "yes" if release else "no"}
+    call = await ask(connection, wait, "GOODBYE", options, left + REPLY_TIMEOUT)
+    if isinstance(call.error, UnknownCommand) and release:
+        call = await ask(connection, wait, "QUIT", {}, left)
+    if isinstance(call.error, Unavailable) or not call.done:
+        _outage_end = monotonic() + WAIT_MAX
+        if call.done:
+            logger().warning("%s", call.error)
+        elif names:
+            logger().warning("%r may stay locked until its lease ends: redmutexd does not reply", names[0])
+
+
+async def close(connection: Connection, reason: str) -> None:
+    """End a connection, its waiters and its locks at the program's request."""
+    session = connection.session
+    waiters = connection.withdraw_waiters()
+    try:
+        # A lock that is granted to a cancelled request must be released, if it would outlive the connection.
+        await connection.wait(lambda: all("owner" not in call.options for call in [*session.abandoned]), CLOSE_TIMEOUT)
+        if is_expected(connection):
+            await say_goodbye(connection, connection.wait, reason, monotonic() + WAIT_MAX, release=True)
+    finally:
+        with connection.mutex:
+            connection.close_now(reason)
+            for call in waiters:
+                session.fail(call, Closed(reason))
+
+
+# ---- the exit
+
+# Handlers run in reverse order, so these run after ours. That of `logging` only flushes its files.
+_n_later_handlers = atexit._ncallbacks() - ("logging" in sys.modules) if hasattr(atexit, "_ncallbacks") else 1
+
+
+def may_program_continue(connections: list[Connection]) -> bool:
+    """Whether any of the program's code can still run, and rely on a lock."""
+    ours = {threading.get_ident(), *(connection.idle_thread() for connection in connections)}
+    return _n_later_handlers > 0 or "greenlet" in sys.modules or not ours.issuperset(sys._current_frames())
+
+
+@atexit.register
+def at_exit() -> None:
+    connections = [connection for connection in all_connections() if connection.realm.pid == os.getpid()]
+    for connection in connections:
+        if connection.session.locks:
+            connection.read_events()
+    parting, deadline = [*filter(is_expected, connections)], monotonic() + WAIT_MAX
+    release = bool(parting) and not may_program_continue(connections)
+    # The waiters go first, or they would get the locks of the other connections.
+    for connection in parting:
+        if connection.withdraw_waiters():
+            run_blocking(ask(connection, connection.wait_at_exit, "PING", {}, REPLY_TIMEOUT))
+    for connection in parting:
+        run_blocking(say_goodbye(connection, connection.wait_at_exit, "the program is exiting", deadline, release))
+    for lock in unreported.copy():
+        lock.log_loss()
