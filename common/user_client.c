@@ -160,7 +160,7 @@ enum user_search user_client_open(struct user_client *client, int wait_ms)
 			return result;
 		user_client_close(client);
 		/* The sockets of release 0.3.0 may be in another user's runtime directory. */
-		if (result == USER_NOT_RUNNING || which > USER_SOCKET_TMP)
+		if (result == USER_NOT_RUNNING || which > USER_SOCKET_TMP2)
 			continue;
 		if (result != USER_FORBIDDEN)
 			return result;

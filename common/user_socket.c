@@ -84,7 +84,9 @@ size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE])
 		len = snprintf(name, USER_SOCKET_SIZE, "%credmutexd-%lu", '\0', uid);
 		break;
 	case USER_SOCKET_TMP:
-		snprintf(directory, sizeof(directory), "/tmp/redmutexd-%lu", uid);
+	case USER_SOCKET_TMP2:
+		snprintf(directory, sizeof(directory), "/tmp/redmutexd%s-%lu",
+			 which == USER_SOCKET_TMP2 ? "2" : "", uid);
 		if (user_directory_is_private(directory))
 			len = snprintf(name, USER_SOCKET_SIZE, "%s/redmutexd.sock", directory);
 		break;

@@ -28,6 +28,7 @@ enum user_socket {
 	 * abstract socket, as in another network namespace or under Landlock
 	 */
 	USER_SOCKET_TMP,
+	USER_SOCKET_TMP2, /* in /tmp/redmutexd2-UID, if somebody else has that directory */
 	/* Other addresses of daemons up to release 0.3.0. No daemon is started there any more. */
 	USER_SOCKET_RUNTIME_DIR, /* $XDG_RUNTIME_DIR/redmutexd/redmutexd.sock */
 	USER_SOCKET_LOGIN,	 /* /run/user/UID/redmutexd/redmutexd.sock */

@@ -23,6 +23,7 @@ python_tests = \
 	tests/python/check_surroundings.py \
 	tests/python/check_types.sh \
 	tests/python/check_user_daemon.py \
+	tests/python/check_user_search.py \
 	tests/python/check_user_setups.py
 TESTS += $(python_tests)
 EXTRA_DIST += $(python_tests) tests/python/memory_server.py tests/support/world.py

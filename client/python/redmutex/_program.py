@@ -132,6 +132,17 @@ def start_user_daemon() -> None:
         logger().warning("%s", message)
 
 
+def user_daemon_sockets() -> list[str]:
+    """The socket files of the user daemon, if the command finds one running."""
+    with contextlib.suppress(ConnectFailed, ValueError, LookupError):
+        _, status, lines = run_program("the user daemon", ["--user", "status", "--json"], request="")
+        if status == 0:
+            import json
+
+            return [path for path in json.loads("".join(lines))["sockets"] if path.startswith("/")]
+    return []
+
+
 def start_url_daemon(url: str, wait: Optional[float]) -> str:
     """Return the path of the socket, once the daemon has logged in to the server."""
     wait_ms = -1 if wait is None else round(wait * 1000)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""REDMUTEX_SOCKET=user: finds the user's own daemon.
+"""REDMUTEX_SOCKET=user: finds the user daemon.
 
-A healthy daemon is used directly. Everything else is left to `redmutex --user ping`, which starts or upgrades the
-daemon, checks its configuration, and explains any failure. common/user_socket.h describes the sockets.
+A healthy daemon at its usual socket is used directly. Everything else is left to redmutex(1), which searches for the
+daemon, starts or upgrades it, checks its configuration, and explains any failure.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Iterator, Mapping, Optional
 assert sys.platform == "linux"
 
 from ._errors import ConnectFailed
-from ._program import find_program, start_user_daemon
+from ._program import find_program, start_user_daemon, user_daemon_sockets
 from ._sockets import SocketTransport, peer
 from ._version import __version__
 from ._wire import REPLY_MAX, Reply, version_numbers
@@ -43,16 +43,15 @@ def outer_uid(own: int) -> int:
     return own
 
 
-def addresses(uid: int) -> Iterator[str]:
-    """The abstract socket, the same daemon's socket file, and the sockets of daemons up to 0.3.0."""
+def addresses(uid: int, searches: bool) -> Iterator[str]:
+    """The abstract socket, the same daemon's usual socket file, and then those that the command finds."""
     yield f"\0redmutexd-{uid}"
     with contextlib.suppress(OSError):
         status = os.lstat(f"/tmp/redmutexd-{uid}")  # anyone could have created it
         if status.st_uid == os.geteuid() and status.st_mode == stat.S_IFDIR | 0o700:
             yield f"/tmp/redmutexd-{uid}/redmutexd.sock"
-    for runtime_dir in (os.environ.get("XDG_RUNTIME_DIR", ""), f"/run/user/{uid}"):
-        if runtime_dir.startswith("/"):
-            yield f"{runtime_dir}/redmutexd/redmutexd.sock"
+    if searches:
+        yield from user_daemon_sockets()
 
 
 def greet(sock: socket.socket) -> Optional[Mapping[str, str]]:
@@ -68,11 +67,11 @@ def greet(sock: socket.socket) -> Optional[Mapping[str, str]]:
     return reply.options if reply.kind == "OK" or reply.code == "limit" else None
 
 
-def find() -> tuple[Optional[socket.socket], Mapping[str, str]]:
+def find(searches: bool) -> tuple[Optional[socket.socket], Mapping[str, str]]:
     """Return a socket connected to this user's daemon, if there is one, and the daemon's greeting."""
     with contextlib.suppress(OSError):  # seccomp can forbid Unix sockets altogether
         own = kernel_uid()
-        for address in addresses(outer_uid(own)):
+        for address in addresses(outer_uid(own), searches):
             with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
                 sock.settimeout(HELLO_TIMEOUT)
                 sock.connect(address)
@@ -101,7 +100,7 @@ def connect(is_first: bool) -> SocketTransport:
     is_first: check the daemon's version and configuration too. A reconnecting client must not be refused for those.
     """
     for _ in range(ATTEMPTS):
-        sock, hello = find()
+        sock, hello = find(searches=not is_first)
         if sock is not None:
             if not (is_first and (has_other_configuration(hello) or (is_outdated(hello) and find_program()))):
                 return SocketTransport(sock)
