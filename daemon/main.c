@@ -182,6 +182,14 @@ static void print_verdict(const char *path, const struct conf *conf)
 	free(summary);
 }
 
+static bool passes_check(const struct conf *conf, const struct options *options)
+{
+	if (options->test && conf->n_mutexes > 0 &&
+	    !check_usable_sections(conf, conf->n_mutexes - 1, print_conf_error))
+		return false;
+	return !options->strict || conf->n_warnings == conf->n_advisories;
+}
+
 /* -t and --dump-config. Return: the exit status */
 static int check_config(struct program *program, const struct options *options)
 {
@@ -202,7 +210,7 @@ static int check_config(struct program *program, const struct options *options)
 	if (conf) {
 		if (options->dump)
 			conf_dump(conf, stdout);
-		if (!options->strict || conf->n_warnings == conf->n_advisories)
+		if (passes_check(conf, options))
 			status = EXIT_SUCCESS;
 		if (status == EXIT_SUCCESS && !options->dump)
 			print_verdict(program->conf_path, conf);

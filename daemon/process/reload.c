@@ -12,6 +12,8 @@
 #include "process/service_manager.h"
 #include "proto/error_texts.h"
 #include "proto/proto.h"
+#include "serve/state.h"
+#include "store/url.h"
 #include "user/slots.h"
 #include "user/user_config.h"
 #include "util/alloc.h"
@@ -124,6 +126,28 @@ static struct conf *load_config(struct program *program, conf_error_fn *report, 
 	return conf;
 }
 
+static size_t count_unusable_sections(const struct conf *conf)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < conf->n_mutexes; i++)
+		n += urls_are_unusable(conf->mutexes[i].store.url);
+	return n;
+}
+
+bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_error_fn *report)
+{
+	if (count_unusable_sections(conf) <= n_allowed)
+		return true;
+	for (size_t i = 0; i < conf->n_mutexes; i++)
+		if (urls_are_unusable(conf->mutexes[i].store.url))
+			report(NULL, conf->mutexes[i].file, conf->mutexes[i].line,
+			       "every lock of this section would fail, because its url has an "
+			       "invalid host" PROTO_TEXT_HINT
+			       "a variable can only replace the whole url: url = ${REDIS_URL}");
+	return false;
+}
+
 void raise_descriptor_limit(const struct conf *conf)
 {
 	const rlim_t need = (rlim_t)conf->max_clients + OTHER_DESCRIPTORS;
@@ -162,13 +186,15 @@ static void apply_config(struct program *program, struct conf *conf)
 
 void reload_config(struct program *program)
 {
+	const size_t n_unusable = count_unusable_sections(program->server->conf);
 	struct conf *conf;
 
 	service_notify_reloading();
 	conf = load_config(program, log_conf_error, NULL);
-	if (conf) {
+	if (conf && check_usable_sections(conf, n_unusable, log_conf_error)) {
 		apply_config(program, conf);
 	} else {
+		conf_free(conf);
 		server_reload_failed(program->server);
 		log_error("reload failed, keeping the previous configuration; fix %s",
 			  conf_name(program));

@@ -21,6 +21,12 @@ void report_conf_warnings(const struct conf *conf, conf_error_fn *report);
  */
 struct conf *load_initial_config(struct program *program, char *before, conf_error_fn *report);
 
+/*
+ * Reports each section whose url has no valid host as an error, if there are more than @n_allowed.
+ * A daemon that starts only warns of them, as earlier releases did. Return: false after an error.
+ */
+bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_error_fn *report);
+
 /* With --user: records that @conf, the result of the last load, is now in use. */
 void note_user_config(struct program *program, const struct conf *conf);
 

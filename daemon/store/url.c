@@ -816,21 +816,44 @@ bool url_host_is_valid(const char *host)
 	return true;
 }
 
-bool urls_have_invalid_host(const char *urls)
+struct host_census {
+	unsigned n_urls;
+	unsigned n_invalid_hosts;
+	unsigned n_unusable_urls; /* those whose hosts are all invalid */
+};
+
+static struct host_census count_hosts(const char *urls)
 {
 	char *copy = xstrdup(urls), *rest = copy, why[256];
-	bool are_valid = true;
+	struct host_census census = {0};
 	struct url url;
 
 	do {
+		unsigned n_invalid;
+
+		census.n_urls++;
 		if (!url_parse(&url, strsep(&rest, " "), why, sizeof(why)))
 			continue;
-		are_valid &= !url.host || url_host_is_valid(url.host);
+		n_invalid = url.host && !url_host_is_valid(url.host);
 		for (unsigned i = 0; i < url.n_hosts; i++)
-			are_valid &= url_host_is_valid(url.hosts[i].host);
+			n_invalid += !url_host_is_valid(url.hosts[i].host);
+		census.n_invalid_hosts += n_invalid;
+		census.n_unusable_urls += n_invalid > 0 && n_invalid >= url.n_hosts;
 		url_deinit(&url);
 	} while (rest);
 	explicit_bzero(copy, strlen(urls));
 	free(copy);
-	return !are_valid;
+	return census;
+}
+
+bool urls_have_invalid_host(const char *urls)
+{
+	return count_hosts(urls).n_invalid_hosts > 0;
+}
+
+bool urls_are_unusable(const char *urls)
+{
+	const struct host_census census = count_hosts(urls);
+
+	return 2 * census.n_unusable_urls >= census.n_urls;
 }

@@ -102,6 +102,8 @@ bool url_has_password(const char *urls);
  */
 char *urls_keyspace(const char *urls);
 bool urls_have_invalid_host(const char *urls);
+/* True if so many hosts are invalid that no lock can ever be granted. */
+bool urls_are_unusable(const char *urls);
 bool url_is_cluster(const char *url);
 
 #endif

@@ -198,6 +198,12 @@ class Files(User):
         self.assertIn(f"{path}:2: ", self.user("run", "gpu", "--", "true")[1])
         self.assertIn("invalid character", self.user("run", "-n", "far", "--", "true", status=69)[1])
 
+    def test_check_fails_if_no_section_has_a_valid_host(self):
+        for others, status in (("", 78), (LOCAL, 0)):
+            path = self.write_conf(f"[mutex far]\nurl = redis://${{HOST}}:6379\n{others}")
+            message = self.run_command(REDMUTEXD, "-t", "-c", path, status=status)[1]
+            self.assertEqual(f"{path}:1: every lock of this section would fail" in message, status != 0)
+
     def test_home_is_found_for_a_user_whom_only_getent_knows(self):
         # That is how a static build sees a user of LDAP.
         self.need_root()

@@ -305,6 +305,8 @@ START_TEST(a_faulty_reload_changes_nothing)
 		daemon_expect_log(daemon, "keeping the previous configuration");
 		daemon_reload(daemon, "", "[mutex c]\nkey = c\ncolour = red\n",
 			      "keeping the previous configuration");
+		daemon_reload(daemon, "", "[mutex a]\nurl = redis://${HOST}:6379\n[mutex c]\n",
+			      "every lock of this section would fail");
 		say(c, "ACQUIRE a");
 		expect(c, "OK *");
 		say(c, "ACQUIRE c");

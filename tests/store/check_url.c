@@ -415,6 +415,12 @@ START_TEST(an_invalid_host_is_accepted_and_recognised)
 		}
 		ck_assert(!urls_have_invalid_host("redis://:p$w@a_b-c.d redis://[fe80::1%25eth0]"));
 		ck_assert(!urls_have_invalid_host("unix:///run/$x"));
+		ck_assert(urls_are_unusable("redis://${HOST}:6379"));
+		ck_assert(urls_are_unusable("redis://a redis://$B redis://$C"));
+		ck_assert(urls_are_unusable("redis-sentinel://$A,$B/m"));
+		ck_assert(!urls_are_unusable("redis://a redis://b redis://$C"));
+		ck_assert(!urls_are_unusable("redis-sentinel://a,$B/m"));
+		ck_assert(!urls_are_unusable("local:"));
 	}
 END_TEST
 
