@@ -49,6 +49,19 @@ static int start_failed(const struct redmutex *rm, const char *why, int os_error
 	return rm_error_note(rm, REDMUTEX_ECONNECT, "cannot start your redmutexd: %s", why);
 }
 
+static const char *hint_for_two_configs(const char *used)
+{
+	struct user_files files;
+	char override[PATH_MAX];
+
+	user_files_init(&files);
+	if (user_link_read(&files, USER_LINK_OVERRIDE, override) && strcmp(override, used) == 0)
+		return "it was started with another HOME or XDG_CONFIG_HOME; run: redmutex --user "
+		       "stop";
+	return "only one configuration file per user is supported; remove one, or symlink it to "
+	       "the other";
+}
+
 /* @used: by the daemon; "": none. @seen: by this process */
 static int config_differs(const struct redmutex *rm, const char *used, const char *seen)
 {
@@ -62,9 +75,8 @@ static int config_differs(const struct redmutex *rm, const char *used, const cha
 			seen);
 	return rm_error_note(rm, REDMUTEX_ECONNECT,
 			     "your redmutexd uses %s, but this command would use %s" PROTO_TEXT_HINT
-			     "only one configuration file per user is supported; remove one, or "
-			     "symlink it to the other",
-			     used, seen);
+			     "%s",
+			     used, seen, hint_for_two_configs(used));
 }
 
 /* ---- the configuration ---- */

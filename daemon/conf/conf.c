@@ -37,6 +37,13 @@ void conf_set_socket(struct conf *conf, const char *path, const char *state_file
 	conf->socket_path = xstrdup(path);
 }
 
+void conf_advise(struct conf *conf, const char *file, int line, char *text)
+{
+	conf->warnings = xrealloc(conf->warnings, conf->n_warnings + 1, sizeof(*conf->warnings));
+	conf->warnings[conf->n_warnings++] = (struct conf_warning){file, line, text};
+	conf->n_advisories++;
+}
+
 void conf_free(struct conf *conf)
 {
 	if (!conf)

@@ -135,6 +135,8 @@ bool conf_same_file(const char *a, const char *b);
  * Return: a constant; NULL: there is none
  */
 const char *conf_find_unread(const char *path, const struct conf *conf);
+/* Adds a warning that --strict ignores. @file: must outlive @conf. @text: taken over */
+void conf_advise(struct conf *conf, const char *file, int line, char *text);
 void conf_free(struct conf *conf); /* accepts NULL */
 /* Sets the socket's path. Also sets the state file's path, unless the configuration names one. */
 void conf_set_socket(struct conf *conf, const char *path, const char *state_file);

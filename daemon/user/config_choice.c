@@ -13,6 +13,8 @@
 #include "conf/conf.h"
 #include "user/state.h"
 
+static char dropped[PATH_MAX]; /* see config_dropped() */
+
 /* ---- kinds of files ---- */
 
 static bool links_to(const char *link, const char *path)
@@ -118,6 +120,35 @@ static bool is_still_needed(const char *path, const char *own, const struct jour
 	return !own || may_name_redis(path);
 }
 
+/* True if @own is the file that the daemon reads when nothing overrides it. */
+static bool is_usual(const char *own)
+{
+	const struct user_files *files = user_state_files();
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s" USER_CONFIG_BELOW_HOME, files->home);
+	return conf_same_file(own, path) || links_to(USER_LINK_CONFIG, own);
+}
+
+/*
+ * True if a daemon has used the file's Redis without marking the file as temporary. Release 0.5.0
+ * did so for every HOME, and promised that the file applies in all environments from then on.
+ */
+static bool is_established(const char *path)
+{
+	return links_to(USER_LINK_REDIS, path) && !links_to(USER_LINK_TEMPORARY, path) &&
+	       access(path, F_OK) == 0;
+}
+
+static void drop_unless_needed(const char *path, const char *own, const struct journal_now *now)
+{
+	if (is_still_needed(path, own, now))
+		return;
+	if (links_to(USER_LINK_REDIS, path) && (!is_temporary(path) || access(path, F_OK) == 0))
+		snprintf(dropped, sizeof(dropped), "%s", path);
+	forget(path);
+}
+
 /* Forgets the files that were chosen only for an earlier daemon. @own: as above */
 static void forget_passing_files(const char *own, const struct journal_now *now)
 {
@@ -128,12 +159,24 @@ static void forget_passing_files(const char *own, const struct journal_now *now)
 		const bool is_lasting =
 			!is_temporary(path) && !is_in_tmp(path) && may_name_redis(path);
 
-		if (!is_lasting && !is_still_needed(path, own, now))
-			forget(path);
+		/* A client that sees the usual file refuses a daemon that has read another. */
+		if (!is_lasting || (own && is_usual(own)))
+			drop_unless_needed(path, own, now);
 	}
 	if (user_link_read(files, USER_LINK_CONFIG, path) && is_temporary(path) &&
-	    !is_still_needed(path, own, now))
-		forget(path);
+	    !is_established(path))
+		drop_unless_needed(path, own, now);
+}
+
+const char *config_dropped(void)
+{
+	return dropped[0] ? dropped : NULL;
+}
+
+void config_mark_if_temporary(const char *path)
+{
+	if (is_temporary(path) && !is_established(path))
+		user_link_set(user_state_files(), USER_LINK_TEMPORARY, path);
 }
 
 bool config_overrides(const char *own, const char *usual)
@@ -156,7 +199,8 @@ void config_choose_at_start(const struct journal_now *now)
 		user_config_offer(files, own);
 	else if (config_overrides(own, usual))
 		user_link_set(files, USER_LINK_OVERRIDE, own);
-	if (has_temporary_home(own) && user_config_find(files, usual) && strcmp(usual, own) == 0)
+	if (has_temporary_home(own) && !is_established(own) && user_config_find(files, usual) &&
+	    strcmp(usual, own) == 0)
 		user_link_set(files, USER_LINK_TEMPORARY, own);
 }
 

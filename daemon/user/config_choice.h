@@ -5,8 +5,8 @@
  * Chooses between the user's usual configuration file and the one that the daemon's environment
  * names. The choice is recorded in the links of common/user_files.h, so it holds for every reload.
  *
- * Two rules decide. Locks in Redis never become local ones because of the environment. And the file
- * of a temporary HOME, as a test has it, lasts only as long as the daemon that it has started.
+ * Two rules decide. The environment never turns locks in Redis into local ones in silence. And the
+ * file of a temporary HOME, as a test has it, lasts only as long as the daemon that it has started.
  */
 #include <stdbool.h>
 
@@ -14,6 +14,12 @@
 
 /* To be called once, by a daemon that starts. @now: for a look at the state file */
 void config_choose_at_start(const struct journal_now *now);
+
+/* The file with Redis that the previous daemon read, and this one has given up; NULL: none. */
+const char *config_dropped(void);
+
+/* To be called for a file that has been loaded, before it is recorded as using Redis. */
+void config_mark_if_temporary(const char *path);
 
 /* Continues with the file of a daemon before 0.5.0, which always followed its environment. */
 void config_choose_as_before(void);

@@ -129,6 +129,14 @@ static void report_missing(conf_error_fn *report, void *arg)
 	free(text);
 }
 
+static bool names_redis(const struct conf *conf)
+{
+	for (size_t i = 0; i < conf->n_mutexes; i++)
+		if (strncmp(conf->mutexes[i].store.url, "local:", strlen("local:")) != 0)
+			return true;
+	return false;
+}
+
 struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg)
 {
 	struct conf *conf;
@@ -147,15 +155,13 @@ struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg
 	if (!conf)
 		return NULL;
 	conf_set_socket(conf, socket_path(), user_state_file());
+	if (config_dropped() && !names_redis(conf))
+		conf_advise(
+			conf, config_dropped(), 0,
+			xstrdup("this file is no longer read, so your locks are now local instead "
+				"of in Redis" PROTO_TEXT_HINT
+				"to use it everywhere, make ~/.config/redmutexd.ini a link to it"));
 	return conf;
-}
-
-static bool names_redis(const struct conf *conf)
-{
-	for (size_t i = 0; i < conf->n_mutexes; i++)
-		if (strncmp(conf->mutexes[i].store.url, "local:", strlen("local:")) != 0)
-			return true;
-	return false;
 }
 
 void user_config_remember(const struct conf *conf)
@@ -166,6 +172,7 @@ void user_config_remember(const struct conf *conf)
 	/* Neither the built-in configuration nor a truncated file proves anything. */
 	if (!loaded.path[0] || strcmp(conf->path, loaded.path) != 0 || conf->n_mutexes == 0)
 		return;
+	config_mark_if_temporary(loaded.path);
 	user_link_set(files, USER_LINK_REDIS, names_redis(conf) ? loaded.path : NULL);
 	if (user_link_read(files, USER_LINK_OVERRIDE, linked) && strcmp(linked, loaded.path) == 0)
 		return;

@@ -110,9 +110,36 @@ class Redis(User):
         path = self.write_redis(f"{HOME}/.xdg")
         self.assert_busy("deploy", env={**LOGIN, "XDG_CONFIG_HOME": f"{HOME}/.xdg"})
         end_daemons()
-        self.assertIn(path, self.user("run", "-n", "deploy", "--", "true", env=CRON, status=69)[1])
+        self.assert_busy("deploy", env=THROWAWAY)
         os.unlink(path)
-        self.assertIn("previous configuration used Redis", self.user("ping", env=CRON, status=69)[1])
+        self.assertIn("previous configuration used Redis", self.user("ping", env=THROWAWAY, status=69)[1])
+
+    def test_usual_file_returns_after_a_call_with_another_xdg_config_home(self):
+        self.write_conf(LOCAL)
+        path, project = self.write_redis(f"{HOME}/project"), {**LOGIN, "XDG_CONFIG_HOME": f"{HOME}/project"}
+        token = self.user("acquire", "--detach", "rig", env=project)[0].strip()
+        end_daemons()
+        self.assertIn("run: redmutex --user stop", self.user("run", "-n", "rig", "--", "true", status=69)[1])
+        self.user("release", "rig", token, env=project)
+        self.user("stop")
+        self.assertIn(f"{path}: this file is no longer read", self.user("run", "-n", "deploy", "--", "true")[1])
+        self.assertEqual(self.user("run", "-n", "deploy", "--", "true"), ("", ""))
+
+    def test_file_of_a_temporary_home_is_given_up_with_a_warning(self):
+        path = self.write_redis(f"{THROWAWAY['HOME']}/.config")
+        for _ in ("starts the daemon", "finds it running"):
+            self.assert_busy("deploy", env=THROWAWAY)
+            self.user("stop")
+            self.assertIn(f"{path}: this file is no longer read", self.user("run", "-n", "deploy", "--", "true")[1])
+
+    def test_file_that_release_0_5_0_has_linked_stays(self):
+        path = self.write_redis(f"{THROWAWAY['HOME']}/.config")
+        os.makedirs(f"{HOME}/.local/state/redmutexd", 0o700)
+        for link in ("config", "uses-redis"):
+            os.symlink(path, f"{HOME}/.local/state/redmutexd/{link}")
+        for env in (CRON, THROWAWAY, CRON):
+            self.assert_busy("deploy", env=env)
+            self.user("stop")
 
     def test_temporary_home_cannot_replace_a_file_with_redis(self):
         self.write_redis()
