@@ -41,12 +41,14 @@ static int store_write(const char *path, int64_t fence, long value)
 
 int main(int argc, char **argv)
 {
+	struct redmutex_connect_options connect_options = REDMUTEX_CONNECT_OPTIONS_INIT;
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 	struct redmutex_lock first = REDMUTEX_LOCK_INIT, second = REDMUTEX_LOCK_INIT;
 	redmutex_t *rm;
 	int error;
 
-	if (argc != 3 || redmutex_connect(&rm, NULL, NULL) < 0) {
+	connect_options.reconnect_ms = 30000; /* keep the lock if redmutexd restarts */
+	if (argc != 3 || redmutex_connect(&rm, NULL, &connect_options) < 0) {
 		fprintf(stderr, "%s\n",
 			argc != 3 ? "usage: fenced_worker NAME FILE" : redmutex_error_text(NULL));
 		return EXIT_FAILURE;

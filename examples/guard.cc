@@ -16,6 +16,7 @@ class Guard
 	{
 		redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 		options.wait_ms = 5000;
+		options.renew = REDMUTEX_RENEW_YES;
 		const int error = redmutex_acquire(rm_, name_.c_str(), &options, &lock_);
 		if (error < 0)
 			throw std::runtime_error(redmutex_error_text(rm_));
@@ -39,10 +40,12 @@ class Guard
 
 int main(int argc, char **argv)
 {
+	redmutex_connect_options connect_options = REDMUTEX_CONNECT_OPTIONS_INIT;
 	redmutex_t *rm;
 	int exists = 1;
 
-	if (argc != 2 || redmutex_connect(&rm, nullptr, nullptr) < 0) {
+	connect_options.reconnect_ms = 30000; /* keep the lock if redmutexd restarts */
+	if (argc != 2 || redmutex_connect(&rm, nullptr, &connect_options) < 0) {
 		std::fprintf(stderr, "%s\n",
 			     argc != 2 ? "usage: guard NAME" : redmutex_error_text(nullptr));
 		return EXIT_FAILURE;

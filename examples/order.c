@@ -10,6 +10,8 @@
 
 #include <redmutex.h>
 
+enum { EXIT_LOST = 76 }; /* as in redmutex(1), where 1 means that the lock was busy */
+
 /* One step. What it writes should carry the fence, and its target refuse smaller ones. */
 static void work(const char *step, const struct redmutex_lock *lock, int64_t left_ms)
 {
@@ -19,6 +21,7 @@ static void work(const char *step, const struct redmutex_lock *lock, int64_t lef
 
 int main(int argc, char **argv)
 {
+	struct redmutex_connect_options connect_options = REDMUTEX_CONNECT_OPTIONS_INIT;
 	static const char *const steps[] = {"pack", "charge", "ship"};
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
@@ -27,7 +30,8 @@ int main(int argc, char **argv)
 	int64_t left_ms;
 	int error;
 
-	error = redmutex_connect(&rm, NULL, NULL);
+	connect_options.reconnect_ms = 30000; /* keep the lock if redmutexd restarts */
+	error = redmutex_connect(&rm, NULL, &connect_options);
 	if (error < 0) {
 		fprintf(stderr, "%s\n", redmutex_error_text(NULL));
 		return redmutex_exit_status(error);
@@ -51,5 +55,5 @@ int main(int argc, char **argv)
 	if (error < 0)
 		fprintf(stderr, "%s\n", redmutex_error_text(rm));
 	redmutex_close(rm); /* would release it too, and so does the end of the process */
-	return redmutex_exit_status(error);
+	return error == REDMUTEX_EUNLOCK_FAIL ? EXIT_LOST : redmutex_exit_status(error);
 }

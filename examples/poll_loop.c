@@ -36,17 +36,20 @@ static void on_acquired(redmutex_t *rm, const struct redmutex_result *result, vo
 
 int main(int argc, char **argv)
 {
+	struct redmutex_connect_options connect_options = REDMUTEX_CONNECT_OPTIONS_INIT;
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 	struct work work = {.lock = REDMUTEX_LOCK_INIT, .steps_left = 5};
 	struct pollfd poll_fd = {.events = POLLIN};
 	redmutex_t *rm;
 
-	if (argc != 2 || redmutex_connect(&rm, NULL, NULL) < 0) {
+	connect_options.reconnect_ms = 30000; /* keep the lock if redmutexd restarts */
+	if (argc != 2 || redmutex_connect(&rm, NULL, &connect_options) < 0) {
 		fprintf(stderr, "%s\n",
 			argc != 2 ? "usage: poll_loop NAME" : redmutex_error_text(NULL));
 		return EXIT_FAILURE;
 	}
 	options.wait_ms = REDMUTEX_FOREVER;
+	options.renew = REDMUTEX_RENEW_YES;
 	if (redmutex_acquire_async(rm, argv[1], &options, on_acquired, &work, NULL) < 0)
 		return EXIT_FAILURE;
 
