@@ -26,7 +26,9 @@ async function runBlock(locks, work) {
     } catch (error) {
         errors.push(error);
     }
-    await Promise.all(locks.map((lock) => release(lock, errors)));
+    for (const released of locks.map((lock) => release(lock, errors))) {
+        await released;
+    }
     if (errors.length > 0) {
         throw errors[0];
     }

@@ -78,7 +78,12 @@ class Holder {
             if (turn) {
                 await turn;
             }
-            const lock = await this.#requestLock(name, options, start).finally(() => this.#backlog.leave(name));
+            let lock;
+            try {
+                lock = await this.#requestLock(name, options, start);
+            } finally {
+                this.#backlog.leave(name);
+            }
             await lock.confirmGrant();
             return lock.handOver(start);
         } catch (error) {

@@ -128,10 +128,8 @@ class HeldLock {
     }
 
     /** After a long wait, the age of the grant is unknown. Confirms it before the program relies on it. */
-    async confirmGrant() {
-        if (now() >= this.#deadline) {
-            await keepAlive(this.#confirm());
-        }
+    confirmGrant() {
+        return now() >= this.#deadline ? keepAlive(this.#confirm()) : undefined;
     }
 
     /**
@@ -196,7 +194,7 @@ class HeldLock {
      * @param {{ rest?: "no" }} [options]
      */
     release(options) {
-        return (this.#released ??= keepAlive(this.#release(options)));
+        return (this.#released ??= this.#release(options));
     }
 
     /** Releases a lock whose work has never started, without a cooldown. */

@@ -7,7 +7,7 @@ const { Call, onAbort } = require("./call.js");
 const { now } = require("./clock.js");
 const { Connector } = require("./connector.js");
 const { RedmutexError, hasCode, unknownOption, withoutOption } = require("./protocol.js");
-const { alarm, keepAlive, sleep } = require("./time.js");
+const { alarm, ref, sleep, unref } = require("./time.js");
 
 /** @import { Answer, Connection } from "./connection.js" */
 
@@ -99,11 +99,11 @@ class Session {
      * @param {number} [options.patience]
      * @param {string[]} [options.optional]
      * @param {number} [options.wait] How long the request itself may wait in the daemon.
-     * @param {(result: T) => unknown} [options.undo] Called if the request succeeds after the call has rejected.
+     * @param {(result: T) => Promise<void>} [options.undo] Called if the request succeeds after the call has rejected.
      * @returns {Promise<T>}
      */
     call(format, accept, { signal, patience, optional, wait = 0, undo } = {}) {
-        return keepAlive(new Promise((resolve, reject) => {
+        return new Promise((resolve, reject) => {
             if (this.#closed) {
                 throw this.#closed;
             }
@@ -112,9 +112,11 @@ class Session {
             // Send first, so that the daemon works while the rest is set up.
             const answered = this.request(format, accept, { call, patience, optional });
             const end = () => {
-                this.#calls.delete(abort);
-                stopListening?.();
-                cancelAlarm();
+                if (this.#calls.delete(abort)) {
+                    stopListening?.();
+                    cancelAlarm();
+                    unref();
+                }
             };
             /** @param {unknown} reason */
             const abort = (reason) => {
@@ -133,25 +135,37 @@ class Session {
             let cancelAlarm = alarm(call.deadline + this.timeout, timeOut, this.timeout);
             const stopListening = signal && onAbort(signal, abort);
             this.#calls.add(abort);
+            ref();
 
             answered.then((result) => {
                 end();
-                return call.cancelled ? undo?.(result) : resolve(result);
-            }).catch(abort);
-        }));
+                return call.cancelled ? undo?.(result).catch(abort) : resolve(result);
+            }, abort);
+        });
     }
 
     /**
-     * Resolves like the promise, or to the fallback if that takes longer than the timeout.
+     * Resolves like the promise, or to the fallback if that takes longer than the timeout. Keeps the process running.
      * @template T
-     * @param {Promise<T>} promise
+     * @param {Promise<T>} promise Must not reject.
      * @param {T} fallback
      * @returns {Promise<T>}
      */
     within(promise, fallback) {
-        return new Promise((resolve, reject) => {
-            const cancelAlarm = alarm(now() + this.timeout, () => resolve(fallback), this.timeout);
-            promise.then(resolve, reject).finally(cancelAlarm);
+        return new Promise((resolve) => {
+            let isOpen = true;
+            /** @param {T} value */
+            const end = (value) => {
+                if (isOpen) {
+                    isOpen = false;
+                    cancelAlarm();
+                    unref();
+                    resolve(value);
+                }
+            };
+            const cancelAlarm = alarm(now() + this.timeout, () => end(fallback), this.timeout);
+            ref();
+            void promise.then(end);
         });
     }
 
@@ -164,7 +178,7 @@ class Session {
     /** Waits until the daemon has answered everything that it can answer at once. */
     async flush() {
         const ping = this.connection?.request("PING", () => undefined).catch(() => undefined);
-        await keepAlive(ping && this.within(ping, undefined));
+        await (ping && this.within(ping, undefined));
     }
 
     disconnect() {

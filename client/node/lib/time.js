@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-// Alarms on the clock of leases. They share one timer, which keeps the process running only for keepAlive().
+// Alarms on the clock of leases. They share one timer, which keeps the process running only after ref().
 "use strict";
 
 const { now } = require("./clock.js");
@@ -79,6 +79,20 @@ const soon = (callback) => void setImmediate(callback);
  */
 const afterInput = (callback) => soon(() => soon(callback));
 
+/** Keeps the process running until unref(). */
+function ref() {
+    if (nKeepingAlive++ === 0) {
+        startTimer(Infinity);
+        timer?.ref();
+    }
+}
+
+function unref() {
+    if (--nKeepingAlive === 0) {
+        timer?.unref();
+    }
+}
+
 /**
  * Keeps the process running until a promise settles.
  * @template T
@@ -86,17 +100,12 @@ const afterInput = (callback) => soon(() => soon(callback));
  * @returns {Promise<T>}
  */
 async function keepAlive(promise) {
-    if (nKeepingAlive++ === 0) {
-        startTimer(Infinity);
-        timer?.ref();
-    }
+    ref();
     try {
         return await promise;
     } finally {
-        if (--nKeepingAlive === 0) {
-            timer?.unref();
-        }
+        unref();
     }
 }
 
-module.exports = { TICK_MS, afterInput, alarm, keepAlive, sleep, soon };
+module.exports = { TICK_MS, afterInput, alarm, keepAlive, ref, sleep, soon, unref };

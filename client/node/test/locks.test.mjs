@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import net from "node:net";
 import os from "node:os";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
@@ -470,4 +471,18 @@ test("release() with the token of the client's own lock is no loss", async () =>
         await client.release("a", token);
         assert.equal(await client.exists("a"), false);
     });
+});
+
+test("concurrent callers share their writes", async () => {
+    const { client } = await setUp();
+    await client.exists("a");
+    const { write } = net.Socket.prototype;
+    let nWrites = 0;
+    net.Socket.prototype.write = function (...args) {
+        nWrites += Number(String(args[0]).includes("ACQUIRE"));
+        return write.apply(this, args);
+    };
+    await Promise.all(Array.from({ length: 64 }, (_, i) => client.acquire(`order-${i}`)))
+        .finally(() => delete net.Socket.prototype.write);
+    assert.equal(nWrites, 2); // the first request goes at once
 });
