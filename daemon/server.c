@@ -18,6 +18,7 @@
 #include "history/history.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
+#include "serve/goodbye.h"
 #include "serve/holders/owner.h"
 #include "serve/holders/unread_proofs.h"
 #include "serve/listener.h"
@@ -50,7 +51,7 @@
 /* When the event loop has to wake up, even without an event; CLOCK_NEVER: not at all. */
 static int64_t next_due_us(struct server *server)
 {
-	int64_t due_us = table_next_us(server->table);
+	int64_t due_us = min_us(table_next_us(server->table), goodbyes_due_us(server));
 
 	if (server->phase != SERVER_RUNNING)
 		due_us = min_us(due_us, server->phase_end_us);
@@ -214,6 +215,7 @@ static bool work_round(struct server *server)
 		session_serve(session);
 		worked = true;
 	}
+	worked |= goodbyes_answer(server);
 	LIST_FOREACH (store, &server->stores, entry) {
 		if (store->next)
 			server_try_login(store);

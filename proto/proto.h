@@ -29,6 +29,7 @@ enum {
 #define PROTO_TTL_MIN_MS INT64_C(10)
 #define PROTO_TTL_MAX_MS INT64_C(315360000000) /* ten years */
 #define PROTO_WAIT_FOREVER INT64_MAX
+#define PROTO_GOODBYE_MS INT64_C(5000) /* how long an exit waits for the store */
 
 enum verb {
 #define VERB(id, word, min, max, traits) VERB_##id,

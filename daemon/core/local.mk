@@ -40,6 +40,8 @@ core_sources = \
 	daemon/core/keys.c \
 	daemon/core/keys.h \
 	daemon/core/lease.h \
+	daemon/core/leave.c \
+	daemon/core/leave.h \
 	daemon/core/ledger.h \
 	daemon/core/lock_request.h \
 	daemon/core/token.c \

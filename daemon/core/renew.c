@@ -342,6 +342,12 @@ void slot_run_renewal(struct slot *slot, int64_t now_us)
 		renewal_start(slot, now_us >= extension_due_us(slot));
 }
 
+void slot_trim_claim(struct slot *slot)
+{
+	if (slot_may_outlast_lease(slot) || is_too_long(slot, renewal_ttl_ms(slot)))
+		renewal_start(slot, true);
+}
+
 void slot_check_now(struct slot *slot)
 {
 	if (slot->state != MUTEX_HELD)

@@ -11,6 +11,8 @@
 int64_t slot_renewal_due_us(const struct slot *slot);
 /* Renews a held claim, or compares it with the store, if that is due. */
 void slot_run_renewal(struct slot *slot, int64_t now_us);
+/* Renews a held claim now if it lasts much longer than its locks need, which shortens it. */
+void slot_trim_claim(struct slot *slot);
 /* Compares a held claim with the store as soon as the event has been handled. */
 void slot_check_now(struct slot *slot);
 /* Plans a comparison of all held claims with the store, at by_us or earlier; 0: now. */

@@ -8,6 +8,7 @@
 
 #include "core/mistake.h"
 #include "serve/call.h"
+#include "serve/doubts.h"
 #include "serve/holders/owner.h"
 #include "serve/report/describe.h"
 #include "serve/report/lock_log.h"
@@ -109,6 +110,8 @@ void answer_request(struct lock_request *request)
 		request->outcome = OUTCOME_SHUTTING_DOWN;
 	if (call->released && request->outcome == OUTCOME_UNLOCK_FAIL)
 		lock_log_release_failed(call);
+	if (request->outcome != OUTCOME_OK && call_may_leave_stray(call))
+		doubts_note_strays(session, call->mutex);
 	if (call->open) {
 		/* Without the store, INFO answers `locked=unknown`, and QUEUE lists this host. */
 		if (request->outcome == OUTCOME_OK ||

@@ -9,9 +9,13 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/buffer.h \
 	daemon/serve/call.c \
 	daemon/serve/call.h \
+	daemon/serve/doubts.c \
+	daemon/serve/doubts.h \
 	daemon/serve/env.h \
 	daemon/serve/fd_passing.c \
 	daemon/serve/fd_passing.h \
+	daemon/serve/goodbye.c \
+	daemon/serve/goodbye.h \
 	daemon/serve/holders/detached_warning.c \
 	daemon/serve/holders/detached_warning.h \
 	daemon/serve/holders/enclosure.c \

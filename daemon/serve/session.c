@@ -75,7 +75,8 @@ static bool session_line(struct session *session, struct span line)
 	struct request request;
 	char why[REQUEST_WHY_SIZE];
 	enum proto_error error = request_parse(line, &request, why, sizeof(why));
-	bool passes = request.verb == VERB_CANCEL || request.verb == VERB_QUIT;
+	bool passes = request.verb == VERB_CANCEL || request.verb == VERB_QUIT ||
+		      request.verb == VERB_GOODBYE;
 
 	if (request.tag.len == 0 && !passes && session->n_open > 0)
 		return false;
@@ -98,7 +99,7 @@ static bool session_line(struct session *session, struct span line)
 
 static bool session_takes_lines(const struct session *session)
 {
-	return !session->barrier && !session->quit && !session->doomed;
+	return !session->barrier && !session->quit && !session->goodbye.is_open && !session->doomed;
 }
 
 /* Carries out the lines in `bytes`, and removes them from there. Return: is more input wanted? */

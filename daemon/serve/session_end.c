@@ -11,6 +11,7 @@
 
 #include "core/table.h"
 #include "serve/call.h"
+#include "serve/doubts.h"
 #include "serve/holders/owner.h"
 #include "serve/holders/unread_proofs.h"
 #include "serve/report/list.h"
@@ -45,6 +46,13 @@ void call_cancel(struct call *call)
 		call_refuse(call, PROTO_E_CANCELLED, NULL);
 }
 
+void session_end_goodbye(struct session *session)
+{
+	if (session->goodbye.is_open)
+		LIST_REMOVE(session, goodbye.entry);
+	session->goodbye.is_open = false;
+}
+
 void session_close(struct session *session)
 {
 	struct server *server = session->server;
@@ -59,6 +67,7 @@ void session_close(struct session *session)
 	fd_passing_drop(&session->passed, UINT64_MAX);
 	buffer_clear(&server->buffers, &session->in);
 	session_drop_output(session);
+	session_end_goodbye(session);
 	scheduler_remove(server, session);
 	session->state = SESSION_DEAD;
 	TAILQ_REMOVE(&server->sessions, session, entry);
@@ -110,6 +119,7 @@ bool session_reap(struct session *session)
 	TAILQ_REMOVE(&server->dead, session, entry);
 	account_credit(session->account, ACCOUNT_CLIENTS, 1);
 	owner_forget_session(session);
+	doubts_clear(session);
 	peer_deinit(&session->peer);
 	free(session->job.command);
 	free(session->job.dir);
@@ -194,6 +204,7 @@ bool session_release(struct session *session)
 		struct call *call = call_new_silent(session);
 
 		memcpy(call->request.token, lock->token, sizeof(call->request.token));
+		call->mutex = lock->mutex;
 		call->request.from = &session->holder;
 		mutex_request(lock->mutex, &call->request, REQUEST_RELEASE);
 		if (scheduler_slice_is_over(session->server, session))

@@ -21,6 +21,8 @@ void session_look_for_hang_up(struct session *session);
 void session_quit(struct session *session, struct call *call);
 /* Releases the connection's locks for QUIT. Return: false: time slice over, call it again */
 bool session_release(struct session *session);
+/* Ends the open GOODBYE, if there is one, without a reply. */
+void session_end_goodbye(struct session *session);
 /* Ends a session without open requests: releases its locks, and closes after the last reply. */
 void session_finish(struct session *session);
 /* Closes the socket. No request may be open. session_reap() frees the session later. */

@@ -65,6 +65,17 @@ struct session_job {
 	bool is_stopped;       /* the client stops the job, because a lease is about to end */
 };
 
+/* See goodbye.h and doubts.h. */
+struct session_goodbye {
+	struct doubt *doubts; /* owned; uthash, the oldest first */
+	unsigned n_swept;     /* how many doubts the last sweep has left */
+	bool was_said;	      /* further locks get short leases */
+	bool is_open;	      /* not answered yet; later requests wait */
+	char tag[PROTO_TAG_MAX + 1];
+	int64_t due_us;
+	LIST_ENTRY(session) entry; /* in server->goodbyes, if is_open */
+};
+
 struct session {
 	struct server *server;
 	TAILQ_ENTRY(session) entry; /* server->sessions, or server->dead */
@@ -72,6 +83,7 @@ struct session {
 	struct holder holder; /* HOLDER_CONNECTION */
 	struct peer peer;
 	struct session_job job;
+	struct session_goodbye goodbye;
 	struct account *account;
 	struct owner *process; /* the client's own process, once it has been an owner; or NULL */
 	struct buffer in, out;
@@ -294,8 +306,9 @@ struct server {
 	unsigned n_sessions;	      /* not closed */
 	unsigned n_unwatched; /* after an upgrade: the first n sessions may not be watched yet */
 	bool has_room;	      /* a client has left, so the listener may accept again */
-	struct session_list dirty; /* sessions to write to or close at the end of the tick */
-	struct session_list dead;  /* closed sessions whose calls are still in the core */
+	struct session_list dirty;     /* sessions to write to or close at the end of the tick */
+	struct session_list dead;      /* closed sessions whose calls are still in the core */
+	LIST_HEAD(, session) goodbyes; /* sessions with an open GOODBYE */
 
 	struct accounts accounts;
 	struct spares spare_calls; /* for call_new() */

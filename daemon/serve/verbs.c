@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/input.h"
+#include "core/leave.h"
 #include "core/mistake.h"
 #include "core/placeholder.h"
 #include "core/resume.h"
@@ -20,6 +21,8 @@
 #include "proto/name.h"
 #include "serve/answer.h"
 #include "serve/call.h"
+#include "serve/doubts.h"
+#include "serve/goodbye.h"
 #include "serve/holders/detached_warning.h"
 #include "serve/holders/enclosure.h"
 #include "serve/holders/owner.h"
@@ -490,6 +493,8 @@ static void verb_acquire(struct session *session, const struct request *request)
 	call->request.wait_us = wait_us(request);
 	take_options(&call->request, request, settings);
 	cover_hold(&call->request.options, settings);
+	if (session->goodbye.was_said && request->owner == REQUEST_OWNER_CONNECTION)
+		request_cut_lease(mutex, &call->request);
 	call->request.may_overtake = request->options.priority > 0 &&
 				     server_allows_priority(mutex_section(mutex), session);
 	call->request.note = call->note;
@@ -844,20 +849,23 @@ static void verb_quit(struct session *session, const struct request *request)
 void verb_run(struct session *session, const struct request *request)
 {
 	static void (*const handlers[N_VERBS])(struct session *, const struct request *) = {
-		[VERB_HELLO] = verb_hello,     [VERB_PING] = verb_ping,
-		[VERB_ACQUIRE] = verb_acquire, [VERB_RELEASE] = verb_release,
-		[VERB_EXISTS] = verb_exists,   [VERB_EXTEND] = verb_extend,
-		[VERB_INFO] = verb_info,       [VERB_LIST] = verb_list,
-		[VERB_STATS] = verb_stats,     [VERB_CANCEL] = verb_cancel,
-		[VERB_BREAK] = verb_break,     [VERB_QUIT] = verb_quit,
-		[VERB_WAIT] = verb_wait,       [VERB_QUEUE] = verb_queue,
-		[VERB_SLOTS] = verb_slots,     [VERB_DAEMON] = command_daemon,
-		[VERB_JOB] = command_job,      [VERB_LOG] = command_log,
-		[VERB_DEQUEUE] = verb_dequeue, [VERB_RESUME] = verb_resume,
+		[VERB_HELLO] = verb_hello,	  [VERB_PING] = verb_ping,
+		[VERB_ACQUIRE] = verb_acquire,	  [VERB_RELEASE] = verb_release,
+		[VERB_EXISTS] = verb_exists,	  [VERB_EXTEND] = verb_extend,
+		[VERB_INFO] = verb_info,	  [VERB_LIST] = verb_list,
+		[VERB_STATS] = verb_stats,	  [VERB_CANCEL] = verb_cancel,
+		[VERB_BREAK] = verb_break,	  [VERB_QUIT] = verb_quit,
+		[VERB_WAIT] = verb_wait,	  [VERB_QUEUE] = verb_queue,
+		[VERB_SLOTS] = verb_slots,	  [VERB_DAEMON] = command_daemon,
+		[VERB_JOB] = command_job,	  [VERB_LOG] = command_log,
+		[VERB_DEQUEUE] = verb_dequeue,	  [VERB_RESUME] = verb_resume,
+		[VERB_GOODBYE] = command_goodbye,
 	};
 	struct clock *clock = session->server->env.clock;
 	const bool stopped = clock_stop(clock);
 
+	if (session->goodbye.doubts)
+		doubts_limit(session);
 	handlers[request->verb](session, request);
 	if (stopped)
 		clock_continue(clock);

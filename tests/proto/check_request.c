@@ -433,6 +433,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[OPTION_REST] = "no",	       [OPTION_SLOT] = "1",
 			[OPTION_NEWEST] = "1",	       [OPTION_RESUME] = "yes",
 			[OPTION_RECLAIM] = "no",       [OPTION_STOPPED] = "yes",
+			[OPTION_RELEASE] = "no",
 		};
 		static const struct {
 			const char *words;
@@ -464,6 +465,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_LOG] = {" a", GIVEN(BEFORE)},
 			[VERB_DEQUEUE] = {" a", GIVEN(PLACE)},
 			[VERB_DAEMON] = {" status", 0},
+			[VERB_GOODBYE] = {"", GIVEN(WAIT) | GIVEN(RELEASE)},
 		};
 
 		for (int verb = 0; verb < N_VERBS; verb++) {

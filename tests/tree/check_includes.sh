@@ -101,7 +101,7 @@ order_of()
 		# its holder, and the next one
 		echo nest grant
 		# requests of clients
-		echo renew acquire inspect job
+		echo renew acquire inspect job leave
 		# one mutex
 		echo mutex
 		# all mutexes, and the state that outlives the process
@@ -131,12 +131,12 @@ order_of()
 	serve)
 		echo buffer socket_path holders/peer account fd_passing holders/{proof,survivors}
 		# the state of clients and their requests
-		echo env state scheduler report/shared_log server_sections holders/owner call holders/{lineage,enclosure}
+		echo env state scheduler report/shared_log server_sections holders/owner call doubts holders/{lineage,enclosure}
 		# replies
 		echo session_output holders/detached_warning
 		echo report/{log_query,lock_log,elsewhere,key_walk,describe,gauges,status,stats,metrics,list} answer
 		# requests and connections
-		echo holders/unread_proofs session_end resume user_daemon verbs session listener
+		echo holders/unread_proofs session_end goodbye resume user_daemon verbs session listener
 		;;
 	upgrade)
 		echo greeter sweeper saved_fields upgrade_state upgrade_save upgrade_load upgrade
@@ -158,7 +158,7 @@ order_of()
 		# held locks and open requests
 		echo lease request watch
 		# the connection
-		echo loop entry user_start user connection
+		echo loop entry goodbye user_start user connection
 		# reading, and waiting for an outcome
 		echo reply input await
 		# the other public calls

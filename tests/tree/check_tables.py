@@ -27,7 +27,7 @@ OTHER_NAMES = {
 # Options of ACQUIRE that clients set by themselves.
 AUTOMATIC = {"since", "id", "reclaim", "stoppable", "parent", "job", "nest"}
 # Verbs that a client needs no function for.
-SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "RESUME"}
+SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "GOODBYE", "RESUME"}
 # What the Node.js client leaves to its request(), on purpose.
 NOT_IN_NODE = {"owner", "keep", "ticket", "BREAK", "DEQUEUE", "STATS", "WAIT"}
 # The members of replies that have other names, apart from _ms after a time: the field of struct redmutex_info, the

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "core/leave.h"
+
+#include <string.h>
+
+#include "core/queue.h"
+#include "core/renew.h"
+#include "core/slot.h"
+
+/* ------------------------------------------------------------------ locks */
+
+void lock_give_up(struct lock *lock)
+{
+	mutex_report(lock->mutex, (struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
+}
+
+static bool may_cut(const struct lock *lock)
+{
+	const int64_t left_us = lock_left_us(lock);
+
+	if (lock->parent || lock_has_children(lock) || lock->dead || left_us == 0)
+		return false;
+	return (lock->renew ? lock->lease.ttl_us : left_us) > LEAVE_TTL_MS * MS_US;
+}
+
+void lock_cut_lease(struct lock *lock)
+{
+	struct lease lease = lease_make(mutex_now_us(lock->mutex), LEAVE_TTL_MS * MS_US);
+
+	if (!may_cut(lock))
+		return;
+	lease.end_us = min_us(lease.end_us, lock->lease.end_us);
+	lock->slot->n_renewed += !lock->renew;
+	lock->renew = true;
+	lock_set_lease(lock, &lease);
+	slot_trim_claim(lock->slot);
+	mutex_report(lock->mutex, (struct mutex_event){.kind = EVENT_CHANGED});
+}
+
+void request_cut_lease(const struct mutex *mutex, struct lock_request *request)
+{
+	const int64_t ttl_ms = max_us(LEAVE_TTL_MS, request_hold_ms(mutex, request));
+
+	if (request_ttl_ms(mutex, request) <= ttl_ms)
+		return;
+	request->options.ttl_ms = ttl_ms;
+	request->options.renew = true;
+}
+
+/* ------------------------------------------------------------------ values in the store */
+
+static int64_t stays_until_us(const struct slot *slot)
+{
+	const struct claim *claim = &slot->claim;
+	const int64_t if_written_us = mutex_now_us(slot->mutex) + claim->ttl_ms * MS_US;
+	const int64_t known_us =
+		max_us(claim->lease.by_us + claim->lease.ttl_us, claim->longer_gone_us);
+
+	if (slot->state == MUTEX_ACQUIRING)
+		return if_written_us;
+	if (slot->state == MUTEX_HANDING_ON || claim->unsettled || slot_may_outlast_lease(slot))
+		return max_us(known_us, if_written_us);
+	return known_us;
+}
+
+int64_t lock_stays_until_us(const struct lock *lock)
+{
+	return stays_until_us(lock->slot);
+}
+
+static bool has_stray_claim(const struct slot *slot)
+{
+	return slot->n_locks == 0 && claim_stands(&slot->claim);
+}
+
+/*
+ * A cleanup that has been answered may continue for a minute, in case a lost command still arrives.
+ * No exit can wait for that, so the first answer counts.
+ */
+static bool is_open_cleanup(const struct task *task)
+{
+	return task->kind == TASK_CLEANUP && !task->answered;
+}
+
+void mutex_list_strays(const struct mutex *mutex, stray_fn *fn, void *arg)
+{
+	const struct slot *slot;
+	const struct task *task;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		if (!has_stray_claim(slot))
+			continue;
+		fn(arg, mutex, slot->claim.value, stays_until_us(slot));
+		if (*slot->next && slot->state != MUTEX_RELEASING)
+			fn(arg, mutex, slot->next, stays_until_us(slot));
+	}
+	TAILQ_FOREACH (task, &mutex->pending->tasks, entry) {
+		if (is_open_cleanup(task))
+			fn(arg, mutex, task->op.value,
+			   min_us(task->until_us, mutex_now_us(mutex) + task->op.ttl_ms * MS_US));
+	}
+}
+
+bool mutex_has_strays(const struct mutex *mutex)
+{
+	const struct slot *slot;
+	const struct task *task;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		if (has_stray_claim(slot))
+			return true;
+	}
+	TAILQ_FOREACH (task, &mutex->pending->tasks, entry) {
+		if (is_open_cleanup(task))
+			return true;
+	}
+	return false;
+}
+
+bool mutex_doubts_value(const struct mutex *mutex, const char *value)
+{
+	const struct slot *slot = mutex_find_slot(mutex, value);
+	const struct task *task;
+
+	if (slot)
+		return slot->n_locks == 0 || slot->claim.prolonged;
+	TAILQ_FOREACH (task, &mutex->pending->tasks, entry) {
+		if (is_open_cleanup(task) && strcmp(task->op.value, value) == 0)
+			return true;
+	}
+	return false;
+}

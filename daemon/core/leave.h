@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_LEAVE_H
+#define REDMUTEXD_CORE_LEAVE_H
+/*
+ * For a client that is about to exit, perhaps together with the daemon: ends its locks or cuts
+ * their leases, and shows which values would stay in the store if the daemon died now.
+ */
+#include "core/lock_request.h"
+
+/* The lease of a lock whose holder is about to exit. */
+#define LEAVE_TTL_MS INT64_C(5000)
+
+/* Releases the lock as if its owner had ended. */
+void lock_give_up(struct lock *lock);
+/*
+ * Cuts the lease to LEAVE_TTL_MS, in the store too, and renews it from now on. A hold stays. So do
+ * the leases of nested locks, on which other clients rely.
+ */
+void lock_cut_lease(struct lock *lock);
+/* Does the same to the lock that an ACQUIRE is about to ask for. */
+void request_cut_lease(const struct mutex *mutex, struct lock_request *request);
+
+/* An estimate of when the lock's value expires, if the store gets no further command. */
+int64_t lock_stays_until_us(const struct lock *lock);
+
+/* A stray is a value that the store may have, although no client holds a lock under it. */
+typedef void stray_fn(void *arg, const struct mutex *mutex, const char *value, int64_t until_us);
+/* Calls @fn for each stray of the mutex. */
+void mutex_list_strays(const struct mutex *mutex, stray_fn *fn, void *arg);
+bool mutex_has_strays(const struct mutex *mutex);
+/* True if the value is a stray, or if it is held, and may stay for longer than its lease. */
+bool mutex_doubts_value(const struct mutex *mutex, const char *value);
+
+#endif
