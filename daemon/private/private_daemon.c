@@ -14,6 +14,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "core/leave.h"
 #include "core/view.h"
 #include "private/control.h"
 #include "private/first_login.h"
@@ -39,6 +40,7 @@ struct private_daemon {
 	struct event signal_event, exit_timer;
 	uint64_t n_visits;   /* clients and starters so far, as of the start of exit_timer */
 	bool is_terminating; /* a signal has asked the daemon to exit */
+	int64_t unneeded_us; /* if is_terminating: since when nobody needs it; 0: somebody does */
 };
 
 /* ------------------------------------------------------------------ the end */
@@ -53,6 +55,19 @@ static bool has_locks(struct server *server)
 	table_cursor_open(server->table, &cursor);
 	while (!has_any && (mutex = table_cursor_next(&cursor)))
 		has_any = mutex_state(mutex) != MUTEX_FREE || mutex_n_waiters(mutex) > 0;
+	table_cursor_close(&cursor);
+	return has_any;
+}
+
+static bool has_strays(struct server *server)
+{
+	struct table_cursor cursor;
+	const struct mutex *mutex;
+	bool has_any = false;
+
+	table_cursor_open(server->table, &cursor);
+	while (!has_any && (mutex = table_cursor_next(&cursor)))
+		has_any = mutex_has_strays(mutex);
 	table_cursor_close(&cursor);
 	return has_any;
 }
@@ -85,15 +100,32 @@ static void exit_cb(evutil_socket_t fd, short what, void *arg)
 		stop(daemon);
 }
 
+/* After a signal, cleanups get as much time as in a client's goodbye. */
+static struct timeval exit_delay(struct private_daemon *daemon)
+{
+	const int64_t now_us = server_now_us(daemon->server);
+	int64_t left_us = 0;
+
+	if (!daemon->is_terminating)
+		return (struct timeval){.tv_sec = IDLE_S};
+	if (!daemon->unneeded_us)
+		daemon->unneeded_us = now_us;
+	if (has_strays(daemon->server))
+		left_us = max_us(daemon->unneeded_us + PROTO_GOODBYE_MS * MS_US - now_us, 0);
+	return (struct timeval){left_us / SECOND_US, left_us % SECOND_US};
+}
+
 static void plan_exit(struct private_daemon *daemon)
 {
 	const uint64_t n_visits = server_n_accepted(daemon->server) + daemon->control.n_served;
-	const struct timeval delay = {.tv_sec = daemon->is_terminating ? 0 : IDLE_S};
 
 	if (daemon->server->phase != SERVER_RUNNING || is_needed(daemon)) {
+		daemon->unneeded_us = 0;
 		evtimer_del(&daemon->exit_timer);
 	} else if (daemon->is_terminating || n_visits != daemon->n_visits ||
 		   !evtimer_pending(&daemon->exit_timer, NULL)) {
+		const struct timeval delay = exit_delay(daemon);
+
 		daemon->n_visits = n_visits;
 		evtimer_add(&daemon->exit_timer, &delay);
 	}
@@ -117,7 +149,9 @@ static int open_signals(void)
 	sigemptyset(&set);
 	sigaddset(&set, SIGHUP);
 	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGQUIT);
 	sigaddset(&set, SIGTERM);
+	sigprocmask(SIG_BLOCK, &set, NULL);
 	return signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
 }
 
@@ -194,8 +228,7 @@ static void plan(void *arg)
 
 	if (daemon->server->n_sessions > 0)
 		outer_jobs_plan(&daemon->outer_jobs);
-	else
-		plan_exit(daemon);
+	plan_exit(daemon);
 }
 
 /* @conf, @listen_fd, @signal_fd: taken over */
