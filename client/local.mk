@@ -37,6 +37,8 @@ library_sources = \
 	client/lib/entry.h \
 	client/lib/error.c \
 	client/lib/error.h \
+	client/lib/goodbye.c \
+	client/lib/goodbye.h \
 	client/lib/history.c \
 	client/lib/status.c \
 	client/lib/input.c \

@@ -206,3 +206,9 @@ void connection_open_checked(struct connection *conn)
 	if (ping->error < 0)
 		finish(report_error(conn->user, NULL, ping->error, ping->text));
 }
+
+void connection_say_goodbye(struct connection *conn)
+{
+	if (redmutex_goodbye(conn->rm) < 0 && !conn->quiet)
+		print_warning(redmutex_error_text(conn->rm), NULL);
+}

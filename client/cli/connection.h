@@ -75,4 +75,7 @@ void exchange_begin(struct connection *conn, struct exchange *exchange, int erro
  */
 int exchange_await(struct connection *conn, struct exchange *exchange);
 
+/* connection_say_goodbye - redmutex_goodbye(), with its warning unless --quiet was given */
+void connection_say_goodbye(struct connection *conn);
+
 #endif

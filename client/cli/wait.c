@@ -13,6 +13,7 @@
 #include "client/cli/holder.h"
 #include "client/cli/message.h"
 #include "client/cli/names.h"
+#include "common/process.h"
 #include "proto/error_texts.h"
 
 enum {
@@ -220,15 +221,46 @@ bool lock_wait_run(struct lock_wait *wait, const struct signal_source *signals, 
 	return true;
 }
 
+/* True for pid 1, and for the child of a pid 1 that only waits for one command. */
+static bool is_entry_point(pid_t pid)
+{
+	static const char *const wrappers[] = {"catatonit",   "docker-init", "dumb-init",
+					       "podman-init", "sh",	     "tini",
+					       "tini-static"};
+	struct process process, init;
+
+	if (!process_read(pid, &process) || process.parent != 1 || !process_read(1, &init))
+		return pid == 1;
+	for (size_t i = 0; i < COUNT(wrappers); i++)
+		if (strcmp(init.comm, wrappers[i]) == 0)
+			return true;
+	return false;
+}
+
+/* The URL daemon is killed when the entry point exits, so it can't release that process's lock. */
+static void warn_if_owned_by_entry_point(const struct lock_wait *wait)
+{
+	const pid_t owner = (pid_t)wait->options->acquire.owner_pid;
+
+	if (wait->conn->url != NULL && !wait->options->quiet && is_entry_point(owner))
+		print_notice("warning: the container ends with pid %d; unless '%s' is released "
+			     "first, it stays locked for up to %s" HINT "use 'redmutex run'%s",
+			     (int)owner, wait->name, time_text(wait->exchange.lock.ttl_ms).s,
+			     wait->purpose == WAIT_TO_RUN ? " without -F" : "");
+}
+
 void lock_wait_or_exit(struct lock_wait *wait)
 {
 	static struct signal_source signals;
 	int status;
 
 	signals = signals_block(NULL);
-	if (lock_wait_run(wait, &signals, getpid()))
+	if (lock_wait_run(wait, &signals, getpid())) {
+		warn_if_owned_by_entry_point(wait);
 		return;
+	}
 	status = lock_wait_report(wait);
+	connection_say_goodbye(wait->conn);
 	/* Die of the same signal: only then does a calling shell leave its loop on Ctrl-C. */
 	if (wait->exchange.signo == SIGINT || wait->exchange.signo == SIGQUIT)
 		signals_die_of(wait->exchange.signo);

@@ -15,6 +15,7 @@
 #include "client/lib/encode.h"
 #include "client/lib/entry.h"
 #include "client/lib/error.h"
+#include "client/lib/goodbye.h"
 #include "client/lib/lease.h"
 #include "client/lib/loop.h"
 #include "client/lib/output.h"
@@ -199,6 +200,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 		return rm_error(NULL, REDMUTEX_ENOMEM);
 	memset(rm, 0, offsetof(struct redmutex, in));
 	rm->fd = rm->pidfd = rm->loop_fd = rm->timer_fd = -1;
+	rm->goodbye.fork_pipe[0] = rm->goodbye.fork_pipe[1] = -1;
 	if (!choose_daemon(rm, path, &options)) {
 		rm_url_deinit(rm);
 		free(rm->path);
@@ -224,8 +226,10 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	error = rm->wake_fd < 0 ? rm_connect_failed(rm)
 		: wait		? connect_until(rm, rm_time_after(rm->reconnect_ms))
 				: 0;
-	saved = errno;
 	pthread_mutex_unlock(&rm->mutex);
+	if (error == 0 && !rm_goodbye_open(rm))
+		error = rm_connect_failed(rm);
+	saved = errno;
 	if (error < 0) {
 		rm_destroy(rm);
 		errno = saved;
@@ -286,6 +290,7 @@ void redmutex_close(redmutex_t *rm)
 
 	if (rm == NULL || rm->pid == 0)
 		return;
+	rm_goodbye_close(rm);
 	if (rm_is_forked(rm)) {
 		rm_destroy(rm);
 		return;
@@ -297,7 +302,6 @@ void redmutex_close(redmutex_t *rm)
 		rm_sleep(rm, POLLOUT, until_us);
 		rm_flush(rm);
 	}
-	rm_url_quit_if_init(rm);
 	/* Releases that were sent will be carried out: they have not failed. */
 	if (rm->out_len == 0 && !rm->out_broken)
 		rm->on_release_failed = NULL;

@@ -22,6 +22,8 @@ static void close_descriptors(struct redmutex *rm)
 	rm_close_fd(&rm->wake_fd);
 	rm_close_fd(&rm->loop_fd);
 	rm_close_fd(&rm->timer_fd);
+	rm_close_fd(&rm->goodbye.fork_pipe[0]);
+	rm_close_fd(&rm->goodbye.fork_pipe[1]);
 	rm_resume_close(rm);
 }
 

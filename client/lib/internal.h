@@ -165,6 +165,13 @@ struct rm_resume {
 	int64_t restart_wait_ms;
 };
 
+/* See goodbye.c. */
+struct rm_goodbye {
+	LIST_ENTRY(redmutex) entry; /* in the list of connections with a URL */
+	bool is_needed;		    /* an ACQUIRE or RELEASE has begun since the last goodbye */
+	int fork_pipe[2]; /* is copied by fork(2) like the socket, but shows whether copies exist */
+};
+
 struct redmutex {
 	pthread_mutex_t mutex;
 	pid_t pid;	/* the process that may use the connection; 0: it was closed */
@@ -189,6 +196,7 @@ struct redmutex {
 	int64_t start_us; /* the earliest time to start a daemon in the background */
 
 	struct rm_resume resume;
+	struct rm_goodbye goodbye;
 
 	atomic_bool interrupted; /* by redmutex_interrupt() */
 	int wake_fd;		 /* an eventfd that wakes the reading thread */

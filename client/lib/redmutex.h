@@ -604,13 +604,28 @@ REDMUTEX_EXPORT int redmutex_interrupt_one(redmutex_t *rm, int *interrupt);
 REDMUTEX_EXPORT void redmutex_take_over(redmutex_t *rm);
 
 /*
+ * redmutex_goodbye - with a URL, release the connection's locks and wait until Redis confirms that
+ *
+ * The URL daemon may be killed with its container as soon as the program exits. So this call waits
+ * for up to 5 seconds, also for the cleanup after failed requests. Call it before _exit(2), or to
+ * handle the warning yourself. Only redmutex_close() may follow. Without a URL, it does nothing.
+ *
+ * Return: 0; REDMUTEX_EUNAVAILABLE or REDMUTEX_ETIMEDOUT if a lock may stay, with a warning in
+ * redmutex_error_text(); or REDMUTEX_EFORKED. Since: 0.7
+ */
+REDMUTEX_EXPORT int redmutex_goodbye(redmutex_t *rm);
+
+/*
  * redmutex_close - close and free a connection
  * @rm: may be NULL
  *
  * The daemon releases the locks that the connection owns, possibly after this call returns. If the
  * timing matters, call redmutex_release() first. Pending requests fail with REDMUTEX_ECLOSED, and
  * their callbacks cannot start new ones. A pending redmutex_release_nowait() is still carried out.
- * No locks are reported as lost. Since: 0.1
+ * No locks are reported as lost.
+ *
+ * With a URL, this and exit(3) call redmutex_goodbye(), and write its warning to standard error.
+ * They don't if a parent or child process still has the connection. Since: 0.1
  */
 REDMUTEX_EXPORT void redmutex_close(redmutex_t *rm);
 

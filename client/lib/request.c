@@ -188,6 +188,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		end_soon(rm, call, REDMUTEX_EUNLOCK_FAIL);
 	else if (ask->verb == VERB_RELEASE)
 		rm_lease_releasing(rm, call->token);
+	rm->goodbye.is_needed |= ask->verb == VERB_ACQUIRE || ask->verb == VERB_RELEASE;
 	if (callp != NULL)
 		*callp = call;
 	return 0;

@@ -4,12 +4,9 @@
 #include "client/lib/url.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "client/lib/error.h"
 #include "client/lib/private_search.h"
@@ -22,49 +19,13 @@
 enum {
 	ATTEMPTS = 8,	       /* a daemon may exit between its reply and the connection */
 	START_PAUSE_MS = 1000, /* after a daemon has failed to log in, before the next one tries */
-	QUIT_MS = 5000,
 };
 
 struct rm_url {
 	char *text;		  /* with absolute paths; may contain a password */
 	struct rm_search *search; /* NULL: none is under way */
 	char *warnings;		  /* NULL: none */
-
-	const struct redmutex *rm; /* not NULL: this is in open_in_init */
-	LIST_ENTRY(rm_url) entry;
 };
-
-/* The connections of the process with pid 1. */
-static LIST_HEAD(, rm_url) open_in_init;
-static pthread_mutex_t open_in_init_mutex = PTHREAD_MUTEX_INITIALIZER;
-
-/* ---- pid 1 ---- */
-
-void rm_url_quit_if_init(const struct redmutex *rm)
-{
-	static const char quit[] = "QUIT\n";
-	struct pollfd end = {.fd = rm->fd, .events = POLLRDHUP};
-	const int64_t until_us = rm_time_after(QUIT_MS);
-
-	if (rm->url == NULL || rm->fd < 0 || getpid() != 1 ||
-	    send(rm->fd, quit, strlen(quit), MSG_NOSIGNAL) < 0)
-		return;
-	while (poll(&end, 1, QUIT_MS) < 0 && redmutex_now_us() < until_us)
-		continue;
-}
-
-/* This runs after the program's own exit handlers, which may still need their locks. */
-__attribute__((destructor)) static void quit_at_exit(void)
-{
-	const struct rm_url *url;
-
-	if (LIST_EMPTY(&open_in_init) || getpid() != 1)
-		return;
-	pthread_mutex_lock(&open_in_init_mutex);
-	LIST_FOREACH (url, &open_in_init, entry)
-		rm_url_quit_if_init(url->rm);
-	pthread_mutex_unlock(&open_in_init_mutex);
-}
 
 bool rm_url_init(struct redmutex *rm, const char *url)
 {
@@ -73,12 +34,6 @@ bool rm_url_init(struct redmutex *rm, const char *url)
 		return false;
 	rm->url->text = url_make_absolute(url);
 	rm->path = calloc(1, PRIVATE_PATH_SIZE);
-	if (getpid() == 1) {
-		rm->url->rm = rm;
-		pthread_mutex_lock(&open_in_init_mutex);
-		LIST_INSERT_HEAD(&open_in_init, rm->url, entry);
-		pthread_mutex_unlock(&open_in_init_mutex);
-	}
 	return rm->url->text != NULL && rm->path != NULL;
 }
 
@@ -88,12 +43,6 @@ void rm_url_deinit(struct redmutex *rm)
 
 	if (url == NULL)
 		return;
-	/* A forked child never uses the list, and another thread may have held its mutex. */
-	if (url->rm != NULL && getpid() == 1) {
-		pthread_mutex_lock(&open_in_init_mutex);
-		LIST_REMOVE(url, entry);
-		pthread_mutex_unlock(&open_in_init_mutex);
-	}
 	rm_search_free(url->search);
 	if (url->text != NULL)
 		explicit_bzero(url->text, strlen(url->text));

@@ -21,11 +21,4 @@ bool rm_url_is_starting(const struct redmutex *rm);
 /* Return: the lines for redmutex_warnings(), to be freed; NULL: there are no new ones. */
 char *rm_url_take_warnings(struct redmutex *rm);
 
-/*
- * In the process with pid 1: ends the session, and waits until the daemon has released its locks.
- * When that process exits, the kernel kills the daemon too, and the locks would stay in the store.
- * This happens by itself for connections that are still open at exit(3).
- */
-void rm_url_quit_if_init(const struct redmutex *rm);
-
 #endif

@@ -91,6 +91,7 @@ static int acquire_main(struct invocation *inv)
 	/* If the token can't be printed, nobody can release the lock later. */
 	if (fflush(stdout) != 0 || ferror(stdout))
 		lock_wait_undo(&wait);
+	connection_say_goodbye(&inv->conn);
 	return EXIT_DONE;
 }
 

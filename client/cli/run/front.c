@@ -144,6 +144,7 @@ static int start_guard(struct run *run, int signal_fd)
 	if (run->guard == 0) {
 		close(sockets[1]);
 		guard_main(run, sockets[0], signal_fd);
+		connection_say_goodbye(run->conn);
 		setpgid(0, run->group); /* spares that group a SIGHUP: see witness_stop() */
 		_exit(EXIT_DONE);
 	}
