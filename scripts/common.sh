@@ -87,6 +87,9 @@ esac
 packages_ci="$packages_test
 dpkg-dev           cmd dpkg-source
 git                cmd git
+tini               cmd tini
+dumb-init          cmd dumb-init
+runsc              cmd runsc
 clang              cmd clang
 $clang_rt clang fuzzer,address,undefined
 clang-format       cmd clang-format

@@ -3,11 +3,14 @@
 #include "config.h"
 
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "client/lib/redmutex.h"
 
@@ -79,12 +82,13 @@ static int open_connection(struct holder *holder)
 	return error;
 }
 
-static int acquire(struct holder *holder, int64_t wait_ms)
+static int acquire(struct holder *holder, int64_t wait_ms, int64_t hold_ms)
 {
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 	int error;
 
 	options.wait_ms = wait_ms;
+	options.hold_ms = hold_ms;
 	options.renew = REDMUTEX_RENEW_YES;
 	holder->is_answered = holder->is_lost = false;
 	if (!holder->uses_loop)
@@ -96,12 +100,36 @@ static int acquire(struct holder *holder, int64_t wait_ms)
 	return holder->error;
 }
 
+static void *wait_in_queue(void *arg)
+{
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+	struct holder *holder = arg;
+
+	options.wait_ms = REDMUTEX_FOREVER;
+	fprintf(stderr, "the wait has ended with %d\n",
+		redmutex_acquire(holder->rm, holder->name, &options, &holder->lock));
+	return NULL;
+}
+
+static bool lingers;
+
+__attribute__((destructor)) static void linger(void)
+{
+	if (!lingers)
+		return;
+	puts("exiting");
+	fflush(stdout);
+	while (getchar() != EOF)
+		continue;
+}
+
 static int obey(struct holder *holder, const char *line)
 {
-	int wait_ms, error = 0;
+	int wait_ms, hold_ms = 0, error = 0;
+	pthread_t thread;
 
-	if (sscanf(line, "lock %255s %d", holder->name, &wait_ms) == 2) {
-		error = acquire(holder, wait_ms);
+	if (sscanf(line, "lock %255s %d %d", holder->name, &wait_ms, &hold_ms) >= 2) {
+		error = acquire(holder, wait_ms, hold_ms);
 		snprintf(holder->reply, sizeof(holder->reply), "ok %s", holder->lock.lock);
 	} else if (strcmp(line, "release\n") == 0) {
 		error = redmutex_release(holder->rm, holder->name, holder->lock.lock);
@@ -113,6 +141,19 @@ static int obey(struct holder *holder, const char *line)
 	} else if (strcmp(line, "close\n") == 0) {
 		redmutex_close(holder->rm);
 		holder->rm = NULL;
+	} else if (sscanf(line, "queue %255s", holder->name) == 1) {
+		pthread_create(&thread, NULL, wait_in_queue, holder);
+	} else if (strcmp(line, "fork\n") == 0) {
+		if (fork() == 0)
+			exit(EXIT_SUCCESS);
+		wait(NULL);
+	} else if (strcmp(line, "daemonize\n") == 0) {
+		if (fork() != 0)
+			exit(EXIT_SUCCESS);
+		redmutex_take_over(holder->rm);
+	} else if (strcmp(line, "exit\n") == 0 || strcmp(line, "linger\n") == 0) {
+		lingers = strcmp(line, "linger\n") == 0;
+		exit(EXIT_SUCCESS);
 	} else {
 		error = redmutex_ping(holder->rm);
 	}

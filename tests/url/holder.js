@@ -2,7 +2,9 @@
 // The holder for Node.js: `holder.js [URL]`. See url_case.py.
 "use strict";
 
+const { spawnSync } = require("node:child_process");
 const { once } = require("node:events");
+const fs = require("node:fs");
 const readline = require("node:readline");
 const { Client } = require("redmutex");
 
@@ -10,13 +12,25 @@ const STATUSES = { already_locked: 1, deadlock: 64, invalid: 64, connect: 69, un
 const client = new Client({ url: process.argv[2] });
 let lock;
 
+function linger() {
+    fs.writeSync(1, "exiting\n");
+    spawnSync("cat", { stdio: "inherit" });
+}
+
 const verbs = {
-    lock: async (name, wait) => `ok ${(lock = await client.acquire(name, { wait: Number(wait) })).token}`,
+    lock: async (name, wait, hold) => {
+        lock = await client.acquire(name, { wait: Number(wait), hold: hold && Number(hold) });
+        return `ok ${lock.token}`;
+    },
     release: () => lock.release(),
     lost: async () => (lock.signal.aborted || (await once(lock.signal, "abort"))) && "lost",
     list: async () => ["ok", ...(await client.list()).filter((info) => info.locked).map((info) => info.name)].join(" "),
     ping: async () => void (await client.request("PING")),
     close: () => client.close(),
+    queue: (name) => void client.acquire(name, { wait: Infinity }).then(console.error, console.error),
+    fork: () => void spawnSync(process.execPath, [__filename], { input: "lock child 0\n" }),
+    exit: () => process.exit(),
+    linger: () => process.on("exit", linger).exit(),
 };
 
 process.on("SIGTERM", () => undefined).on("SIGHUP", () => undefined);

@@ -3,17 +3,42 @@
 """The holder for Python: `holder.py sync|aio [URL]`. See url_case.py."""
 
 import asyncio
+import atexit
 import inspect
+import os
 import signal
 import sys
+import threading
 from typing import Any
 
-import redmutex
-import redmutex.aio
+lingers = threading.Event()
+
+
+@atexit.register  # before the library's handler, so that it runs after it
+def linger() -> None:
+    if lingers.is_set():
+        print("exiting", flush=True)
+        sys.stdin.read()
+
+
+import redmutex  # noqa: E402
+import redmutex.aio  # noqa: E402
 
 
 async def result_of(value: Any) -> Any:
     return await value if inspect.isawaitable(value) else value
+
+
+async def wait_in_queue(client: Any, name: str) -> None:
+    print(await result_of(client.acquire(name, wait=3600)), file=sys.stderr)
+
+
+async def start_waiter(client: Any, name: str) -> None:
+    if isinstance(client, redmutex.aio.Client):
+        asyncio.ensure_future(wait_in_queue(client, name))
+        await client.ping()  # lets the task send its request
+    else:
+        threading.Thread(target=asyncio.run, args=[wait_in_queue(client, name)], daemon=True).start()
 
 
 async def serve(client: Any) -> None:
@@ -23,7 +48,8 @@ async def serve(client: Any) -> None:
         try:
             reply = "ok"
             if verb == "lock":
-                lock = await result_of(client.acquire(words[0], wait=int(words[1]) / 1000))
+                times = {key: int(ms) / 1000 for key, ms in zip(("wait", "hold"), words[1:])}
+                lock = await result_of(client.acquire(words[0], **times))
                 reply = f"ok {lock.token}"
             elif verb == "release":
                 await result_of(lock.release())
@@ -32,6 +58,17 @@ async def serve(client: Any) -> None:
                 reply = "lost"
             elif verb == "list":
                 reply = " ".join(["ok", *(info.name for info in await result_of(client.list()) if info.locked)])
+            elif verb == "queue":
+                await start_waiter(client, words[0])
+            elif verb == "fork":
+                if os.fork() == 0:
+                    atexit._run_exitfuncs()
+                    os._exit(0)  # closing the event loop would break that of the parent
+                os.wait()
+            elif verb == "linger":
+                return lingers.set()
+            elif verb == "exit":
+                return
             else:
                 await result_of(getattr(client, verb)())
         except redmutex.Error as error:

@@ -14,9 +14,9 @@ call()
 # shellcheck disable=SC2016 # the job expands them
 job='trap "" TERM HUP; echo "ok $REDMUTEX_LOCK"; read -r verb || exit 0; [ "$verb" != lost ] || exec sleep 1000'
 
-while read -r verb name wait_ms; do
+while read -r verb name wait_ms hold_ms; do
 	case $verb in
-	lock) call run -w "${wait_ms}ms" "$name" -- sh -c "$job" ;;
+	lock) call run -w "${wait_ms}ms" ${hold_ms:+--hold "${hold_ms}ms"} "$name" -- sh -c "$job" ;;
 	ping) call ping >/dev/null ;;
 	list) names=$(call list --names) && echo "ok $names" && continue ;;
 	esac

@@ -6,6 +6,7 @@ url_scripts = \
 	tests/url/check_across.py \
 	tests/url/check_data.py \
 	tests/url/check_fate.py \
+	tests/url/check_goodbye.py \
 	tests/url/check_on_call.py \
 	tests/url/check_hosted.py \
 	tests/url/check_start.py \

@@ -4,11 +4,19 @@
 Each client has a *holder*, a program that takes its URL from an argument or the environment. It ignores SIGTERM and
 SIGHUP, and exits at the end of its input without releasing anything. It answers each line with one line:
 
-    lock NAME WAIT_MS    ok TOKEN
+    lock NAME WAIT_MS    ok TOKEN; HOLD_MS may follow WAIT_MS
     release              ok
     lost                 lost, once the lock is lost
     list                 ok NAME...
     ping, close          ok
+
+The holders of the libraries also take these:
+
+    queue NAME           ok; a thread or task waits for the lock, and reports its result on standard error
+    fork                 ok, after a child has exited normally
+    daemonize            ok, from a child that has taken over while its parent exits; only in C
+    exit                 exits, even with a waiter
+    linger               exiting, from the last exit handler, which then waits for the end of the input
 
 A failure is answered with `error STATUS`, after its text has gone to standard error.
 """
@@ -41,6 +49,8 @@ PASSWORD = "s3cr+t"
 PORT = 7001
 URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT}"
 CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+# What pid 1 of a container may be.
+INITS = {"none": [], "sh": ["sh", "-c", '"$@"; exit', "-"], "tini": ["tini", "--"], "dumb-init": ["dumb-init"]}
 WAIT_MS = world.WAIT_S * 1000
 
 HOLDERS = {
