@@ -15,7 +15,8 @@ import world
 from project import PACKAGES, Project, commit_source
 
 tools.require("wine")
-WINDOWS = tools.from_conda("windows", "--platform=win-64", "python=3.12", "nodejs=20")
+# Python 3.12 calls CopyFile2(), which the Wine of Debian 12 lacks.
+WINDOWS = tools.from_conda("windows", "--platform=win-64", "python=3.11", "nodejs=20")
 
 
 class Windows(Project):

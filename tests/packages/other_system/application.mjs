@@ -16,7 +16,7 @@ test("with memory://, a waiter gets the lock when a lease ends", async () => {
     const first = await client.acquire("a", { ttl: 500 });
     await client.lock("a", { wait: 60_000 }, async ({ fence }) => {
         assert.ok(first.signal.aborted && fence > first.fence);
-        assert.deepEqual((await client.list()).map(({ name }) => name), ["a"]);
+        assert.deepEqual((await client.list("a")).map(({ name }) => name), ["a"]);
     });
     await client.close();
 });
