@@ -52,6 +52,7 @@ EXTRA_DIST += $(python_package) client/python/build_backend.py client/python/pyp
 pythonpackagedir = $(pythondir:%=%/redmutex)
 pythonpackage_DATA = $(python_package)
 EXTRA_DIST += pyproject.toml client/python/source_backend.py
+EXTRA_DIST += client/python/_pyinstaller/__init__.py client/python/_pyinstaller/hook-redmutex.py
 EXTRA_DIST += client/python/README.md client/python/pythondir.sh
 
 # Packages are installed into DESTDIR, and their makers know where the module goes.
