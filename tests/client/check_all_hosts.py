@@ -153,7 +153,7 @@ class OneServer(Hosts):
         self.command(2, "exists", "a")
         self.store.servers[0].ask("CLIENT", "PAUSE", 1500)
         client = self.send(2, "LIST * hosts=all")
-        self.assertEqual(client.lines.readline().strip(), b"EVENT SCANNING")
+        self.assertEqual(client.read_line(), "EVENT SCANNING")
 
     def test_a_missing_permission_for_scan_is_reported_and_logged(self) -> None:
         self.store.servers[0].ask("ACL", "SETUSER", "default", "-scan")

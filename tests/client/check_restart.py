@@ -11,7 +11,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import unittest
@@ -20,6 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 import releases
 import world
+from connection import Connection
 from holders import KINDS, REDMUTEX, Holder
 from own_machine import daemons, end_all, end_daemons
 from world import WAIT_S, until
@@ -52,31 +52,12 @@ KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 SANDBOX = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 
-class Peer:
-    """A client that speaks the protocol itself."""
-
-    def __init__(self, path):
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(WAIT_S)
-        self.socket.connect(path)
-        self.proofs = []
-
-    def ask(self, line):
-        self.socket.sendall(line.encode() + b"\n")
-        reply, fds, _, _ = socket.recv_fds(self.socket, 4096, 1)
-        self.proofs += fds
-        return reply.decode().rstrip("\n")
-
+class Peer(Connection):
     def acquire(self, name):
         self.ask("HELLO resume=yes")
         reply = self.ask(f"ACQUIRE {name} renew=yes")
         assert "resume=yes" in reply, reply
         return reply.split()[1]
-
-    def close(self):
-        self.socket.close()
-        while self.proofs:
-            os.close(self.proofs.pop())
 
 
 class Case(unittest.TestCase):

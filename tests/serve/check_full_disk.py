@@ -6,7 +6,6 @@ import contextlib
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -14,6 +13,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
+from connection import Connection
 
 SECTIONS = "[mutex *]\nurl = local:\nkey = disk:{name}\n"
 HEADER_SIZE = 65536
@@ -21,12 +21,8 @@ NOT_RECORDING = "cannot record locks"
 
 
 def ask(daemon, line):
-    with socket.socket(socket.AF_UNIX) as peer:
-        peer.settimeout(world.WAIT_S)
-        peer.connect(daemon.path)
-        peer.sendall(line.encode() + b"\n")
-        with peer.makefile() as replies:
-            return replies.readline().rstrip("\n")
+    with contextlib.closing(Connection(daemon.path)) as peer:
+        return peer.ask(line)
 
 
 class Case(unittest.TestCase):
@@ -79,11 +75,9 @@ class Truncated(Case):
 
 
 def upgrades(daemon):
-    with socket.socket(socket.AF_UNIX) as peer:
-        peer.connect(daemon.path)
-        peer.sendall(b"STATS\nQUIT\n")
-        with peer.makefile() as replies:
-            return next(int(line.split()[2]) for line in replies if "upgrades_total" in line)
+    with contextlib.closing(Connection(daemon.path)) as peer:
+        peer.ask("STATS")
+        return next(int(item.split()[1]) for item in peer.items if "upgrades_total" in item)
 
 
 class FullBtrfs(Case):

@@ -15,6 +15,7 @@ from urllib.parse import unquote
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
+from connection import Connection
 
 SECTIONS = "[defaults]\nurl = local:\n[mutex *]\n[mutex private]\nallow_users = 4001\n[mutex gpu]\nslots = 4\nkey = g\n"
 ALICE, BOB = 4001, 4002
@@ -22,42 +23,7 @@ MIB = 1 << 20
 needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
 
 
-class Client:
-    def __init__(self, daemon: world.Daemon, uid: Optional[int]) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(world.WAIT_S)
-        own_uid = os.geteuid()
-        os.seteuid(own_uid if uid is None else uid)
-        try:
-            self.socket.connect(daemon.path)
-        finally:
-            os.seteuid(own_uid)
-        self.replies = self.socket.makefile()
-        self.items: List[str] = []
-
-    def close(self) -> None:
-        self.replies.close()
-        self.socket.close()
-
-    def read(self) -> str:
-        """Return: the next final reply. Its ITEM lines are in self.items."""
-        self.items = []
-        for line in self.replies:
-            if line.startswith("ITEM "):
-                self.items.append(line[5:-1])
-            elif not line.startswith("EVENT "):
-                return line[:-1]
-        raise AssertionError("the daemon closed the connection")
-
-    def ask(self, request: str) -> str:
-        self.socket.sendall(f"{request}\n".encode())
-        return self.read()
-
-    def ok(self, request: str) -> str:
-        reply = self.ask(request)
-        assert reply.startswith("OK"), reply
-        return reply
-
+class Client(Connection):
     def acquire(self, words: str) -> str:
         return self.ok(f"ACQUIRE {words}").split()[1]
 
@@ -95,7 +61,7 @@ class History(unittest.TestCase):
         self.daemon.configure(SECTIONS, f"socket_mode = 0666\nstate_file = {self.file.with_suffix('')}\n{more}")
 
     def connect(self, uid: Optional[int] = None) -> Client:
-        client = Client(self.daemon, uid)
+        client = Client(self.daemon.path, uid, skips_events=True)
         self.addCleanup(client.close)
         return client
 
@@ -120,17 +86,16 @@ class History(unittest.TestCase):
     def test_other_locks_are_recorded_if_they_were_lost_or_took_a_second(self) -> None:
         waiter = self.connect()
         token = self.client.acquire("short")
-        self.client.socket.sendall(f"RELEASE short {token}\n".encode())
-        self.client.read()
+        self.client.ask(f"RELEASE short {token}")
         self.client.acquire("broken")
         self.client.ok("BREAK broken")
         self.client.acquire("expired ttl=10")
         token = self.client.acquire("long")
-        waiter.socket.sendall(b"ACQUIRE long wait=forever\n")
+        waiter.say("ACQUIRE long wait=forever")
         world.until("a wait of a second", lambda: self.client.ok("QUEUE long") and any(
             int(item.partition("waited=")[2].split()[0]) > 1000 for item in self.client.items))
         self.client.ok(f"RELEASE long {token}")
-        waiter.read()
+        waiter.hear()
         waiter.close()
         world.until("the waiter's entry", lambda: len(self.client.log("long")) == 2)
         entries = [entry for entry in self.client.log() if entry["name"] != "short" or int(entry["held"]) < 1000]

@@ -7,7 +7,6 @@ import os
 import re
 import select
 import signal
-import socket
 import sys
 import time
 import unittest
@@ -17,34 +16,17 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 sys.path.insert(0, os.path.join(sys.path[0], "..", "torture"))
 import stores
 import world
+from connection import Connection
 from world import WAIT_S, until
 
 QUEUE = "{job}:host-queue"
 TURN_S = 0.1
 
 
-class Client:
+class Client(Connection):
     def __init__(self, path: str) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(WAIT_S)
-        self.socket.connect(path)
-        self.lines = self.socket.makefile("rb", buffering=0)
+        super().__init__(path, skips_events=True)
         self.lock = ""
-
-    def fileno(self) -> int:
-        return self.socket.fileno()
-
-    def say(self, line: str) -> None:
-        self.socket.sendall(line.encode() + b"\r\n")
-
-    def hear(self) -> str:
-        while (line := self.lines.readline().decode().strip()).startswith("EVENT"):
-            pass
-        return line
-
-    def ask(self, line: str) -> str:
-        self.say(line)
-        return self.hear()
 
     def granted(self) -> None:
         word, self.lock, *_ = self.hear().split()
@@ -56,10 +38,6 @@ class Client:
 
     def release(self) -> None:
         assert self.ask(f"RELEASE job {self.lock}") == "OK"
-
-    def close(self) -> None:
-        self.lines.close()
-        self.socket.close()
 
 
 class Hosts(unittest.TestCase):

@@ -13,39 +13,17 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
+from connection import Connection
 
 NOBODY = 65534
 KINDS = {"exclusive": ("m", ""), "shared": ("m", " mode=shared"), "slots": ("pool", "")}
 
 
-class Client:
-    def __init__(self, daemon: world.Daemon) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(world.WAIT_S)
-        self.socket.connect(daemon.path)
-        self.file = self.socket.makefile("r", encoding="ascii")
-
-    def send(self, line: str) -> None:
-        self.socket.sendall(line.encode() + b"\n")
-
-    def read(self) -> str:
-        return self.file.readline().rstrip("\n")
-
-    def ask(self, line: str) -> str:
-        self.send(line)
-        while (reply := self.read()).startswith("ITEM"):
-            pass
-        return reply
-
+class Client(Connection):
     def acquire(self, request: str) -> tuple[str, dict[str, str]]:
         """Return the token and the options of the reply."""
-        words = self.ask(f"ACQUIRE {request}").split()
-        assert words[0] == "OK", words
+        words = self.ok(f"ACQUIRE {request}").split()
         return words[1], dict(word.split("=", 1) for word in words[2:])
-
-    def close(self) -> None:
-        self.file.close()
-        self.socket.close()
 
 
 class Base(unittest.TestCase):
@@ -62,7 +40,7 @@ class Base(unittest.TestCase):
         return daemon
 
     def connect(self, daemon: world.Daemon) -> Client:
-        client = Client(daemon)
+        client = Client(daemon.path)
         self.addCleanup(client.close)
         return client
 
@@ -79,13 +57,13 @@ class Protocol(Base):
         outer, first, second = (self.connect(daemon) for _ in range(3))
         parent, _ = outer.acquire("m note=outer")
         child, _ = first.acquire(f"m nest=yes parent={parent} note=inner")
-        second.send(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")
+        second.say(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")
         self.assertRegex(second.ask("@i INFO m"), r"waiters=0 children=1 .* note=outer .* blocker=sibling\b")
         self.assertRegex(first.ask(f"INFO m {child}"), r" depth=1\b")
         self.assertEqual(outer.ask(f"RELEASE m {parent}"), "OK")
         self.assertRegex(outer.ask("INFO m"), r"locked=true holder=here .* note=inner ")
         self.assertEqual(first.ask(f"RELEASE m {child}"), "OK")
-        self.assertRegex(second.read(), r"^@w OK .* depth=1\b")
+        self.assertRegex(second.hear(), r"^@w OK .* depth=1\b")
 
     def test_the_threads_of_a_process_do_not_nest_in_each_other(self) -> None:
         daemon = self.start()
@@ -96,7 +74,7 @@ class Protocol(Base):
         daemon = self.start()
         self.connect(daemon).acquire(f"m owner=pid:{os.getppid() or os.getpid()}")
         client = self.connect(daemon)
-        client.send("@w ACQUIRE m wait=forever")
+        client.say("@w ACQUIRE m wait=forever")
         if os.getppid():
             self.assertRegex(client.ask("@i INFO m"), r" place=1 blocker=ancestor\b")
             self.assertEqual(self.connect(daemon).acquire("m nest=yes")[1]["depth"], "1")
@@ -117,7 +95,7 @@ class Protocol(Base):
             tokens.append(client.acquire(f"m nest=yes parent={tokens[-1]}")[0])
         self.assertEqual(self.connect(daemon).ask("BREAK m"), "OK")
         for client, token in zip(clients, tokens):
-            self.assertEqual(client.read(), f"EVENT LOST m {token} broken")
+            self.assertEqual(client.hear(), f"EVENT LOST m {token} broken")
 
 
 @unittest.skipUnless(os.getuid() == 0, "needs root, to play another user")
@@ -137,7 +115,7 @@ class OtherUser(Base):
 
     def ask_with_pidfd(self, line: str) -> str:
         socket.send_fds(self.stranger.socket, [line.encode() + b"\n"], [self.pidfd])
-        return self.stranger.read()
+        return self.stranger.hear()
 
     def test_a_job_cannot_be_the_process_of_another_user(self) -> None:
         self.assertRegex(self.stranger.ask(f"ACQUIRE m job=pid:{os.getppid()}"), "^ERR denied ")
@@ -161,8 +139,8 @@ class Survival(Base):
 
     def upgrades(self, daemon: world.Daemon) -> int:
         client = self.connect(daemon)
-        client.send("STATS")
-        while "upgrades_total" not in (line := client.read()):
+        client.say("STATS")
+        while "upgrades_total" not in (line := client.hear()):
             pass
         return int(line.split()[2])
 
@@ -228,11 +206,11 @@ class Survival(Base):
         first, second = self.connect(daemon), self.connect(daemon)
         parent, _ = first.acquire("m")
         child, _ = first.acquire(f"m nest=yes parent={parent}")
-        second.send(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")
+        second.say(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")
         self.assertEqual(second.ask("@p PING"), "@p OK")
         self.interrupt(daemon, "upgrade")
         self.assertEqual(first.ask(f"RELEASE m {child}"), "OK")
-        self.assertRegex(second.read(), r"^@w OK .* depth=1\b")
+        self.assertRegex(second.hear(), r"^@w OK .* depth=1\b")
 
     def test_a_tree_without_holders_is_released_after_a_crash(self) -> None:
         daemon = self.start()

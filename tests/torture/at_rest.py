@@ -9,11 +9,11 @@ import os
 import random
 import re
 import signal
-import socket
 import time
 from typing import Optional
 
 import world
+from connection import Connection
 
 SECTIONS = """
 [mutex kept-*]
@@ -35,32 +35,22 @@ AT_ONCE = 100
 PAUSE = "after a pause of"
 
 
-class Connection:
+class TaggedConnection(Connection):
     def __init__(self, path: str) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(world.WAIT_S)
-        self.socket.connect(path)
-        self.file = self.socket.makefile("r", encoding="utf-8")
+        super().__init__(path)
         self.replies: dict[str, str] = {}
 
     def reply(self, tag: str) -> str:
         while tag not in self.replies:
-            line = self.file.readline()
-            if not line:
-                raise AssertionError("the daemon has closed a connection with locks at rest")
-            first, _, rest = line.partition(" ")
+            first, _, rest = self.hear().partition(" ")
             self.replies[first] = rest
         return self.replies.pop(tag)
 
-    def close(self) -> None:
-        self.file.close()
-        self.socket.close()
 
-
-def ask(requests: list[tuple[Connection, str]], expected: str = "") -> list[str]:
+def ask(requests: list[tuple[TaggedConnection, str]], expected: str = "") -> list[str]:
     """Sends all requests at once. A store may still be unavailable after an earlier fault."""
     for i, (connection, line) in enumerate(requests):
-        connection.socket.sendall(f"@{i} {line}\n".encode())
+        connection.say(f"@{i} {line}")
     replies = [connection.reply(f"@{i}") for i, (connection, _) in enumerate(requests)]
     for (_, line), reply in zip(requests, replies):
         if not reply.startswith((expected, "ERR unavailable")):
@@ -72,7 +62,7 @@ def ask(requests: list[tuple[Connection, str]], expected: str = "") -> list[str]
 class Lock:
     string: str
     owner: str
-    acquirer: Optional[Connection]
+    acquirer: Optional[TaggedConnection]
 
 
 class Stock:
@@ -81,7 +71,7 @@ class Stock:
     def __init__(self, daemon: world.Daemon, chance: random.Random) -> None:
         self.daemon, self.chance = daemon, chance
         self.process = world.spawn(["sleep", "1000"], os.devnull)
-        self.connections = [Connection(daemon.path) for _ in range(N_CONNECTIONS)]
+        self.connections = [TaggedConnection(daemon.path) for _ in range(N_CONNECTIONS)]
         self.mutexes: dict[str, list[Lock]] = {}
         for _ in range(N_MUTEXES // AT_ONCE):
             self.add(AT_ONCE)
@@ -102,7 +92,7 @@ class Stock:
             if reply.startswith("OK"):
                 self.mutexes.setdefault(name, []).append(Lock(reply.split()[1], owner, connection))
 
-    def hang_up(self, connection: Connection) -> None:
+    def hang_up(self, connection: TaggedConnection) -> None:
         self.connections.remove(connection)
         connection.close()
         for locks in self.mutexes.values():
@@ -124,7 +114,7 @@ class Stock:
         self.daemon.signal(signal.SIGUSR2)
         for _ in range(self.chance.randrange(20)):
             self.hang_up(self.chance.choice(self.connections))
-            self.connections.append(Connection(self.daemon.path))
+            self.connections.append(TaggedConnection(self.daemon.path))
             self.add(1)
         self.daemon.until_it_logs(PAUSE, before + 1)
         self.hang_up(self.chance.choice(self.connections))
@@ -139,12 +129,12 @@ class Stock:
         for connection in list(self.connections):
             self.hang_up(connection)
         self.daemon.start()
-        self.connections = [Connection(self.daemon.path)]
+        self.connections = [TaggedConnection(self.daemon.path)]
         replies = ask([(self.connections[0], f"ACQUIRE {name}") for name in names])
         if any(reply.startswith("OK") for reply in replies) and time.monotonic() < killed + 1:
             raise AssertionError("a mutex was free right after a crash")
         self.hang_up(self.connections[0])
-        self.connections = [Connection(self.daemon.path)]
+        self.connections = [TaggedConnection(self.daemon.path)]
 
     def end_process(self) -> None:
         self.process.kill()
@@ -152,7 +142,7 @@ class Stock:
 
     def check(self) -> None:
         """Each lock keeps others out until its holder lets go, and no longer."""
-        other = Connection(self.daemon.path)
+        other = TaggedConnection(self.daemon.path)
         if self.chance.random() < 0.3:
             self.end_process()
         names = self.chance.sample(list(self.mutexes), len(self.mutexes))

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: MIT
+"""A client that speaks the protocol itself, line by line."""
+
+import os
+import socket
+from typing import Optional
+
+import world
+
+
+class Connection:
+    """It never reads beyond a line, so a test can also use select() or the socket."""
+
+    def __init__(self, path: str, uid: Optional[int] = None, skips_events: bool = False) -> None:
+        """uid: connect as that user, which needs root."""
+        self.skips_events = skips_events
+        self.items: list[str] = []  # of the last reply, without the word ITEM
+        self.proofs: list[int] = []  # the descriptors that have arrived
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(world.WAIT_S)
+        own_uid = os.geteuid()
+        os.seteuid(own_uid if uid is None else uid)
+        try:
+            self.socket.connect(path)
+        finally:
+            os.seteuid(own_uid)
+
+    def fileno(self) -> int:
+        return self.socket.fileno()
+
+    def close(self) -> None:
+        self.socket.close()
+        while self.proofs:
+            os.close(self.proofs.pop())
+
+    def say(self, line: str) -> None:
+        self.socket.sendall(f"{line}\n".encode())
+
+    def read_line(self) -> str:
+        """Return the next line, even if it is an event."""
+        line = b""
+        while not line.endswith(b"\n"):
+            ahead = self.socket.recv(4096, socket.MSG_PEEK)
+            assert ahead, "the daemon has closed the connection"
+            part, descriptors, _, _ = socket.recv_fds(self.socket, ahead.find(b"\n") + 1 or len(ahead), 1)
+            line += part
+            self.proofs += descriptors
+        return line.decode().rstrip("\r\n")
+
+    def hear(self) -> str:
+        while (line := self.read_line()).startswith("EVENT ") and self.skips_events:
+            pass
+        return line
+
+    def ask(self, request: str) -> str:
+        """Return the last line of the reply."""
+        self.say(request)
+        self.items = []
+        while (line := self.hear()).startswith("ITEM "):
+            self.items.append(line.removeprefix("ITEM "))
+        return line
+
+    def ok(self, request: str) -> str:
+        reply = self.ask(request)
+        assert reply.startswith("OK"), reply
+        return reply
