@@ -25,6 +25,18 @@ static void stop_own(int fd)
 	signals_stop();
 }
 
+int signals_open(void)
+{
+	sigset_t all;
+	int fd;
+
+	sigfillset(&all);
+	fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+	if (fd < 0)
+		die(EXIT_OS, "signalfd: %m");
+	return fd;
+}
+
 struct signal_source signals_block(sigset_t *old)
 {
 	struct signal_source source = {.next = next_own, .stop = stop_own};
@@ -34,9 +46,7 @@ struct signal_source signals_block(sigset_t *old)
 	signal(SIGCHLD, SIG_DFL);
 	sigfillset(&all);
 	sigprocmask(SIG_BLOCK, &all, old);
-	source.fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
-	if (source.fd < 0)
-		die(EXIT_OS, "signalfd: %m");
+	source.fd = signals_open();
 	return source;
 }
 

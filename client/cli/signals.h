@@ -19,6 +19,9 @@ struct signal_source {
  */
 struct signal_source signals_block(sigset_t *old);
 
+/* signals_open - a new descriptor that is readable while a blocked signal is pending */
+int signals_open(void);
+
 /*
  * signals_next - take a pending signal. Signals that were ignored at the start, such as SIGHUP
  * under nohup(1), stay ignored.

@@ -134,7 +134,7 @@ static int mirror_status(const struct front *front, int status)
 }
 
 /* Return: the socket to the guard. */
-static int start_guard(struct run *run, int signal_fd)
+static int start_guard(struct run *run)
 {
 	int sockets[2];
 
@@ -143,7 +143,8 @@ static int start_guard(struct run *run, int signal_fd)
 		die(EXIT_OS, "cannot fork: %m");
 	if (run->guard == 0) {
 		close(sockets[1]);
-		guard_main(run, sockets[0], signal_fd);
+		/* Under gVisor, an inherited signalfd reports the signals of its creator. */
+		guard_main(run, sockets[0], signals_open());
 		connection_say_goodbye(run->conn);
 		setpgid(0, run->group); /* spares that group a SIGHUP: see witness_stop() */
 		_exit(EXIT_DONE);
@@ -168,7 +169,7 @@ int front_main(struct run *run)
 	run->front = getpid();
 	run->group = getpgrp();
 	signals.fd = signals_block(&run->signals).fd;
-	front.guard_fd = start_guard(run, signals.fd);
+	front.guard_fd = start_guard(run);
 	sigemptyset(&front.received);
 
 	while (!guard_ended && front.last.event != GUARD_DETACHED) {
