@@ -59,17 +59,30 @@ bool socket_files_exist(const struct socket_files *files)
 	return access(files->clients, F_OK) == 0;
 }
 
-/* A socket that is in use has another type than the probe, so its daemon does not even wake up. */
-static bool is_stale(int probe_fd, const struct sockaddr_un *address)
+/*
+ * A socket that is in use has another type than the probe, so its daemon does not even wake up. A
+ * datagram socket would differ from both types, but gVisor always answers it with ECONNREFUSED.
+ */
+static bool is_stale(const struct sockaddr_un *address)
 {
+	const bool is_stream = strstr(strrchr(address->sun_path, '/'), PRIVATE_SOCKET_SUFFIX);
+	const int type = is_stream ? SOCK_SEQPACKET : SOCK_STREAM;
 	struct stat st;
+	bool is_refused;
+	int fd;
 
-	return lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
-	       connect(probe_fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
-	       errno == ECONNREFUSED;
+	if (lstat(address->sun_path, &st) < 0 || !S_ISSOCK(st.st_mode))
+		return false;
+	fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (fd < 0)
+		return false;
+	is_refused = connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
+		     errno == ECONNREFUSED;
+	close(fd);
+	return is_refused;
 }
 
-static void remove_stale(const char *directory, int probe_fd)
+static void remove_stale(const char *directory)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	const struct dirent *entry;
@@ -81,7 +94,7 @@ static void remove_stale(const char *directory, int probe_fd)
 		const int len = snprintf(address.sun_path, sizeof(address.sun_path), "%s/%s",
 					 directory, entry->d_name);
 
-		if (len < PRIVATE_PATH_SIZE && is_stale(probe_fd, &address))
+		if (len < PRIVATE_PATH_SIZE && is_stale(&address))
 			unlink(address.sun_path);
 	}
 	closedir(dir);
@@ -90,14 +103,11 @@ static void remove_stale(const char *directory, int probe_fd)
 void socket_files_sweep(const struct socket_files *files)
 {
 	const int lock_fd = private_directory_lock(files->control);
-	const int probe_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	char path[PRIVATE_PATH_SIZE];
 
 	strcpy(path, files->control);
-	if (lock_fd >= 0 && probe_fd >= 0)
-		remove_stale(dirname(path), probe_fd);
-	if (probe_fd >= 0)
-		close(probe_fd);
+	if (lock_fd >= 0)
+		remove_stale(dirname(path));
 	private_directory_unlock(lock_fd);
 }
 
