@@ -213,7 +213,8 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
 		return NULL;
 	}
 	if (session->peer.pid == 0 || !same_namespace) {
-		*why = "cannot specify an owner pid from outside the daemon's pid namespace";
+		*why = "cannot specify an owner pid from outside the daemon's pid namespace, or in "
+		       "a sandbox that hides the pids of clients";
 		return NULL;
 	}
 	owner = find_running(server, pid);

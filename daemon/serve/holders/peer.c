@@ -26,6 +26,9 @@ int peer_init(struct peer *peer, int fd)
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len) < 0)
 		return -errno;
+	/* Older releases of gVisor report the caller. All clients would look like one process. */
+	if (cred.pid == getpid())
+		cred.pid = 0;
 	*peer = (struct peer){.pid = cred.pid, .uid = cred.uid, .gid = cred.gid};
 	return 0;
 }
@@ -95,20 +98,33 @@ static char *proc_read(pid_t pid, const char *file)
 	return text;
 }
 
+/* Return: the namespace's inode number; 0: not known. */
+static uint64_t pid_namespace_of(pid_t pid)
+{
+	struct stat status;
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/pid", (int)pid);
+	return stat(path, &status) == 0 ? status.st_ino : 0;
+}
+
 bool process_status(pid_t pid, uid_t *uid, bool *same_namespace)
 {
 	char *text = proc_read(pid, "status"), *end;
 	const char *uids = text ? strstr(text, "\nUid:") : NULL;
 	const char *pids = text ? strstr(text, "\nNSpid:") : NULL;
 
-	if (uids && pids) {
+	if (uids)
 		*uid = (uid_t)strtoul(uids + strlen("\nUid:"), NULL, 10);
+	if (pids) {
 		/* NSpid has one pid if the process is in the daemon's namespace, else more. */
 		strtol(pids + strlen("\nNSpid:"), &end, 10);
 		*same_namespace = *end == '\n';
+	} else { /* as under gVisor */
+		*same_namespace = pid_namespace_of(pid) == pid_namespace_of(getpid());
 	}
 	free(text);
-	return uids && pids;
+	return uids != NULL;
 }
 
 const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE])
@@ -162,17 +178,15 @@ bool process_has_inner_pid(pid_t pid, pid_t inner_pid)
 
 bool process_pid_view(pid_t pid, struct pid_view *view)
 {
-	char *text = proc_read(pid, "status"), path[32];
+	char *text = proc_read(pid, "status");
 	char *next = text ? strstr(text, "\nNSpid:\t") : NULL;
 	const bool is_known = next != NULL;
-	struct stat status;
 
 	if (is_known) {
 		view->own_pid = (pid_t)strtol(next + strlen("\nNSpid:\t"), &next, 10);
 		for (view->depth = 0; *next == '\t'; view->depth++)
 			view->own_pid = (pid_t)strtol(next + 1, &next, 10);
-		snprintf(path, sizeof(path), "/proc/%d/ns/pid", (int)pid);
-		view->inode = stat(path, &status) == 0 ? status.st_ino : 0;
+		view->inode = pid_namespace_of(pid);
 	}
 	free(text);
 	return is_known;
