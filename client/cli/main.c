@@ -11,6 +11,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
 #include "client/cli/message.h"
+#include "client/cli/signals.h"
 #include "common/suggest.h"
 
 /* All subcommands, in the order of --help. */
@@ -212,6 +213,7 @@ int main(int argc, char **argv)
 
 	if (is_condition(argc, argv))
 		set_failure_status(CONDITION_FAILED);
+	signals_init();
 	occupy_streams();
 	copy_arguments(&inv, argc, argv);
 	parse_global_options(&inv);

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-/* Signals are blocked and polled for. The program has no signal handlers. */
 #include "config.h"
 
 #include "client/cli/signals.h"
@@ -8,6 +7,7 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "client/cli/message.h"
 
@@ -55,6 +55,22 @@ static bool is_ignored(int signo)
 	struct sigaction action;
 
 	return sigaction(signo, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+static void exit_by_signal(int signo)
+{
+	_exit(EXIT_SIGNAL + signo);
+}
+
+void signals_init(void)
+{
+	static const int endings[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+
+	if (getpid() != 1)
+		return;
+	for (size_t i = 0; i < COUNT(endings); i++)
+		if (!is_ignored(endings[i]))
+			signal(endings[i], exit_by_signal);
 }
 
 int signals_next(void)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_CLI_SIGNALS_H
 #define REDMUTEX_CLI_SIGNALS_H
-/* Signals are blocked and polled for. The program has no signal handlers. */
+/* Signals are blocked and polled for where the program has to act on them. */
 #include <signal.h>
 
 /* Where a process gets its signals: from the kernel, or relayed by another process. */
@@ -10,6 +10,9 @@ struct signal_source {
 	int (*next)(int fd);  /* takes a signal; returns as signals_next() */
 	void (*stop)(int fd); /* obeys a stop signal; returns as signals_stop() */
 };
+
+/* signals_init - let SIGTERM and the like end pid 1 too, for which the kernel would drop them */
+void signals_init(void);
 
 /*
  * signals_block - block all signals. A fault such as SIGSEGV still kills the process.
