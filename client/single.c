@@ -10,7 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
+
+#include "common/process.h"
 
 #ifdef HAVE_TLS
 #include <openssl/opensslv.h>
@@ -24,7 +25,7 @@ static char daemon_name[] = "redmutexd";
 static int run_daemon(int argc, char **argv)
 {
 	argv[0] = daemon_name; /* an upgrade runs the file again with these arguments */
-	prctl(PR_SET_NAME, daemon_name);
+	process_set_name(daemon_name);
 	return redmutexd_main(argc, argv);
 }
 

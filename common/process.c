@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -44,6 +45,21 @@ bool comm_is_redmutex(const char *comm)
 		return strcmp(comm, "redmutex") == 0;
 	rest = comm + strlen(prefix);
 	return strcmp(rest, "linux-") == 0 || (rest[0] >= '0' && rest[0] <= '9');
+}
+
+bool process_set_name(const char *comm)
+{
+	bool is_set;
+	int fd;
+
+	if (prctl(PR_SET_NAME, comm) == 0)
+		return true;
+	fd = open("/proc/self/comm", O_WRONLY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	is_set = write(fd, comm, strlen(comm)) > 0;
+	close(fd);
+	return is_set;
 }
 
 bool process_read(pid_t pid, struct process *process)

@@ -71,8 +71,11 @@ uint64_t rm_private_fate(void)
 
 static bool is_usable(const char *directory)
 {
-	return user_directory_is_private(directory) &&
-	       faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) == 0;
+	if (!user_directory_is_private(directory))
+		return false;
+	/* Older seccomp profiles answer faccessat2(2) with EPERM. */
+	return faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) == 0 ||
+	       (errno == EPERM && access(directory, W_OK) == 0);
 }
 
 /* Finds the usable directory NAME.* that sorts first, so that all processes choose the same. */

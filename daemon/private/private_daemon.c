@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sysexits.h>
@@ -336,7 +337,8 @@ int private_daemon_run(void)
 		return EX_NOINPUT;
 	}
 	background_detach();
-	setrlimit(RLIMIT_CORE, &(struct rlimit){0}); /* a core file would contain the password */
+	if (setrlimit(RLIMIT_CORE, &(struct rlimit){0}) < 0 && prctl(PR_SET_DUMPABLE, 0) < 0)
+		log_warning("cannot turn off core files, which would contain the password");
 	log_set_level(LOG_LEVEL_WARNING);
 	log_serve();
 	signal_fd = open_signals();

@@ -87,6 +87,13 @@ static void reset_limits(void)
 	umask(077);
 }
 
+/* Signals to the caller's process group must not reach the daemon, which serves others too. */
+static void leave_caller(void)
+{
+	if (setsid() < 0 && setpgid(0, 0) < 0)
+		log_warning("cannot leave the caller's process group: %s", strerror(errno));
+}
+
 void background_start(const char *path, char *const *argv)
 {
 	int fds[2], status;
@@ -108,7 +115,7 @@ void background_start(const char *path, char *const *argv)
 	}
 	close(fds[0]);
 	ready_fd = fds[1];
-	setsid();
+	leave_caller();
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	for (int number = 1; number < NSIG; number++)
@@ -158,7 +165,7 @@ void background_detach(void)
 
 	if (pid != 0)
 		_exit(pid > 0 ? EXIT_SUCCESS : EX_OSERR);
-	setsid();
+	leave_caller();
 	close_inherited();
 	reset_limits();
 	log_to_journal();

@@ -457,7 +457,7 @@ static void become_guard(struct guard *guard)
 	struct run *run = guard->run;
 
 	run->guard = getpid();
-	prctl(PR_SET_NAME, GUARD_NAME);
+	process_set_name(GUARD_NAME);
 	strncpy(run->title.start, GUARD_NAME, run->title.size); /* also erases the remainder */
 	if (run->group != 0)
 		setpgid(0, 0);
@@ -468,7 +468,10 @@ static void become_guard(struct guard *guard)
 		run->options.acquire.owner = REDMUTEX_OWNER_PID;
 		run->options.acquire.owner_pid = run->guard;
 	}
-	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	if (prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 && run->background == BACKGROUND_AWAIT)
+		print_notice("warning: --children cannot follow background processes, which will "
+			     "run without the lock (prctl: %m)" HINT
+			     "let the command wait for them");
 	redmutex_on_lost(run->conn->rm, on_lost, guard);
 }
 
