@@ -187,11 +187,10 @@ END_TEST
 START_TEST(the_socket_directory_is_created_or_reported)
 	{
 		struct daemon *daemon = daemon_spawn("", sections);
-		char out[4096], command[300];
+		char out[4096];
 
 		kill(daemon->pid, SIGTERM);
 		waitpid(daemon->pid, NULL, 0);
-		snprintf(command, sizeof(command), "rm -r %s", daemon->dir);
 		strcpy(daemon->socket_path, "/dev/null/new/sock");
 		daemon_write_conf(daemon, "", sections);
 		run_program("", daemon->conf_path, 1, out, sizeof(out));
@@ -203,7 +202,6 @@ START_TEST(the_socket_directory_is_created_or_reported)
 		daemon_write_conf(daemon, "", sections);
 		daemon_start(daemon);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
-		ck_assert_int_eq(system(command), 0);
 	}
 END_TEST
 
