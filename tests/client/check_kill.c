@@ -114,12 +114,8 @@ static pid_t start_run(const char *kind)
 
 static void await_members(int n)
 {
-	long long until = now_ms() + HARNESS_WAIT_MS;
-
-	while (__atomic_load_n(&board->n_members, __ATOMIC_SEQ_CST) < n) {
-		ck_assert_msg(now_ms() < until, "%d of %d have come", board->n_members, n);
-		poll(NULL, 0, 1);
-	}
+	AWAIT(HARNESS_WAIT_MS, __atomic_load_n(&board->n_members, __ATOMIC_SEQ_CST) >= n, nap_ms(1),
+	      "%d of %d have come", board->n_members, n);
 }
 
 enum { FRONT = 1, GUARD = 2 };

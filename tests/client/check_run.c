@@ -297,10 +297,7 @@ START_TEST(a_reader_that_has_stopped_keeps_no_command_alive)
 		run = start("$R run m -- sh -c 'echo $$ > $D/pid; exec sleep 30' 2>$D/pipe");
 		command = await_pid("pid");
 		ck_assert_int_eq(sh("$X break m"), 0);
-		while (is_alive(command)) {
-			ck_assert_int_lt(now_ms(), until_ms);
-			poll(NULL, 0, 2);
-		}
+		AWAIT_BY(until_ms, !is_alive(command), nap_ms(2), "timed out");
 		/* The message comes when the pipe has room: during this call, or after it. */
 		pipe_drain(fd, last, sizeof(last));
 		ck_assert_int_eq(status_of(run), 76);

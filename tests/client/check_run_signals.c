@@ -90,12 +90,8 @@ END_TEST
 
 static void await_size(const char *file, long size)
 {
-	long long until = now_ms() + HARNESS_WAIT_MS;
-
-	while (size_of(file) < size) {
-		ck_assert_msg(now_ms() < until, "%s does not grow to %ld", file, size);
-		poll(NULL, 0, 2);
-	}
+	AWAIT(HARNESS_WAIT_MS, size_of(file) >= size, nap_ms(2), "%s does not grow to %ld", file,
+	      size);
 }
 
 START_TEST(a_stopped_guard_goes_on_at_once)
@@ -114,12 +110,8 @@ END_TEST
 
 static void await_stop(pid_t pid, bool stopped)
 {
-	long long until = now_ms() + HARNESS_WAIT_MS;
-
-	while ((state_of(pid) == 'T') != stopped) {
-		ck_assert_msg(now_ms() < until, "%d is %c", (int)pid, state_of(pid));
-		poll(NULL, 0, 1);
-	}
+	AWAIT(HARNESS_WAIT_MS, (state_of(pid) == 'T') == stopped, nap_ms(1), "%d is %c", (int)pid,
+	      state_of(pid));
 }
 
 /* Starts a command as a shell with job control does: as the leader of a group of its own. */

@@ -112,40 +112,33 @@ const char *output_of(const char *text)
 void await_state(const char *name, const char *locked, int waiters)
 {
 	struct client *client = client_connect(daemon_);
-	long long until = now_ms() + HARNESS_WAIT_MS;
 	char pattern[64], count[64];
-	const char *line;
 
 	snprintf(pattern, sizeof(pattern), "locked=%s ", locked);
 	snprintf(count, sizeof(count), "waiters=%d", waiters);
-	do {
-		say(client, "INFO %s", name);
-		line = hear(client);
-		ck_assert_msg(now_ms() < until, "%s has not come to %s %s: %s", name, pattern,
-			      count, line);
-		poll(NULL, 0, 2);
-	} while (strstr(line, pattern) == NULL || strstr(line, count) == NULL);
+	AWAIT(HARNESS_WAIT_MS,
+	      strstr(REPLY_TO(client, "INFO %s", name), pattern) && strstr(client->line, count),
+	      nap_ms(2), "%s has not come to %s %s: %s", name, pattern, count, client->line);
 	client_close(client);
+}
+
+static bool read_pid(const char *path, long *pid)
+{
+	FILE *in = fopen(path, "r");
+	const bool is_read = in != NULL && fscanf(in, "%ld\n", pid) == 1;
+
+	if (in != NULL)
+		fclose(in);
+	return is_read;
 }
 
 pid_t await_pid(const char *file)
 {
-	long long until = now_ms() + HARNESS_WAIT_MS;
 	char path[256];
 	long pid = 0;
-	FILE *in;
 
 	snprintf(path, sizeof(path), "%s/%s", daemon_->dir, file);
-	while (pid == 0) {
-		ck_assert_msg(now_ms() < until, "the command wrote no pid");
-		in = fopen(path, "r");
-		if (in != NULL) {
-			if (fscanf(in, "%ld\n", &pid) != 1)
-				pid = 0;
-			fclose(in);
-		}
-		poll(NULL, 0, 2);
-	}
+	AWAIT(HARNESS_WAIT_MS, read_pid(path, &pid), nap_ms(2), "the command wrote no pid");
 	ck_assert_int_eq(unlink(path), 0);
 	return (pid_t)pid;
 }
@@ -190,13 +183,9 @@ bool is_alive(pid_t pid)
 
 pid_t guard_of(pid_t run)
 {
-	long long until = now_ms() + HARNESS_WAIT_MS;
 	pid_t guard;
 
-	while ((guard = child_of(run)) == 0) {
-		ck_assert_msg(now_ms() < until, "there is no guard");
-		poll(NULL, 0, 1);
-	}
+	AWAIT(HARNESS_WAIT_MS, (guard = child_of(run)) != 0, nap_ms(1), "there is no guard");
 	return guard;
 }
 

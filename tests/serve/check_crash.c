@@ -55,10 +55,7 @@ static unsigned n_keys(void)
 
 static void expect_no_keys_by(long long until_ms)
 {
-	while (n_keys() > 0) {
-		ck_assert_msg(now_ms() < until_ms, "%u keys are left", n_keys());
-		usleep(5000);
-	}
+	AWAIT_BY(until_ms, n_keys() == 0, nap_ms(5), "%u keys are left", n_keys());
 }
 
 static void crash(struct daemon *daemon)
@@ -370,12 +367,10 @@ START_TEST(an_acquire_pending_at_a_removed_slot_is_removed)
 		daemon_kill(daemon);
 		client_close(c);
 		redis_server_resume(&server);
-		for (const long long until_ms = now_ms() + HARNESS_WAIT_MS; n_keys() < 3;)
-			ck_assert_int_lt(now_ms(), until_ms);
+		AWAIT(HARNESS_WAIT_MS, n_keys() >= 3, nap_ms(0), "timed out");
 		write_slots(daemon, without_slots[_i]);
 		daemon_start(daemon);
-		for (const long long until_ms = now_ms() + HARNESS_WAIT_MS; n_keys() > 2;)
-			ck_assert_int_lt(now_ms(), until_ms);
+		AWAIT(HARNESS_WAIT_MS, n_keys() <= 2, nap_ms(0), "timed out");
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}
 END_TEST

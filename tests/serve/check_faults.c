@@ -85,12 +85,8 @@ static void teardown(void)
 /* Waits until the key has no value. */
 static void await_free(const char *key)
 {
-	long long until_ms = now_ms() + HARNESS_WAIT_MS;
-
-	while (redis_server_ask_integer(&redis, "EXISTS %s", key)) {
-		ck_assert_msg(now_ms() < until_ms, "%s is left in the store", key);
-		poll(NULL, 0, 5);
-	}
+	AWAIT(HARNESS_WAIT_MS, !redis_server_ask_integer(&redis, "EXISTS %s", key), nap_ms(5),
+	      "%s is left in the store", key);
 }
 
 /* Reads the reply to an ACQUIRE: OK, and the lock is released, or `unavailable`. */

@@ -137,15 +137,8 @@ static void expect_free(struct client *client, const char *name)
 /* Waits until INFO reports a rest. A closed connection is noticed in a later tick. */
 static void await_rest(struct client *client, const char *name)
 {
-	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
-
-	for (;;) {
-		say(client, "INFO %s", name);
-		if (strstr(hear(client), " resting="))
-			return;
-		ck_assert_msg(now_ms() < until_ms, "%s does not rest: %s", name, client->line);
-		usleep(2000);
-	}
+	AWAIT(HARNESS_WAIT_MS, strstr(REPLY_TO(client, "INFO %s", name), " resting="), nap_ms(2),
+	      "%s does not rest: %s", name, client->line);
 }
 
 /* ------------------------------------------------------------------ for each store */

@@ -429,9 +429,10 @@ START_TEST(a_request_at_another_daemon_releases_a_lingering_lock)
 		lingering = strdup(redis_server_ask(&hosts.redis, "GET red_mutex_lock:linger-0"));
 		say(y, "%s linger-0", requests[_i]);
 		hear(y);
-		while (strcmp(redis_server_ask(&hosts.redis, "GET red_mutex_lock:linger-0"),
-			      lingering) == 0)
-			ck_assert_msg(now_ms() < until_ms, "the lock still lingers");
+		AWAIT_BY(until_ms,
+			 strcmp(redis_server_ask(&hosts.redis, "GET red_mutex_lock:linger-0"),
+				lingering) != 0,
+			 nap_ms(0), "the lock still lingers");
 		free(lingering);
 	}
 END_TEST

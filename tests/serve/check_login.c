@@ -87,12 +87,7 @@ static void teardown(void)
 
 static void await_log(const char *text, int n)
 {
-	const long long end_ms = now_ms() + 10000;
-
-	while (count_log(text) < n) {
-		ck_assert_msg(now_ms() < end_ms, "the log does not say %d times: %s", n, text);
-		poll(NULL, 0, 2);
-	}
+	AWAIT(10000, count_log(text) >= n, nap_ms(2), "the log does not say %d times: %s", n, text);
 }
 
 /* Reloads the configuration, and waits until n stores have changed their login. */

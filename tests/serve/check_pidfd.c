@@ -211,9 +211,7 @@ START_TEST(descriptors_that_nobody_asked_for_are_closed_and_hold_nothing_up)
 		c = client_connect(daemon_);
 		say(c, "PING");
 		expect(c, "OK");
-		for (const long long until_ms = now_ms() + HARNESS_WAIT_MS;
-		     n_descriptors() != before; usleep(2000))
-			ck_assert_msg(now_ms() < until_ms, "some stay open");
+		AWAIT(HARNESS_WAIT_MS, n_descriptors() == before, nap_ms(2), "some stay open");
 	}
 END_TEST
 

@@ -151,12 +151,9 @@ START_TEST(three_of_five_that_are_killed_make_it_unavailable_and_nothing_is_left
 		test_clock_resume();
 		/* Keys of failed attempts are removed as soon as possible. */
 		for (int i = 0; i < 2; i++) {
-			const long long end_ms = now_ms() + HARNESS_WAIT_MS;
-
-			while (*redis_server_ask(&servers[left[i]], "KEYS *q-none*")) {
-				ck_assert_msg(now_ms() < end_ms, "left: %s",
-					      redis_server_ask(&servers[left[i]], "KEYS *q-none*"));
-			}
+			AWAIT(HARNESS_WAIT_MS,
+			      !*redis_server_ask(&servers[left[i]], "KEYS *q-none*"), nap_ms(0),
+			      "left: %s", redis_server_ask(&servers[left[i]], "KEYS *q-none*"));
 		}
 	}
 END_TEST
@@ -209,8 +206,8 @@ static void expect_gone_from_two(void)
 	redis_server_resume(&servers[1]);
 	redis_server_resume(&servers[3]);
 	for (int i = 1; i < N_SERVERS; i += 2)
-		while (strcmp(redis_server_ask(&servers[i], "EXISTS q-left"), "0") != 0)
-			ck_assert_msg(now_ms() < end_ms, "server %d still has the string", i);
+		AWAIT_BY(end_ms, strcmp(redis_server_ask(&servers[i], "EXISTS q-left"), "0") == 0,
+			 nap_ms(0), "server %d still has the string", i);
 }
 
 START_TEST(a_string_that_members_still_have_is_removed_after_a_crash)

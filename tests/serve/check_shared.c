@@ -126,17 +126,11 @@ static char *granted(const struct client *client)
 
 static void await_waiters(struct client *client, const char *name, unsigned n)
 {
-	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
 	char wanted[32];
 
 	snprintf(wanted, sizeof(wanted), " waiters=%u", n);
-	for (;;) {
-		say(client, "@await INFO %s", name);
-		if (strstr(hear(client), wanted))
-			return;
-		ck_assert_msg(now_ms() < until_ms, "%s: %s", name, client->line);
-		usleep(2000);
-	}
+	AWAIT(HARNESS_WAIT_MS, strstr(REPLY_TO(client, "@await INFO %s", name), wanted), nap_ms(2),
+	      "%s: %s", name, client->line);
 }
 
 /* ------------------------------------------------------------------ for each store */

@@ -143,15 +143,8 @@ static void free_all(char *locks[N_SLOTS])
 
 static void await_free_slot(struct client *client, const char *name)
 {
-	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
-
-	for (;;) {
-		say(client, "EXISTS %s", name);
-		if (strcmp(hear(client), "OK false") == 0)
-			return;
-		ck_assert_msg(now_ms() < until_ms, "no slot of %s becomes free", name);
-		usleep(2000);
-	}
+	AWAIT(HARNESS_WAIT_MS, strcmp(REPLY_TO(client, "EXISTS %s", name), "OK false") == 0,
+	      nap_ms(2), "no slot of %s becomes free", name);
 }
 
 /* ------------------------------------------------------------------ for each store */
@@ -585,8 +578,7 @@ START_TEST(slots_that_linger_are_free_on_every_host)
 		say(c, "EXISTS linger");
 		expect(c, "OK false");
 		/* A lingering daemon gives the slot up soon, or later if it is busy. */
-		while (!is_free(y, "linger"))
-			ck_assert_int_lt(now_ms(), end_ms);
+		AWAIT_BY(end_ms, is_free(y, "linger"), nap_ms(0), "timed out");
 		free_all(locks);
 	}
 END_TEST

@@ -250,10 +250,8 @@ START_TEST(clients_that_read_nothing_keep_no_upgrade_from_happening)
 			for (int i = 0; i < N; i++)
 				say_bytes(clients[i], lines, sizeof(lines));
 		}
-		while (process_rss_kib(daemon_->pid) < N * UNREAD_KIB) {
-			ck_assert_int_lt(now_ms(), until_ms);
-			poll(NULL, 0, 10);
-		}
+		AWAIT_BY(until_ms, process_rss_kib(daemon_->pid) >= N * UNREAD_KIB, nap_ms(10),
+			 "timed out");
 		upgrade();
 		upgrade();
 		for (int i = 0; i < N; i++) {

@@ -232,10 +232,6 @@ void proxy_arm(struct proxy *proxy, enum proxy_fault fault, const char *text, in
 
 void proxy_await(struct proxy *proxy)
 {
-	long long until_ms = now_ms() + HARNESS_WAIT_MS;
-
-	while (!proxy->orders->done) {
-		ck_assert_msg(now_ms() < until_ms, "no such command has come by the proxy");
-		poll(NULL, 0, 2);
-	}
+	AWAIT(HARNESS_WAIT_MS, proxy->orders->done, nap_ms(2),
+	      "no such command has come by the proxy");
 }

@@ -127,15 +127,9 @@ void upgrade(void)
 
 void await_waiters(struct client *client, const char *name, unsigned n)
 {
-	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
 	char words[32];
 
 	snprintf(words, sizeof(words), "waiters=%u ", n);
-	for (;;) {
-		say(client, "INFO %s", name);
-		if (strstr(hear(client), words))
-			return;
-		ck_assert_msg(now_ms() < until_ms, "%s never had %s", name, words);
-		poll(NULL, 0, 2);
-	}
+	AWAIT(HARNESS_WAIT_MS, strstr(REPLY_TO(client, "INFO %s", name), words), nap_ms(2),
+	      "%s never had %s", name, words);
 }

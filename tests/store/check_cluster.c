@@ -137,16 +137,14 @@ START_TEST(all_nodes_and_the_map_are_asked_with_a_new_password)
 		}
 		for (int i = 0; i < N_MASTERS; i++) {
 			/* The first is written before it is known that nobody reads it. */
-			while (ASK(STORE_EXTEND, &keys[i], 'a') != STORE_OK)
-				ck_assert_int_lt(bench_now_ms(), end_ms);
+			AWAIT_BY(end_ms, ASK(STORE_EXTEND, &keys[i], 'a') == STORE_OK, nap_ms(0),
+				 "timed out");
 			EXPECT_OK(STORE_RELEASE, &keys[i], 'a');
 			store_key_deinit(&keys[i]);
 		}
 		/* After the loss of a node, the store asks the others for the map. */
-		while (!is_asked_for_map()) {
-			ck_assert_msg(bench_now_ms() < end_ms, "nobody asks for the map");
-			bench_turn_for(&bench, 20);
-		}
+		AWAIT_BY(end_ms, is_asked_for_map(), bench_turn_for(&bench, 20),
+			 "nobody asks for the map");
 		for (int i = 0; i < N_MASTERS; i++)
 			ck_assert_str_eq(redis_server_ask(&nodes[i], "ACL LOG"), "");
 	}
@@ -274,10 +272,8 @@ START_TEST(a_dead_master_costs_only_its_slots_and_its_replica_takes_over)
 		}
 		ck_assert_uint_le(n_late, 3); /* on a busy machine */
 		end_ms = bench_now_ms() + AWAIT_MS;
-		while (bench_do(&bench, STORE_CHECK, &dead, 'a')->op.status != STORE_OK) {
-			ck_assert_int_lt(bench_now_ms(), end_ms);
-			bench_turn_for(&bench, 20);
-		}
+		AWAIT_BY(end_ms, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.status == STORE_OK,
+			 bench_turn_for(&bench, 20), "timed out");
 		ck_assert_uint_gt(bench.n_changed, n_told);
 		/* Nobody has made sure of the one that died. */
 		ck_assert(!bench_do(&bench, STORE_CHECK, &dead, 'a')->op.settled);
@@ -286,10 +282,8 @@ START_TEST(a_dead_master_costs_only_its_slots_and_its_replica_takes_over)
 		redis_server_restart(&nodes[1]);
 		await_word(&nodes[1], "INFO replication", "role:slave", true);
 		end_ms = bench_now_ms() + AWAIT_MS;
-		while (!bench_do(&bench, STORE_CHECK, &dead, 'a')->op.settled) {
-			ck_assert_int_lt(bench_now_ms(), end_ms);
-			bench_turn_for(&bench, 20);
-		}
+		AWAIT_BY(end_ms, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.settled,
+			 bench_turn_for(&bench, 20), "timed out");
 		EXPECT_OK(STORE_RELEASE, &dead, 'a');
 		store_key_deinit(&dead);
 		store_key_deinit(&alive);
@@ -351,8 +345,7 @@ START_TEST(a_master_that_comes_back_is_asked_with_the_new_password)
 		redis_server_ask(&nodes[ON_0], "CLIENT KILL USER locker");
 		await_word(&nodes[ON_0], "INFO replication", "master_link_status:up", true);
 		take_over(ON_0);
-		while (ASK(STORE_EXTEND, &mine, 'a') != STORE_OK)
-			ck_assert_int_lt(bench_now_ms(), end_ms);
+		AWAIT_BY(end_ms, ASK(STORE_EXTEND, &mine, 'a') == STORE_OK, nap_ms(0), "timed out");
 		EXPECT_OK(STORE_RELEASE, &mine, 'a');
 		store_key_deinit(&mine);
 	}

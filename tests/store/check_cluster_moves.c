@@ -79,13 +79,10 @@ static void watch_message(struct store_watch *watch, enum store_message message)
 /* On a busy machine the map of before may first lead back to where the slot was. */
 static void await_listener(struct redis_server *node, const struct store_watch *watch)
 {
-	const int64_t end_ms = bench_now_ms() + AWAIT_MS;
-
-	while (redis_server_ask_integer(node, "PUBLISH %s:free %s", key.stem, "other") != 1 ||
-	       !watch->is_ready) {
-		ck_assert_msg(bench_now_ms() < end_ms, "it does not listen to the new master");
-		bench_turn_for(&bench, 10);
-	}
+	AWAIT(AWAIT_MS,
+	      redis_server_ask_integer(node, "PUBLISH %s:free %s", key.stem, "other") == 1 &&
+		      watch->is_ready,
+	      bench_turn_for(&bench, 10), "it does not listen to the new master");
 }
 
 START_TEST(releases_are_heard_before_and_after_the_slot_moves)

@@ -410,11 +410,8 @@ static void run_seed(void)
 	/* That is longer than the timeouts, for busy machines. */
 	end_ms = bench_now_ms() + 10000;
 	for (int i = 0; i < N_OPEN; i++) {
-		while (is_open[i]) {
-			ck_assert_msg(bench_now_ms() < end_ms, "seed %llu: no answer",
-				      (unsigned long long)seed);
-			turn();
-		}
+		AWAIT_BY(end_ms, !is_open[i], turn(), "seed %llu: no answer",
+			 (unsigned long long)seed);
 	}
 	store_unwatch(bench.store, &watch);
 	for (int i = 0; i < N_OPEN; i += 3) {

@@ -499,10 +499,9 @@ static int64_t await_service_at(int at, char value)
 {
 	const int64_t began_ms = bench_now_ms();
 
-	while (acquire(value) != STORE_OK || redis_server_ask(&servers[at], "GET k")[0] != value) {
-		ck_assert_msg(bench_now_ms() < began_ms + 15000, "no service at %d", at);
-		bench_turn_for(&bench, 10);
-	}
+	AWAIT_BY(began_ms + 15000,
+		 acquire(value) == STORE_OK && redis_server_ask(&servers[at], "GET k")[0] == value,
+		 bench_turn_for(&bench, 10), "no service at %d", at);
 	return bench_now_ms() - began_ms;
 }
 

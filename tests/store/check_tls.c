@@ -556,12 +556,8 @@ static struct redis_server nodes[N_NODES];
 
 static void await_cluster(struct redis_server *node, const char *text)
 {
-	int64_t end_ms = bench_now_ms() + 20000;
-
-	while (!strstr(redis_server_ask(node, "CLUSTER INFO"), text)) {
-		ck_assert_msg(bench_now_ms() < end_ms, "no %s", text);
-		poll(NULL, 0, 20);
-	}
+	AWAIT(20000, strstr(redis_server_ask(node, "CLUSTER INFO"), text), nap_ms(20), "no %s",
+	      text);
 }
 
 /* Two masters with half of the slots each. */

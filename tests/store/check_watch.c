@@ -79,12 +79,8 @@ static void listen_and_await(void)
 /* Turns the loop until the server gives this answer. */
 static void await_answer(struct bench *by, const char *question, const char *answer)
 {
-	const int64_t end_ms = bench_now_ms() + 20000;
-
-	while (strcmp(redis_server_ask(&server, question), answer) != 0) {
-		ck_assert_msg(bench_now_ms() < end_ms, "%s: not %s", question, answer);
-		bench_turn(by, 10);
-	}
+	AWAIT(20000, strcmp(redis_server_ask(&server, question), answer) == 0, bench_turn(by, 10),
+	      "%s: not %s", question, answer);
 }
 
 static const struct answer *ask_wanting(struct bench *by, enum store_verb verb)

@@ -35,13 +35,8 @@ int master_of(const char *name)
 
 void await_word(struct redis_server *node, const char *command, const char *word, bool there)
 {
-	int64_t end_ms = bench_now_ms() + AWAIT_MS;
-
-	while ((strstr(redis_server_ask(node, command), word) != NULL) != there) {
-		ck_assert_msg(bench_now_ms() < end_ms, "%s: no %s: %s", command, word,
-			      redis_server_ask(node, command));
-		poll(NULL, 0, 20);
-	}
+	AWAIT(AWAIT_MS, (strstr(redis_server_ask(node, command), word) != NULL) == there,
+	      nap_ms(20), "%s: no %s: %s", command, word, redis_server_ask(node, command));
 }
 
 static void add_slots(int master)

@@ -110,12 +110,9 @@ void bench_open(struct bench *bench, const char *url, void (*tune)(struct store_
 void bench_log_in(struct bench *bench, const char *url, void (*tune)(struct store_settings *))
 {
 	struct store *other = open_one(bench, url, tune, NULL);
-	int64_t end_ms = bench_now_ms() + AWAIT_MS;
 
-	while (!bench->store->class->take_login(bench->store, other)) {
-		ck_assert_msg(bench_now_ms() < end_ms, "it is not let in");
-		bench_turn(bench, 20);
-	}
+	AWAIT(AWAIT_MS, bench->store->class->take_login(bench->store, other), bench_turn(bench, 20),
+	      "it is not let in");
 	store_free(other);
 }
 
@@ -183,22 +180,13 @@ void bench_turn(struct bench *bench, int64_t wait_ms)
 
 void bench_await(struct bench *bench, const struct answer *answer)
 {
-	int64_t end_ms = bench_now_ms() + AWAIT_MS;
-
-	while (!answer->done) {
-		ck_assert_msg(bench_now_ms() < end_ms, "no answer");
-		bench_turn(bench, 20);
-	}
+	AWAIT(AWAIT_MS, answer->done, bench_turn(bench, 20), "no answer");
 }
 
 void bench_await_count(struct bench *bench, const unsigned *counter, unsigned n)
 {
-	int64_t end_ms = bench_now_ms() + AWAIT_MS;
-
-	while (*counter < n) {
-		ck_assert_msg(bench_now_ms() < end_ms, "it did not come: %u of %u", *counter, n);
-		bench_turn(bench, 20);
-	}
+	AWAIT(AWAIT_MS, *counter >= n, bench_turn(bench, 20), "it did not come: %u of %u", *counter,
+	      n);
 }
 
 void bench_turn_for(struct bench *bench, int64_t ms)

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "store/open.h"
+#include "tests/support/await.h"
 
 /* A command and its answer. */
 struct answer {

@@ -26,14 +26,6 @@
 
 #include "tests/support/test_clock.h"
 
-long long now_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
-}
-
 long long process_cpu_us(pid_t pid)
 {
 	struct timespec used;
@@ -266,13 +258,8 @@ static char process_state(pid_t pid)
 
 void daemon_await_state(struct daemon *daemon, const char *states)
 {
-	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
-
-	while (!strchr(states, process_state(daemon->pid))) {
-		ck_assert_msg(now_ms() < until_ms, "the daemon does not reach the state %s",
-			      states);
-		poll(NULL, 0, 1);
-	}
+	AWAIT(HARNESS_WAIT_MS, strchr(states, process_state(daemon->pid)), nap_ms(1),
+	      "the daemon does not reach the state %s", states);
 }
 
 /* A write to the daemon, or a close, wakes it before that call returns. */

@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "tests/support/await.h"
+
 /* The timeout of everything that a test waits for. It is long, for busy machines. */
 enum { HARNESS_WAIT_MS = 10000 };
 
@@ -73,6 +75,8 @@ void say_bytes(struct client *client, const char *bytes, size_t len);
 ssize_t send_with(int fd, const char *bytes, size_t len, const int *fds, size_t n_fds);
 /* Reads the next line. Return: the line without its LF, valid until the next call */
 const char *hear(struct client *client);
+/* Sends a line, and returns the next one as hear() does. */
+#define REPLY_TO(client, ...) (say(client, __VA_ARGS__), hear(client))
 /* Reads the next line, which has to match this fnmatch(3) pattern. */
 const char *expect(struct client *client, const char *pattern);
 void expect_silence(struct client *client, int ms);
@@ -95,7 +99,6 @@ pid_t sleeper_start(void);
 /* Kills the child with SIGKILL, and waits until it has ended. */
 void sleeper_kill(pid_t pid);
 
-long long now_ms(void);
 /* The processor time that a process has used. */
 long long process_cpu_us(pid_t pid);
 /* The resident memory of a process; -1: there is no such process. */
