@@ -300,7 +300,7 @@ START_TEST(the_spare_connection_comes_later_and_loads_no_scripts)
 		reopen_with_spare();
 		bench_await_count(&bench, &fake.n_accepted, 2);
 		bench_turn_for(&bench, 100);
-		ck_assert_uint_eq(n_loads, N_SCRIPTS);
+		ck_assert_uint_eq(n_loads, N_LOADED_SCRIPTS);
 		ck_assert_uint_eq(bench.store->stats.connects, 2);
 	}
 END_TEST
@@ -868,7 +868,7 @@ START_TEST(an_idle_connection_is_resumed_with_three_commands_unless_the_server_i
 		bench_await_count(&bench, &fake.n_accepted, 2);
 		ck_assert_int_eq(bench_do(&bench, STORE_EXTEND, &key, 'a')->op.status, STORE_OK);
 		ck_assert_uint_eq(bench.n_changed, _i);
-		ck_assert_uint_eq(n_loads, _i ? N_SCRIPTS : 0);
+		ck_assert_uint_eq(n_loads, _i ? N_LOADED_SCRIPTS : 0);
 		if (!_i)
 			ck_assert_uint_eq(fake.n_commands, 3 + 1);
 	}

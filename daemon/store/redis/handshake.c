@@ -30,7 +30,7 @@ enum handshake_step {
 	STEP_EVALSHA,
 	STEP_MULTI,
 	STEP_EXEC,
-	STEP_SCRIPT, /* the first of N_SCRIPTS steps, each a SCRIPT LOAD */
+	STEP_SCRIPT, /* the first of N_LOADED_SCRIPTS steps, each a SCRIPT LOAD */
 };
 
 static const struct {
@@ -71,7 +71,7 @@ static void write_steps(struct handshake *shake, int db, unsigned last_step, str
 void handshake_begin(struct handshake *shake, int db, const struct script_names *loaded,
 		     struct resp *out)
 {
-	const unsigned n_scripts = loaded ? 0 : N_SCRIPTS;
+	const unsigned n_scripts = loaded ? 0 : N_LOADED_SCRIPTS;
 
 	*shake = (struct handshake){
 		.last_step = STEP_SCRIPT + n_scripts - 1,
