@@ -423,10 +423,10 @@ END_TEST
 
 START_TEST(machines_can_read_what_is_printed)
 	{
-		ck_assert_str_eq(
-			output_of("$R info m --json"),
-			"{\"name\":\"m\",\"locked\":false,\"holder\":\"none\",\"waiters\":0,"
-			"\"url\":\"local:\"}");
+		ck_assert_str_eq(output_of("$R info job-unused --json"),
+				 "{\"name\":\"job-unused\",\"locked\":false,\"holder\":\"none\","
+				 "\"waiters\":0,"
+				 "\"url\":\"local:\"}");
 		ck_assert_ptr_nonnull(strstr(output_of("$R run m -- $X info --json m"),
 					     "\"locked\":true,\"holder\":\"here\",\"waiters\":0,"
 					     "\"pid\":"));

@@ -63,10 +63,10 @@ class Log(unittest.TestCase):
             "db start=1700017400000 uid=0 waited=1500 held=2000 result=owner_ended note=migration",
         )
         self.assertEqual(self.redmutex("log").splitlines(), [
-            "START            NAME   USER  WAITED  HELD  RESULT  COMMAND",
-            "Nov 15 03:00:01  build  root  0s      41s   exit 0  make test (~/src/app)",
-            "Nov 15 03:00:42  build  root  38s     2m3s  lost    make<U+001B>[2J (/src)",
-            "Nov 15 03:03:20  db     root  1s      2s    ended   migration",
+            "START            NAME   USER  WAITED  HELD  RESULT           COMMAND",
+            "Nov 15 03:00:01  build  root  0s      41s   exit 0           make test (~/src/app)",
+            "Nov 15 03:00:42  build  root  38s     2m3s  lost (replaced)  make<U+001B>[2J (/src)",
+            "Nov 15 03:03:20  db     root  1s      2s    ended            migration",
         ])
 
     def test_run_records_command_directory_and_how_it_ended(self) -> None:
