@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/grace.h"
 #include "core/grant.h"
 #include "core/host_queue.h"
 #include "core/queue.h"
@@ -187,6 +188,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	if (mutex->subscription)
 		mutex->subscription->stagger.due_us = 0;
 	pending->wait.retry_at_once = false;
+	pending->wait.grace_until_us = 0;
 	pending->wait.attempt = slot;
 	pending->queue.round++;
 	slot_set_state(slot, MUTEX_ACQUIRING);
@@ -587,6 +589,9 @@ static bool can_join_claim(const struct mutex *mutex, const struct lock_request 
 /* Did the request time out because the mutex is locked, and not because the store is slow? */
 static bool is_locked_for(const struct mutex *mutex, const struct lock_request *request)
 {
+	if (grace_has_begun(mutex))
+		return request != queue_first(&mutex->pending->queue) ||
+		       CORE_MISTAKE(grace_outlasts_wait);
 	if (queue_has_denied(&mutex->pending->queue, request))
 		return true;
 	if (request_is_try(request) &&

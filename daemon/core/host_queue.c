@@ -448,6 +448,8 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 		entry->called = true;
 		entry->position = 1;
 		break;
+	case STORE_MESSAGE_FORGOTTEN: /* only for listen.c */
+		break;
 	case STORE_MESSAGE_FIRST:
 		entry->told_first_us = now_us;
 		entry->position = 1;

@@ -25,6 +25,8 @@ core_sources = \
 	daemon/core/mistake.h \
 	daemon/core/mistakes.def \
 	daemon/core/mistakes_outside.def \
+	daemon/core/grace.c \
+	daemon/core/grace.h \
 	daemon/core/grant.c \
 	daemon/core/grant.h \
 	daemon/core/holder.c \
@@ -43,6 +45,8 @@ core_sources = \
 	daemon/core/leave.c \
 	daemon/core/leave.h \
 	daemon/core/ledger.h \
+	daemon/core/listen.c \
+	daemon/core/listen.h \
 	daemon/core/lock_request.h \
 	daemon/core/token.c \
 	daemon/core/token.h \

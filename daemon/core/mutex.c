@@ -11,9 +11,11 @@
 
 #include "core/acquire.h"
 #include "core/cleanup.h"
+#include "core/grace.h"
 #include "core/grant.h"
 #include "core/host_queue.h"
 #include "core/inspect.h"
+#include "core/listen.h"
 #include "core/nest.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
@@ -58,6 +60,7 @@ void mutex_free(struct mutex *mutex)
 		mutex->table->presave->freed(mutex);
 	pending_end(mutex);
 	watch_stop(mutex);
+	listen_stop(mutex);
 	timer_stop(&mutex->table->timers, &mutex->timer);
 	section_note_fence(mutex->section, mutex->fence_seen);
 	while ((slot = TAILQ_FIRST(&mutex->slots)))
@@ -74,7 +77,7 @@ bool mutex_is_idle(const struct mutex *mutex)
 
 	if (!is_temporary || mutex->n_used_slots > 0)
 		return false;
-	if (pending_has_work(mutex->pending) || mutex->subscription)
+	if (pending_has_work(mutex->pending) || mutex->subscription || mutex->listener)
 		return false;
 	return !fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex)) &&
 	       (mutex->table->env.forgets_cooldowns || !mutex_is_cooling_down(mutex));
@@ -113,10 +116,11 @@ static void forget_look(struct mutex *mutex)
 		mutex_pending(mutex)->inspection = NULL;
 }
 
-/* Switches to key_set, and owns it. Drops the subscription and the open LOOK of the old keys. */
+/* Switches to key_set, and owns it. Drops the subscriptions and the open LOOK of the old keys. */
 static void set_keys(struct mutex *mutex, struct key_set *key_set)
 {
 	watch_stop(mutex);
+	listen_stop(mutex);
 	forget_look(mutex);
 	key_set_unref(mutex->key_set);
 	mutex->key_set = key_set;
@@ -289,7 +293,8 @@ static void slot_take_reply(struct slot *slot)
 			slot_note_answer(slot);
 		if (op->status == STORE_OK)
 			slot_note_fence(slot, op->fence.value);
-		mutex_attempt_done(slot);
+		if (!grace_delays(slot))
+			mutex_attempt_done(slot);
 		break;
 	case STORE_LOOK:
 		mutex_slots_looked_at(slot);
@@ -314,6 +319,7 @@ static int64_t slot_due_us(const struct slot *slot)
 	switch (slot->state) {
 	case MUTEX_HELD:
 		due_us = min_us(due_us, slot_reopens_us(slot));
+		due_us = min_us(due_us, listen_start_due_us(slot));
 		return min_us(due_us, slot_renewal_due_us(slot));
 	case MUTEX_LINGERING:
 		/* Linger until blocked_us, since the last holder may use the lock that long. */
@@ -474,6 +480,8 @@ static void take_message(struct mutex *mutex, enum store_message message)
 	case STORE_MESSAGE_TURN:
 		mutex_try_again(mutex);
 		break;
+	case STORE_MESSAGE_FORGOTTEN: /* only for listen.c */
+		break;
 	case STORE_MESSAGE_FIRST:
 		/* Look whether the previous host has taken its turn, and when its lease ends. */
 		mutex_look_within(mutex, host_queue_patience_us(1));
@@ -535,6 +543,8 @@ static int64_t next_due_us(const struct mutex *mutex)
 	int64_t due_us = min_us(watch_due_us(mutex), mutex_onlook_due_us(mutex));
 
 	due_us = min_us(due_us, host_queue_due_us(mutex));
+	if (mutex->listener)
+		due_us = min_us(due_us, listen_grace_due_us(mutex));
 	/* A mutex of a family can be freed when its cooldown ends. */
 	if (mutex->section->family && mutex_is_cooling_down(mutex))
 		due_us = min_us(due_us, mutex->pending->wait.cooldown_until_us);
@@ -586,6 +596,8 @@ static void finish_event(struct mutex *mutex)
 		take_refuse_deadlocked(mutex);
 	if (mutex->pending->queue.n_tries > 0)
 		mutex_refuse_hopeless_tries(mutex);
+	if (grace_has_begun(mutex))
+		grace_update(mutex);
 	/* These calls may have emptied the queue, so check it again. */
 	if (mutex->pending->queue.n > 0)
 		mutex_acquire_next(mutex);
@@ -599,6 +611,8 @@ static void finish_event(struct mutex *mutex)
 	if (mutex->n_locks > 0 && !mutex->fairness.busy_us && !mutex->key_set->store->in_process)
 		mutex->fairness.busy_us = mutex_now_us(mutex);
 	watch_update(mutex);
+	if (mutex->n_locks > 0 || mutex->listener)
+		listen_update(mutex);
 	timer_set(timers, &mutex->timer, next_due_us(mutex));
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		slot_drop_op(slot);

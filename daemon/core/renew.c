@@ -8,6 +8,7 @@
 
 #include "core/grant.h"
 #include "core/host_queue.h"
+#include "core/listen.h"
 #include "core/nest.h"
 #include "core/queue.h"
 #include "core/slot.h"
@@ -518,6 +519,7 @@ static void renewal_failed(struct slot *slot, const struct store_op *op)
 static void lose_key(struct slot *slot, const struct store_op *op)
 {
 	slot->key_is_gone = op->status == STORE_GONE;
+	listen_note_loss(slot);
 	slot_lose(slot, LOST_REPLACED);
 }
 

@@ -33,6 +33,7 @@ struct mutex_settings {
 	/* A request that does not wait is answered within this time. */
 	int64_t command_timeout_ms;
 	bool announce;
+	bool listen_for_loss; /* see listen.h and grace.h */
 	uint32_t max_waiters;
 	/* Minimum time for which others are kept out, from the grant on; 0: none. */
 	int64_t hold_ms;

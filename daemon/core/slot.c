@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/cleanup.h"
+#include "core/grace.h"
 #include "core/host_queue.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
@@ -117,6 +118,7 @@ void mutex_reset_wait(struct mutex *mutex)
 	mutex_set_waiting(mutex, MUTEX_FREE);
 	if (pending->queue.n == 0 && pending->n_onlookers == 0) {
 		pending->wait.retry_at_once = false;
+		pending->wait.holder_seen_us = 0;
 		pending->failure.any = false;
 	}
 }
@@ -320,6 +322,7 @@ void slot_submit(struct slot *slot)
 	}
 	switch (op->verb) {
 	case STORE_ACQUIRE:
+		op->acquire.seeks_listener = op->fence.wanted && grace_applies(slot);
 		key_set_address(slot->key_set, op, 0);
 		if (op->slots.n) {
 			op->slots.limit = mutex_n_slots(slot->mutex);
@@ -457,8 +460,12 @@ void slot_fill_release(struct slot *slot)
 	op->unannounced = !mutex->section->settings.announce;
 	op->shared = slot->claim.shared;
 	strcpy(op->value, slot->claim.value);
-	if (left_us == 0 || CORE_MISTAKE(hold_forgotten))
+	if (left_us == 0 || CORE_MISTAKE(hold_forgotten)) {
+		/* A listener without a counter would make the next holder wait: see grace.h. */
+		if (mutex->listener && grace_applies(slot))
+			op->release.fence = slot->claim.fence;
 		return;
+	}
 	if (!*slot->next)
 		token_make_cooldown(mutex->table->env.entropy, slot->next);
 	op->verb = STORE_COOLDOWN;

@@ -22,6 +22,7 @@ TAILQ_HEAD(holder_list, holder);
 TAILQ_HEAD(walk_list, table_walk);
 LIST_HEAD(cursor_list, table_cursor);
 
+struct loss_listener;
 struct mutex_event;
 
 /* The ACQUIREs that wait for a mutex. The functions are in queue.h. */
@@ -165,6 +166,10 @@ struct wait_state {
 	 */
 	int64_t cooldown_ended_us;
 	int64_t backoff_us; /* the pause after the next refusal by the store */
+	/* The next two members are for grace.c. */
+	int64_t holder_seen_us; /* when the last attempt found another daemon's lock; 0: it did not
+				 */
+	int64_t grace_until_us; /* the open attempt leads to no grant before then; 0: no delay */
 };
 
 /* The local state of this daemon's entry in the queue of hosts, see host_queue.h. */
@@ -238,6 +243,7 @@ struct mutex {
 	const struct pending *pending;
 	struct fairness fairness;
 	struct subscription *subscription; /* owned; NULL: none */
+	struct loss_listener *listener;	   /* owned; NULL: none */
 	/* Part of this struct, so that a mutex with one slot needs no second allocation. */
 	struct slot first_slot;
 	struct slot_list slots;		  /* all slots in use, first_slot included */
@@ -280,10 +286,12 @@ struct table {
 	struct sections *sections;
 	uint32_t configured; /* number of times that the table got a configuration */
 	struct request_list answers;
-	unsigned n_commands; /* store commands that are not answered */
-	unsigned n_checks;   /* how many of these commands are CHECKs */
-	unsigned n_breaks;   /* open BREAKs */
-	unsigned n_nests;    /* locks that have children, or have ended */
+	unsigned n_commands;		   /* store commands that are not answered */
+	unsigned n_checks;		   /* how many of these commands are CHECKs */
+	unsigned n_breaks;		   /* open BREAKs */
+	unsigned n_nests;		   /* locks that have children, or have ended */
+	unsigned n_listeners;		   /* mutexes with a listener */
+	LIST_HEAD(, loss_listener) losses; /* the listeners that wait for the end of a session */
 	struct holder nobody;
 	struct absent *absent; /* owned; uthash */
 	/* After a start, waiters may return until rejoin_until_us: see mutex_is_gathering(). */

@@ -235,10 +235,16 @@ struct store_fence {
 struct store_acquire {
 	bool plain;	  /* try a bare SET NX PX first */
 	unsigned n_slots; /* take this many slots, or none; 0: one. Only if store->in_process */
+	/*
+	 * If the fence counter is missing, look for subscribers of the loss channel. If there is
+	 * one and the answer is OK, publish there. Only for an exclusive lock without slots.
+	 */
+	bool seeks_listener;
 
 	/* The answer. */
-	bool contested;	  /* HELD: daemons may have blocked each other; retry at a random time */
-	unsigned slot_no; /* OK: number of the acquired slot, from 1 on; 0: no slots */
+	bool has_listener; /* seeks_listener has found one */
+	bool contested;	   /* HELD: daemons may have blocked each other; retry at a random time */
+	unsigned slot_no;  /* OK: number of the acquired slot, from 1 on; 0: no slots */
 	uint64_t extra_slots; /* OK: the other slots that were taken; bit 0 is slot 1 */
 	/*
 	 * HELD: store_other() of the value that the key has; 0: not known. With slots, it is set
@@ -250,6 +256,8 @@ struct store_acquire {
 struct store_release {
 	bool thorough; /* no client waits for the answer, so a quorum may wait for all servers */
 	bool quiet;    /* publish nothing, since the value has never kept the mutex locked */
+	bool foreign;  /* another daemon holds the lock, so also publish on the loss channel */
+	int64_t fence; /* with one key: store this fence again if its counter has expired; 0: no */
 };
 
 struct store_extend {
@@ -440,6 +448,7 @@ enum store_message {
 	STORE_MESSAGE_TURN,  /* it is this daemon's turn */
 	STORE_MESSAGE_FIRST, /* this daemon has become the first in the queue */
 	STORE_MESSAGE_GAP,   /* the mutex was released, and is left to programs outside the queue */
+	STORE_MESSAGE_FORGOTTEN, /* on a loss channel: an ACQUIRE found neither key nor counter */
 };
 
 /*
@@ -448,6 +457,12 @@ enum store_message {
  */
 struct store_watch {
 	const struct store_key *key;
+	/*
+	 * Subscribe to the key's loss channel instead, where subscribers don't count as waiters.
+	 * Its messages are FORGOTTEN, and FREE after a BREAK or a foreign RELEASE. The daemon gets
+	 * its own messages, too.
+	 */
+	bool is_for_loss;
 	bool queues; /* also subscribe to this daemon's own channel, for TURN and FIRST */
 	/* The subscription works (again). Earlier messages may be lost, so look at the key. */
 	void (*ready)(struct store_watch *watch);
@@ -555,6 +570,7 @@ struct store {
 	unsigned n_unreleased;
 	/* Set by the core: the usual time until a command is answered; 0: not known yet. */
 	int64_t round_trip_us;
+	int64_t changed_us; /* set by the core: the time of the last STORE_EVENT_CHANGED; 0: none */
 	/* Set by the core: the keys of an in-process store that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
 	struct store_stats stats;
@@ -570,8 +586,11 @@ static inline void store_op_clear(struct store_op *op)
 	op->contenders = op->receivers = -1;
 	op->fence.is_new = false;
 	op->fence.value = 0;
-	op->acquire =
-		(struct store_acquire){.plain = op->acquire.plain, .n_slots = op->acquire.n_slots};
+	op->acquire = (struct store_acquire){
+		.plain = op->acquire.plain,
+		.n_slots = op->acquire.n_slots,
+		.seeks_listener = op->acquire.seeks_listener,
+	};
 	op->extend = (struct store_extend){0};
 	op->look = (struct store_look){0};
 	op->broken = NULL;

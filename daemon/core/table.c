@@ -12,6 +12,7 @@
 #include "core/acquire.h"
 #include "core/backlog.h"
 #include "core/cleanup.h"
+#include "core/listen.h"
 #include "core/nest.h"
 #include "core/queue.h"
 #include "core/slot.h"
@@ -434,6 +435,8 @@ static void release_again(struct timer *timer)
 
 void table_store_event(struct table *table, struct store *store, enum store_event event)
 {
+	if (event == STORE_EVENT_CHANGED)
+		store->changed_us = clock_now_us(table->env.clock);
 	if (event == STORE_EVENT_CHANGED && table->released.n > 0 &&
 	    !CORE_MISTAKE(released_trusted)) {
 		table->release_again = table->released.n;
@@ -563,6 +566,7 @@ bool table_drop_holder(struct table *table, struct holder *holder)
 {
 	assert(holder != &table->nobody);
 	holder->gone = true;
+	listen_forget_session(table, holder);
 	if (!holder->is_ending)
 		release_some(table, holder);
 	return !holder->is_ending;
@@ -708,6 +712,7 @@ void table_abandon(struct table *table)
 		if (mutex->pending->wait.attempt)
 			mutex_pending(mutex)->wait.attempt = NULL;
 		watch_stop(mutex);
+		listen_stop(mutex);
 		timer_stop(&table->timers, &mutex->timer);
 	}
 	while (!TAILQ_EMPTY(&table->ending))

@@ -128,6 +128,7 @@ void task_submit(struct task *task)
 		else
 			task_release_at_once(task);
 	}
+	op->release.foreign = task->foreign;
 	op->release.thorough = task->kind == TASK_CLEANUP && TAILQ_EMPTY(&task->requests);
 	task->mutex->table->n_commands++;
 	task->mutex->table->n_checks += op->verb == STORE_CHECK;

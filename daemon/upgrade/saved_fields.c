@@ -21,6 +21,7 @@ const struct record_row mutex_settings_rows[] = {
 	RECORD_NUMBER(struct mutex_settings, linger_ms, "linger_ms", 0, PROTO_TTL_MAX_MS, 0),
 	RECORD_NUMBER(struct mutex_settings, command_timeout_ms, "command_timeout_ms", 1, INT32_MAX,
 		      1000),
+	RECORD_FLAG(struct mutex_settings, listen_for_loss, "listen_for_loss"),
 	RECORD_FLAG(struct mutex_settings, announce, "announce"),
 	RECORD_NUMBER(struct mutex_settings, max_waiters, "max_waiters", 0, UINT32_MAX, 0),
 	RECORD_NUMBER(struct mutex_settings, hold_ms, "hold_ms", 0, PROTO_TTL_MAX_MS, 0),

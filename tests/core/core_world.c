@@ -14,7 +14,7 @@ struct table *table;
 struct client a, b, c, d, e;
 struct call ra, rb, rc, rd, re, rf, released;
 int64_t world_now_us;
-unsigned world_n_commands;
+unsigned world_n_commands, world_n_listeners;
 
 static TAILQ_HEAD(, store_op) open_ops = TAILQ_HEAD_INITIALIZER(open_ops);
 static struct store_watch *open_watch;
@@ -68,6 +68,10 @@ static void submit(struct store *store, struct store_op *op)
 static void watch(struct store *store, struct store_watch *w)
 {
 	(void)store;
+	if (w->is_for_loss) {
+		world_n_listeners++;
+		return;
+	}
 	ck_assert_ptr_null(open_watch);
 	w->is_ready = false;
 	open_watch = w;
@@ -76,6 +80,10 @@ static void watch(struct store *store, struct store_watch *w)
 static void unwatch(struct store *store, struct store_watch *w)
 {
 	(void)store;
+	if (w->is_for_loss) {
+		world_n_listeners--;
+		return;
+	}
 	ck_assert_ptr_eq(open_watch, w);
 	open_watch = NULL;
 }
@@ -239,6 +247,7 @@ void world_end(void)
 	while (table_deliver(table))
 		;
 	ck_assert_ptr_null(open_watch);
+	ck_assert_uint_eq(world_n_listeners, 0);
 	table_free(table);
 	table = NULL;
 	for (size_t i = 0; i < sizeof(world_charged) / sizeof(*world_charged); i++)

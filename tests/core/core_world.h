@@ -117,6 +117,7 @@ void world_reply_resting(enum store_verb verb, int64_t pttl_ms);
 
 /* The table's subscription to the channel of the key; NULL: none. */
 struct store_watch *world_watch(void);
+extern unsigned world_n_listeners; /* subscriptions to loss channels */
 void world_watch_ready(void);
 void world_message(enum store_message message);
 

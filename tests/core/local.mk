@@ -17,6 +17,7 @@ core_tests = \
 	tests/core/check_host_queue \
 	tests/core/check_leases \
 	tests/core/check_load \
+	tests/core/check_loss \
 	tests/core/check_mutex \
 	tests/core/check_nest \
 	tests/core/check_next_action \
@@ -42,6 +43,7 @@ tests_core_check_regressions_LDADD = $(core_world_libs)
 tests_core_check_host_queue_LDADD = $(core_world_libs)
 tests_core_check_leases_LDADD = $(core_world_libs)
 tests_core_check_load_LDADD = $(core_world_libs)
+tests_core_check_loss_LDADD = $(core_world_libs)
 tests_core_check_mutex_LDADD = $(core_world_libs)
 tests_core_check_nest_LDADD = $(core_world_libs)
 tests_core_check_next_action_LDADD = $(core_world_libs)

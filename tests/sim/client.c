@@ -246,9 +246,11 @@ static void acquire(struct client *client, int mutex)
 	}
 	if (traits->patient ||
 	    chance(world, world->slow_jobs && world->seed % 3 == 0 ? 1000 : 6500))
-		request->request.wait_us = traits->patient || chance(world, 3000)
-						   ? CLOCK_NEVER
-						   : some(world, 20 * traits->hold_us) + 1;
+		request->request.wait_us =
+			traits->patient || chance(world, 3000)
+				? CLOCK_NEVER
+				: some(world, world->slow_jobs ? SECOND_US : 20 * traits->hold_us) +
+					  1;
 	if (traits->short_ttls && chance(world, 3000))
 		request->request.options.ttl_ms =
 			random_of(world, 10 + least_ttl_ms(client, mutex), traits->ttl_ms);
@@ -394,6 +396,7 @@ void client_hang_up(struct client *client)
 	      client->n_requests);
 	client->session_open = false;
 	client->phase = CLIENT_DYING;
+	oracle_hung_up(client);
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
 		if (held->client == client && held->kind == HOLDER_CONNECTION)
 			oracle_end(held);

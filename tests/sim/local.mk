@@ -29,6 +29,7 @@ tests_sim_sim_SOURCES = \
 	tests/sim/nodes.h \
 	tests/sim/oracle.c \
 	tests/sim/oracle.h \
+	tests/sim/oracle_loss.c \
 	tests/sim/oracle_nest.c \
 	tests/sim/oracle_order.c \
 	tests/sim/oracle_requests.c \

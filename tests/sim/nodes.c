@@ -319,7 +319,7 @@ void nodes_init(struct world *world)
 	if (!t->n_nodes)
 		return;
 	/* Programs without a daemon would need a quorum of their own. */
-	t->foreign = t->rude = t->failovers = false;
+	t->foreign = t->rude = t->failovers = t->flushes = false;
 	t->server_faults = !t->faultless && chance(world, 7500);
 	t->data_loss = t->server_faults && chance(world, 5000);
 	t->prompt_loss = t->data_loss && chance(world, 3000);
@@ -426,7 +426,7 @@ void daemon_close_store(struct daemon *daemon)
 		sim_store_crash(daemon->stores[0]);
 	daemon->base = NULL;
 	memset(daemon->stores, 0, sizeof(daemon->stores));
-	for (int i = 0; i < N_KEYS; i++) {
+	for (int i = 0; i < N_CHANNELS; i++) {
 		world->server.keys[i].subscribers &= ~(1u << daemon->index);
 		for (int j = 0; j < world->traits.n_nodes; j++)
 			world->nodes[j].keys[i].subscribers &= ~(1u << daemon->index);

@@ -377,6 +377,7 @@ void oracle_check(struct world *world)
 			continue;
 		oracle_check_waiters(daemon);
 		oracle_check_comparisons(daemon);
+		oracle_check_listening(daemon);
 		oracle_check_budget(daemon);
 		restart_check_dead(daemon);
 	}

@@ -7,6 +7,7 @@
  *
  *	oracle.c		locks as their holders see them, for all checks
  *	oracle_grants.c		what a grant could break
+ *	oracle_loss.c		holders hear of a loss, and get time to stop
  *	oracle_notices.c	EXPIRING and LOST
  *	oracle_requests.c	what is answered, and when
  *	oracle_waits.c		no client waits in vain, and nothing is left at the end
@@ -46,6 +47,10 @@ void oracle_check_exceptions(const struct sim_request *request);
 
 void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);
+void oracle_check_listening(struct daemon *daemon);
+void oracle_loss_reported(const struct sim_lock *held);
+/* Checks that the answer to an ACQUIRE was delayed as long as needed, and no longer. */
+void oracle_check_grace(const struct sim_request *request);
 void oracle_check_waiters(struct daemon *daemon);
 void oracle_check_budget(struct daemon *daemon);
 /* The next daemon must find the present leases of an exclusive lock and its claim. */

@@ -240,6 +240,9 @@ static void check_pauses(const struct sim_lock *held)
 	struct sim_key *key = &world->server.keys[held->key];
 	const int64_t slack_us = 2 * SECOND + 4 * world->traits.timeout_ms * MS;
 
+	/* With long jobs, another slot can be granted before any release allows a pause. */
+	if (world->slow_jobs && oracle_n_slots(world, held->mutex) > 1)
+		return;
 	if (key->passes++ == 0)
 		key->busy_us = world->now_us;
 	/* There is no pause while clients share the mutex. */

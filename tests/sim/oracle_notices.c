@@ -56,6 +56,7 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 			world_fail(world, "d%d: %.6s was not renewed", daemon->index, lock->token);
 		break;
 	case LOST_REPLACED:
+		oracle_loss_reported(held);
 		/* If the store lost the value, a late ACQUIRE may have stored it again. */
 		if (!held->vanished && !held->partly_lost &&
 		    world_stands_as(world, held->at_key, held->value))

@@ -577,6 +577,7 @@ void oracle_answered(struct sim_request *request)
 		return;
 	switch (base->kind) {
 	case REQUEST_ACQUIRE:
+		oracle_check_grace(request);
 		if (base->outcome == OUTCOME_ALREADY_LOCKED)
 			check_refused(request);
 		break;

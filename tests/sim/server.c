@@ -234,7 +234,10 @@ static void count(struct sim_server *server, struct server_call *call)
 		call->fence = clock;
 	if (call->fence < call->floor + 1)
 		call->fence = call->floor + 1;
-	call->fence_is_new = !key->fence;
+	/* So small a counter comes from an INCR of a missing one. */
+	call->fence_is_new = key->fence < (call->seeks_listener ? 1000000000 : 1);
+	call->has_listener = call->seeks_listener && call->fence_is_new &&
+			     server->keys[loss_channel(call->key)].subscribers;
 }
 
 static void set_counter(struct sim_server *server, const struct server_call *call)
@@ -270,6 +273,12 @@ static int64_t publish_free(struct sim_server *server, const struct server_call 
 	if (call->want)
 		server_publish(server, key_base(call->key), STORE_MESSAGE_WANT, call->daemon);
 	return server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
+}
+
+static void publish_loss(struct sim_server *server, const struct server_call *call)
+{
+	server_publish(server, loss_channel(call->key),
+		       call->has_listener ? STORE_MESSAGE_FORGOTTEN : STORE_MESSAGE_FREE, -1);
 }
 
 /* Gives a key that was released to the next host, or publishes that it is free. */
@@ -312,6 +321,8 @@ static void claim(struct sim_server *server, const struct server_call *call, int
 	server->keys[key_base(index)].passes = 0;
 	if (server->node < 0 && !call->shared)
 		oracle_acquired(&server->world->daemons[call->daemon], key_base(index));
+	if (server->node < 0)
+		oracle_claimed(server->world, index);
 	server->keys[index].claimed_us = server->world->now_us;
 	server_set(server, index, value, call->ttl_ms, false);
 }
@@ -774,5 +785,8 @@ void server_execute(struct sim_server *server, struct server_call *call)
 		execute_slots(server, call);
 	else
 		execute_one(server, call);
+	if (call->status == STORE_OK &&
+	    (call->verb == STORE_BREAK || call->foreign || call->has_listener))
+		publish_loss(server, call);
 	hosts_answer(server, call);
 }

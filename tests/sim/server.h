@@ -15,7 +15,7 @@ struct server_call {
 	int64_t submitted_us;
 	char value[TOKEN_SIZE], next[TOKEN_SIZE], announce[16];
 	int64_t ttl_ms, floor, writer_ms;
-	bool fenced, plain, want, quiet, proposed, shared;
+	bool fenced, plain, want, quiet, proposed, shared, foreign, seeks_listener;
 	bool counts_on;		      /* the counter need not be compared with the clock */
 	unsigned n_slots, slot_limit; /* as in struct store_op; 0: there are no slots */
 	uint64_t slots;
@@ -23,7 +23,7 @@ struct server_call {
 
 	/* The answer: */
 	enum store_status status;
-	bool lasting, settled, fence_is_new, writer_waits;
+	bool lasting, settled, fence_is_new, writer_waits, has_listener;
 	struct store_queued queued;
 	uint64_t other;
 	enum store_kind kind;

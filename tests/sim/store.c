@@ -79,7 +79,7 @@ struct sim_store {
 	struct cmd_list unwritten;
 	TAILQ_HEAD(, store_op) open; /* in the order of submission, and so of deadlines */
 	struct conn_list broken_conns;
-	struct sub subs[N_KEYS];
+	struct sub subs[N_CHANNELS];
 	struct event timeout;
 	struct event subs_lost;
 	unsigned run_id;
@@ -140,7 +140,8 @@ static int64_t way(struct sim_server *server, int daemon)
 static void message_arrives(struct world *world, struct event *event)
 {
 	struct message *message = container_of(event, struct message, event);
-	static const char *const words[] = {"free", "want", "enter", "turn", "first", "gap"};
+	static const char *const words[] = {"free",  "want", "enter",	 "turn",
+					    "first", "gap",  "forgotten"};
 	struct daemon *daemon = event->daemon;
 
 	if (daemon->up && daemon->n_born == message->born) {
@@ -149,7 +150,9 @@ static void message_arrives(struct world *world, struct event *event)
 
 		TRACE(world, "d%d: message %s for k%d", daemon->index,
 		      (intptr_t)words[message->message], message->key);
-		oracle_cause(daemon, message->key);
+		oracle_cause(daemon, key_base(message->key));
+		if (message->key >= N_KEYS && !LIST_EMPTY(&sub->watches))
+			oracle_loss_told(daemon, key_base(message->key));
 		for (watch = LIST_FIRST(&sub->watches); watch; watch = next) {
 			next = LIST_NEXT(watch, entry);
 			watch->message(watch, message->message);
@@ -228,6 +231,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 	if (status == STORE_HELD && op->queuing.on && cmd->call.counts_on)
 		op->fence.origin = cmd->fence_origin;
 	op->fence.is_new = cmd->call.fence_is_new;
+	op->acquire.has_listener = cmd->call.has_listener;
 	op->acquire.other = cmd->call.other;
 	op->kind = cmd->call.kind;
 	op->pttl_ms = cmd->call.pttl_ms;
@@ -254,6 +258,8 @@ static void answer(struct cmd *cmd, enum store_status status)
 			cmd->world->now_us;
 	if (op->verb == STORE_ACQUIRE && status == STORE_OK)
 		daemon->attempted_us[key_base(cmd->call.key)] = op->submitted_us;
+	if (op->verb == STORE_ACQUIRE && status_is_answer(status))
+		oracle_note_attempt(daemon, op, cmd->call.key, cmd->conn->run_id);
 	oracle_note_writer(daemon, op, key_base(cmd->call.key));
 	op->done(op);
 }
@@ -608,6 +614,8 @@ static void sim_submit(struct store *base, struct store_op *op)
 	cmd->call.plain = op->acquire.plain;
 	cmd->call.want = op->want;
 	cmd->call.quiet = op->release.quiet;
+	cmd->call.foreign = op->release.foreign;
+	cmd->call.seeks_listener = op->acquire.seeks_listener;
 	cmd->call.shared = op->shared;
 	cmd->call.writer_ms = op->writer_ms;
 	cmd->call.n_slots = op->slots.n;
@@ -672,7 +680,9 @@ static void sub_confirmed(struct world *world, struct event *event)
 	TRACE(world, "d%d: watches k%d", sub->store->daemon->index, sub->key);
 	sub->ready = true;
 	sub->ready_us = world->now_us;
-	oracle_cause(sub->store->daemon, sub->key);
+	oracle_cause(sub->store->daemon, key_base(sub->key));
+	if (sub->key >= N_KEYS)
+		oracle_loss_told(sub->store->daemon, key_base(sub->key));
 	for (watch = LIST_FIRST(&sub->watches); watch; watch = next) {
 		next = LIST_NEXT(watch, entry);
 		if (!watch->is_ready) {
@@ -713,7 +723,8 @@ static void sub_request(struct sub *sub, int64_t in_us)
 static void sim_watch(struct store *base, struct store_watch *watch)
 {
 	struct sim_store *store = container_of(base, struct sim_store, base);
-	struct sub *sub = &store->subs[key_index(watch->key->key)];
+	const int key = key_index(watch->key->key);
+	struct sub *sub = &store->subs[watch->is_for_loss ? loss_channel(key) : key];
 
 	watch->is_ready = false;
 	watch->private = sub;
@@ -748,7 +759,7 @@ static void subs_loss_noticed(struct world *world, struct event *event)
 
 	TRACE(world, "d%d: sees that its watches are lost", store->daemon->index);
 	way_trouble(store->server, store->daemon);
-	for (int i = 0; i < N_KEYS; i++) {
+	for (int i = 0; i < N_CHANNELS; i++) {
 		struct sub *sub = &store->subs[i];
 		struct store_watch *watch;
 
@@ -768,7 +779,7 @@ void sim_store_cut_watches(struct sim_store *store)
 
 	TRACE(world, "the watches of d%d break", store->daemon->index);
 	way_trouble(store->server, store->daemon);
-	for (int i = 0; i < N_KEYS; i++)
+	for (int i = 0; i < N_CHANNELS; i++)
 		store->server->keys[i].subscribers &= ~(1u << store->daemon->index);
 	event_set(world, &store->subs_lost, world->now_us + random_of(world, 0, 20000));
 }
@@ -801,7 +812,7 @@ struct sim_store *sim_store_new(struct daemon *daemon, struct sim_server *server
 	TAILQ_INIT(&store->unwritten);
 	for (int i = 0; i < N_CONNS; i++)
 		conn_new(store, i, random_of(daemon->world, 100, 2000));
-	for (int i = 0; i < N_KEYS; i++) {
+	for (int i = 0; i < N_CHANNELS; i++) {
 		store->subs[i].store = store;
 		store->subs[i].key = i;
 		LIST_INIT(&store->subs[i].watches);
@@ -870,7 +881,7 @@ void sim_store_crash(struct sim_store *store)
 		TAILQ_REMOVE(&store->broken_conns, conn, entry);
 		orphan(conn);
 	}
-	for (int i = 0; i < N_KEYS; i++) {
+	for (int i = 0; i < N_CHANNELS; i++) {
 		assert(LIST_EMPTY(&store->subs[i].watches));
 		event_cancel(world, &store->subs[i].event);
 	}
@@ -1035,6 +1046,41 @@ void server_down(struct sim_server *server)
 	assert(TAILQ_EMPTY(&server->backlog));
 }
 
+/* Without a counter, fences grow only as far as the server's clock allows. */
+static void forget_high_fences(struct sim_server *server)
+{
+	const int64_t clock_fence = server_us(server, server->world->now_us) * FENCE_STEP;
+
+	for (int i = 0; i < N_SLOT_KEYS; i++) {
+		struct sim_key *key = &server->keys[i];
+
+		if (key->fence_high > clock_fence)
+			key->fence_high = key->fence_high_alone = 0;
+		if (key->slots_fence_high > clock_fence)
+			key->slots_fence_high = 0;
+	}
+}
+
+void server_flush(struct sim_server *server)
+{
+	struct world *world = server->world;
+	const bool leases_are_over = server->node >= 0 && !world->traits.prompt_loss;
+
+	TRACE(world, "server%d: forgets all keys", server->node);
+	for (int i = 0; i < N_SLOT_KEYS; i++) {
+		struct sim_key *key = server_key(server, i);
+
+		if (server->node < 0 && i < N_KEYS)
+			oracle_forgetting(world, i);
+		if (key->stands)
+			server_remove(server, i, leases_are_over ? REMOVED_LOST : REMOVED_VANISHED,
+				      world->now_us);
+		nodes_lost_counter(server, i);
+		key->fence = key->writer_until_ms = key->queue.expire_us = 0;
+	}
+	forget_high_fences(server);
+}
+
 void server_up(struct sim_server *server, bool lose)
 {
 	struct world *world = server->world;
@@ -1043,29 +1089,13 @@ void server_up(struct sim_server *server, bool lose)
 	      (intptr_t)(lose ? ", without its data" : ""));
 	server->state = SERVER_UP;
 	server->run_id++;
-	for (int i = 0; i < N_SLOT_KEYS && lose; i++) {
-		struct sim_key *key = server_key(server, i);
-
-		if (key->stands)
-			server_remove(server, i,
-				      server->node >= 0 && !world->traits.prompt_loss
-					      ? REMOVED_LOST
-					      : REMOVED_VANISHED,
-				      world->now_us);
-		nodes_lost_counter(server, i);
-		key->fence = key->writer_until_ms = key->queue.expire_us = 0;
-	}
-	if (lose && chance(world, 5000)) {
+	if (!lose)
+		return;
+	server_flush(server);
+	if (chance(world, 5000)) {
 		/* It comes back on another machine, whose clock is behind. */
 		server->base_us -= random_below(&world->random, 5000000);
-	}
-	for (int i = 0; i < N_SLOT_KEYS && lose; i++) {
-		struct sim_key *key = &server->keys[i];
-
-		if (key->fence_high > server_us(server, world->now_us) * 1024)
-			key->fence_high = key->fence_high_alone = 0;
-		if (key->slots_fence_high > server_us(server, world->now_us) * 1024)
-			key->slots_fence_high = 0;
+		forget_high_fences(server);
 	}
 }
 

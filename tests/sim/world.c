@@ -96,11 +96,14 @@ static void mishap(struct world *world, struct event *event)
 	/* The loss of a fence counter only shows at the next grant, so let servers fail often. */
 	if (traits->n_nodes && traits->data_loss)
 		lot /= 3;
+	if (traits->flushes && world->server.state == SERVER_UP && chance(world, 5000))
+		server_flush(&world->server);
 	event_set(world, event,
-		  world->now_us +
-			  random_below(&world->random, traits->forgetful
-							       ? SECOND
-							       : 40 * traits->hold_us + 100 * MS));
+		  world->now_us + random_below(&world->random,
+					       traits->forgetful ? SECOND
+								 : (world->slow_jobs ? 5 : 40) *
+										   traits->hold_us +
+									   100 * MS));
 	if (lot < 20 && traits->server_faults) {
 		server_suffers(world);
 	} else if (!daemon) {
@@ -210,6 +213,7 @@ static void choose_settings(struct world *world)
 			settings->host_timeout_ms = traits->host_timeout_ms;
 			settings->renew = renew;
 			settings->fence = fence;
+			settings->listen_for_loss = !(traits->outsiders & 1u << d);
 			settings->handoff = (mixed ? chance(world, 5000) : local) ? HANDOFF_LOCAL
 										  : HANDOFF_STORE;
 			settings->handoff_limit = limit;
@@ -296,6 +300,7 @@ static void slow_down(struct world *world)
 	t->hold_us = PICK(world, SECOND, 3 * SECOND);
 	t->think_us = PICK(world, 20 * MS, SECOND);
 	t->ttl_ms = max_us(t->ttl_ms, 1000);
+	t->flushes = !t->faultless && chance(world, 5000);
 }
 
 static void world_init(struct world *world, uint64_t seed, uint64_t steps, int nodes)

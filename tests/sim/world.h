@@ -36,6 +36,7 @@ enum {
 	MAX_SLOTS = 3,
 	/* The keys of all slots; those of the first slots come first. */
 	N_SLOT_KEYS = N_KEYS * MAX_SLOTS,
+	N_CHANNELS = 2 * N_KEYS, /* see loss_channel() */
 	N_CONNS = 2,
 	MAX_NODES = 5,
 	MAX_USERS = 4,
@@ -137,7 +138,8 @@ struct sim_lock {
 	int64_t changed_us;	    /* true time of the last change of end_us or notice_us */
 	/* True time of the last command that compares the lock with the store. */
 	int64_t compared_us;
-	int64_t granted_us; /* true time */
+	int64_t granted_us;   /* true time */
+	int64_t loss_told_us; /* since when its daemon has reason to compare it; 0: it has none */
 	TAILQ_ENTRY(sim_lock) key_entry;
 	TAILQ_ENTRY(sim_lock) daemon_entry;
 };
@@ -165,6 +167,17 @@ struct sim_queue {
 	int64_t gap_us; /* when the next gap is due; negative: when the open one ends; 0: none */
 	int64_t expire_us;
 	struct sim_host turn; /* at a quorum: whose turn it is, until since_us */
+};
+
+/* What the oracle knows of the last time that a single server lost a key and its counter. */
+struct sim_forgotten {
+	int64_t at_us; /* 0: it never has */
+	/* The holder, if its daemon listened and its session is still open; otherwise NULL. */
+	const struct client *client;
+	char token[TOKEN_SIZE];
+	int64_t reported_us; /* when that holder got LOST; 0: not yet */
+	int64_t claimed_us;  /* of the first claim since; 0: none yet */
+	bool was_in_use;     /* the holder may have been at work when that claim was made */
 };
 
 /*
@@ -202,6 +215,7 @@ struct sim_key {
 	int64_t last_deferred_us; /* when a free key was last kept for other hosts, or for a gap */
 	int64_t last_gap_us;	  /* when a gap last began */
 	int64_t last_vanished_us;
+	struct sim_forgotten forgotten;
 	int64_t short_us; /* when a ttl shorter than traits.ttl_ms was last set */
 	/* The highest fence so far, or since the server's clock was last set back. */
 	int64_t fence_high;
@@ -289,6 +303,8 @@ struct sim_request {
 	bool wrong;	    /* RELEASE, EXTEND: the token was made up */
 	bool moved;	    /* the mutex is not yet where the last reload wants it */
 	bool outdated;	    /* when it came, its daemon believed in a lock that was over */
+	unsigned denied_run_id; /* of the server that last had a lock and a counter; 0: none */
+	int64_t claimed_us;	/* when an ACQUIRE first succeeded while it waited; 0: none has */
 	bool owned_by_process;
 	bool main; /* the ACQUIRE that the client waits for */
 	/* For oracle_order.c: when it came, when its place was taken (0: unknown), and so on. */
@@ -440,6 +456,7 @@ struct traits {
 	int64_t think_us, hold_us;
 	bool prompt_loss; /* nodes that lost their data come back before all leases are over */
 	bool forgetful;	  /* nodes often lose their data, and clients rarely acquire */
+	bool flushes;	  /* the server loses its data, but keeps its connections */
 	bool upgrades;
 	bool resumes;	/* clients have proofs, and stops may be restarts */
 	bool failovers; /* a new master lacks the last second */
@@ -548,6 +565,12 @@ static inline unsigned key_slot(int key)
 	return (unsigned)(key / N_KEYS) + 1;
 }
 
+/* The loss channel of a key. Its subscribers are noted at the key of the second slot. */
+static inline int loss_channel(int key)
+{
+	return slot_key(key_base(key), 2);
+}
+
 void server_init(struct world *world, struct sim_server *server, int node);
 void server_deinit(struct sim_server *server);
 int64_t server_us(const struct sim_server *server, int64_t true_us);
@@ -571,6 +594,7 @@ enum remove_cause {
 	REMOVED_LOST
 };
 void server_remove(struct sim_server *server, int key, enum remove_cause cause, int64_t at_us);
+void server_flush(struct sim_server *server);
 void server_down(struct sim_server *server);
 void server_up(struct sim_server *server, bool lose);
 /* Another server takes over, which lacks the removals of the last second before server_down(). */
@@ -673,5 +697,17 @@ void oracle_note_writer(struct daemon *daemon, const struct store_op *op, int ke
 /* The server gives this daemon a new claim. */
 void oracle_acquired(struct daemon *daemon, int key);
 void oracle_cause(struct daemon *daemon, int key);
+
+/* ------------------------------------------------------------------ oracle_loss.c */
+/* The daemon has got a message on the key's loss channel, or has just subscribed to it. */
+void oracle_loss_told(struct daemon *daemon, int key);
+/* The single server is about to lose this key with its counter. */
+void oracle_forgetting(struct world *world, int index);
+/* The single server stores a new claim. */
+void oracle_claimed(struct world *world, int index);
+/* The daemon gets the answer to an ACQUIRE, from the server process with this run_id. */
+void oracle_note_attempt(struct daemon *daemon, const struct store_op *op, int key,
+			 unsigned run_id);
+void oracle_hung_up(const struct client *client);
 
 #endif

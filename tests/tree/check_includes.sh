@@ -95,7 +95,7 @@ order_of()
 		# the state of mutexes
 		echo state
 		# waiters, and commands that run beside the slots
-		echo order placeholder queue take task cleanup host_queue
+		echo order placeholder queue take task cleanup host_queue listen grace
 		# a claim of this daemon, and the command that changes it
 		echo slot
 		# its holder, and the next one

@@ -237,6 +237,8 @@ static const struct record_row wait_rows[] = {
 	RECORD_NUMBER(struct wait_state, n_contested, "n_contested", 0, UINT16_MAX, 0),
 	TIME(struct wait_state, cooldown_until_us, "rest_until_us"),
 	TIME(struct wait_state, cooldown_ended_us, "rested_us"),
+	TIME(struct wait_state, grace_until_us, "grace_until_us"),
+	/* No row: holder_seen_us. The next attempt finds the holder again. */
 	/* No row: state, attempt. They follow from the states of the mutex and its slots. */
 	/* No row: backoff_us. The new process starts with the shortest pause. */
 	RECORD_ROWS_END,
@@ -273,7 +275,7 @@ const struct record_row mutex_rows[] = {
 	/* No row: n_used_slots, n_locks, n_jobs, shared_locks. Loading the slots sets them. */
 	/*
 	 * No row: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,
-	 * configured, timer. The new process sets these members anew.
+	 * listener, configured, timer. The new process sets these members anew.
 	 */
 	RECORD_ROWS_END,
 };

@@ -99,6 +99,7 @@ void quorum_watch(struct store *store, struct store_watch *watch)
 		ear->channel = channel;
 		ear->heard_us = CLOCK_NEVER;
 		ear->watch.key = watch->key;
+		ear->watch.is_for_loss = watch->is_for_loss;
 		ear->watch.queues = watch->queues;
 		ear->watch.ready = ear_ready;
 		ear->watch.message = ear_message;

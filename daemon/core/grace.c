@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+/* Delays the grant of a lock that the store has forgotten. */
+#include "config.h"
+
+#include "core/grace.h"
+
+#include "core/listen.h"
+#include "core/queue.h"
+
+/* May the previous holder of the key that this ACQUIRE has taken still be at work? */
+static bool was_forgotten(const struct mutex *mutex, const struct store_op *op)
+{
+	const int64_t seen_us = mutex->pending->wait.holder_seen_us;
+
+	if (!op->fence.is_new)
+		return false;
+	if (op->acquire.has_listener || CORE_MISTAKE(grace_for_first_use))
+		return true;
+	/* A restart of the store ends all subscriptions, so rely on what this daemon knows. */
+	if (CORE_MISTAKE(grace_not_after_restart))
+		return false;
+	return listen_grace_due_us(mutex) != CLOCK_NEVER ||
+	       (seen_us && seen_us <= mutex->key_set->store->changed_us);
+}
+
+static bool can_first_wait(const struct mutex *mutex)
+{
+	const struct lock_request *first = queue_first(&mutex->pending->queue);
+
+	return first && !request_is_try(first);
+}
+
+bool grace_delays(struct slot *slot)
+{
+	struct mutex *mutex = slot->mutex;
+	const struct store_op *op = slot->main.op;
+	struct wait_state *wait = &mutex_pending(mutex)->wait;
+	const int64_t now_us = mutex_now_us(mutex), ttl_us = op->ttl_ms * MS_US;
+
+	if (op->status == STORE_HELD) {
+		/* A counter or a listener shows that the holder has a daemon, which will stop it.
+		 */
+		const bool has_daemon = !op->fence.is_new || op->acquire.has_listener;
+
+		wait->holder_seen_us = op->kind == STORE_KIND_LOCK && has_daemon ? now_us : 0;
+	}
+	if (op->status != STORE_OK)
+		return false;
+	if (!wait->grace_until_us && op->acquire.seeks_listener && was_forgotten(mutex, op))
+		wait->grace_until_us = now_us + (CORE_MISTAKE(grace_too_long) ? 2 : 1) * GRACE_US;
+	wait->holder_seen_us = 0;
+	if (now_us >= wait->grace_until_us || !can_first_wait(mutex) || CORE_MISTAKE(grace_skipped))
+		return false;
+	slot->claim.lease = lease_answered(slot->main.sent_us, now_us, ttl_us);
+	slot->main.repeated = true;
+	/* Earlier repeats keep a key with a short lease from expiring. */
+	slot->main.retry_us = min_us(wait->grace_until_us, now_us + ttl_us / 2);
+	return true;
+}
+
+void grace_update(struct mutex *mutex)
+{
+	struct wait_state *wait = &mutex_pending(mutex)->wait;
+	const int64_t now_us = mutex_now_us(mutex);
+
+	if (now_us >= wait->grace_until_us)
+		return;
+	if (can_first_wait(mutex)) {
+		mutex_refuse_all_tries(mutex, true);
+		return;
+	}
+	wait->grace_until_us = now_us;
+	if (!wait->attempt->main.busy)
+		wait->attempt->main.retry_us = now_us;
+}

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: MIT */
+/* Listens for the loss of held locks. */
+#include "config.h"
+
+#include "core/listen.h"
+
+#include <stdlib.h>
+
+#include "util/alloc.h"
+
+/* Shorter locks are not worth a subscription. */
+#define LISTEN_AFTER_US SECOND_US
+
+static void compare(struct store_watch *watch)
+{
+	struct mutex *mutex = container_of(watch, struct loss_listener, watch)->mutex;
+
+	mutex_report(mutex, (struct mutex_event){.kind = EVENT_STORE_CHANGED});
+}
+
+static void ready(struct store_watch *watch)
+{
+	/* The message may have come before the subscription. */
+	if (!CORE_MISTAKE(listen_gap_unchecked))
+		compare(watch);
+}
+
+static void heard(struct store_watch *watch, enum store_message message)
+{
+	container_of(watch, struct loss_listener, watch)->is_forgotten =
+		message == STORE_MESSAGE_FORGOTTEN;
+	if (!CORE_MISTAKE(listen_message_ignored))
+		compare(watch);
+}
+
+static void listen_start(struct mutex *mutex)
+{
+	struct loss_listener *listener = xcalloc(1, sizeof(*listener));
+
+	listener->mutex = mutex;
+	listener->watch = (struct store_watch){
+		.key = &mutex->key_set->keys[0],
+		.is_for_loss = true,
+		.ready = ready,
+		.message = heard,
+	};
+	mutex->listener = listener;
+	mutex->table->n_listeners++;
+	store_watch(mutex->key_set->store, &listener->watch);
+}
+
+static void forget_loss(struct loss_listener *listener)
+{
+	if (listener->session)
+		LIST_REMOVE(listener, entry);
+	listener->session = NULL;
+	listener->grace_until_us = 0;
+}
+
+void listen_stop(struct mutex *mutex)
+{
+	struct loss_listener *listener = mutex->listener;
+
+	if (!listener)
+		return;
+	mutex->listener = NULL;
+	mutex->table->n_listeners--;
+	forget_loss(listener);
+	store_unwatch(mutex->key_set->store, &listener->watch);
+	free(listener);
+}
+
+/* From when on the slot needs a listener; or CLOCK_NEVER. */
+static int64_t needed_from_us(const struct slot *slot)
+{
+	if (slot->n_renewed == 0 || slot->key_set->store->in_process ||
+	    !slot->mutex->section->settings.listen_for_loss)
+		return CLOCK_NEVER;
+	return TAILQ_FIRST(&slot->locks)->granted_us + LISTEN_AFTER_US;
+}
+
+int64_t listen_start_due_us(const struct slot *slot)
+{
+	const struct mutex *mutex = slot->mutex;
+
+	if (mutex->listener || mutex->table->n_listeners >= LISTENERS_MAX ||
+	    CORE_MISTAKE(listen_starts_late))
+		return CLOCK_NEVER;
+	return needed_from_us(slot);
+}
+
+int64_t listen_grace_due_us(const struct mutex *mutex)
+{
+	const struct loss_listener *listener = mutex->listener;
+
+	return listener && listener->grace_until_us > mutex_now_us(mutex) ? listener->grace_until_us
+									  : CLOCK_NEVER;
+}
+
+static bool is_needed(const struct mutex *mutex)
+{
+	const struct slot *slot;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry)
+		if (needed_from_us(slot) <= mutex_now_us(mutex))
+			return true;
+	return listen_grace_due_us(mutex) != CLOCK_NEVER;
+}
+
+void listen_update(struct mutex *mutex)
+{
+	if (!is_needed(mutex))
+		listen_stop(mutex);
+	else if (!mutex->listener && mutex->table->n_listeners < LISTENERS_MAX)
+		listen_start(mutex);
+}
+
+void listen_note_loss(struct slot *slot)
+{
+	struct mutex *mutex = slot->mutex;
+	struct loss_listener *listener = mutex->listener;
+
+	if (!listener || CORE_MISTAKE(listen_ends_with_loss))
+		return;
+	/* The next daemon has taken the key by now, but that is not why the lock was lost. */
+	slot->key_is_gone |= listener->is_forgotten;
+	forget_loss(listener);
+	listener->grace_until_us = mutex_now_us(mutex) + GRACE_US;
+	listener->session = mutex->n_locks == 1 ? TAILQ_FIRST(&slot->locks)->acquirer : NULL;
+	if (listener->session)
+		LIST_INSERT_HEAD(&mutex->table->losses, listener, entry);
+}
+
+void listen_forget_session(struct table *table, const struct holder *session)
+{
+	struct loss_listener *listener, *next;
+
+	for (listener = LIST_FIRST(&table->losses); listener; listener = next) {
+		next = LIST_NEXT(listener, entry);
+		if (listener->session != session)
+			continue;
+		forget_loss(listener);
+		mutex_report(listener->mutex, (struct mutex_event){.kind = EVENT_CHANGED});
+	}
+}

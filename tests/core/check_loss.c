@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: MIT */
+/* Holders that listen for a loss, the grace period after one, and detached locks. */
+#include "config.h"
+
+#include "core/listen.h"
+#include "core_upgrade.h"
+#include "tests/support/suite.h"
+
+static void begin(void)
+{
+	upgrade_begin();
+	world_settings.listen_for_loss = world_settings.renew = true;
+	world_reload("key");
+}
+
+static void hold_and_listen(void)
+{
+	upgrade_hold(0);
+	world_pass_ms(1000);
+	ck_assert_uint_eq(world_n_listeners, 1);
+}
+
+static void lose(void)
+{
+	struct store_watch *watch = &world_mutex()->listener->watch;
+
+	watch->message(watch, STORE_MESSAGE_FREE);
+	world_pass_ms(0);
+	world_reply(STORE_CHECK, STORE_GONE);
+	ck_assert_uint_eq(client_of(0)->n_lost, 1);
+}
+
+/* The store answers an ACQUIRE, and has no fence counter. */
+static void answer_without_counter(enum store_status status, bool has_listener)
+{
+	struct store_op *op = world_expect(STORE_ACQUIRE);
+
+	op->fence.value = 8;
+	op->fence.is_new = true;
+	op->acquire.has_listener = has_listener;
+	world_answer(op, status);
+}
+
+static void expect_grant_after_ms(int64_t ms)
+{
+	world_pass_ms(ms - 1);
+	ck_assert(!call_of(1)->done);
+	ck_assert_uint_eq(world_n_open(), 0);
+	world_pass_ms(1);
+	world_answer_ok(STORE_ACQUIRE, 9);
+	expect_done(1, OUTCOME_OK);
+}
+
+/* ------------------------------------------------------------------ listening */
+START_TEST(a_lock_shorter_than_a_second_costs_nothing_more)
+	{
+		upgrade_hold(0);
+		world_pass_ms(999);
+		ck_assert_uint_eq(world_n_listeners, 0);
+		world_release(call_of(1), call_of(0)->token);
+		ck_assert_int_eq(world_expect(STORE_RELEASE)->release.fence, 0);
+		world_reply(STORE_RELEASE, STORE_OK);
+		ck_assert_uint_eq(world_n_commands, 2);
+	}
+END_TEST
+
+START_TEST(nobody_listens_without_the_setting_or_renewal_or_a_server)
+	{
+		world_settings.listen_for_loss = _i != 0;
+		world_settings.renew = _i != 1;
+		world_store.in_process = _i == 2;
+		world_reload("key");
+		upgrade_hold(0);
+		world_pass_ms(2000);
+		ck_assert_uint_eq(world_n_listeners, 0);
+	}
+END_TEST
+
+START_TEST(a_listener_stays_for_two_seconds_after_a_loss_unless_its_client_ends)
+	{
+		hold_and_listen();
+		lose();
+		world_pass_ms(1999);
+		table_drop_holder(table, &client_of(1)->holder);
+		ck_assert_uint_eq(world_n_listeners, 1);
+		if (_i)
+			table_drop_holder(table, &client_of(0)->holder);
+		else
+			world_pass_ms(1);
+		ck_assert_uint_eq(world_n_listeners, 0);
+	}
+END_TEST
+
+/* ------------------------------------------------------------------ the grace period */
+START_TEST(the_first_use_of_a_store_is_not_delayed)
+	{
+		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		answer_without_counter(STORE_OK, false);
+		expect_done(1, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(a_forgotten_lock_is_granted_after_two_seconds_with_its_whole_lease)
+	{
+		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+		answer_without_counter(STORE_OK, true);
+		world_acquire(call_of(2), client_of(2), 0);
+		expect_done(2, OUTCOME_ALREADY_LOCKED);
+		expect_grant_after_ms(2000);
+		ck_assert_int_eq(mutex_lock(world_mutex())->lease.from_us, world_now_us);
+	}
+END_TEST
+
+START_TEST(a_second_flush_does_not_prolong_the_period)
+	{
+		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+		answer_without_counter(STORE_OK, true);
+		world_pass_ms(2000);
+		answer_without_counter(STORE_OK, true);
+		expect_done(1, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(a_request_waits_only_as_long_as_it_can)
+	{
+		world_acquire(call_of(1), client_of(1), _i ? 500 : 0);
+		answer_without_counter(STORE_OK, true);
+		if (_i)
+			expect_grant_after_ms(500);
+		expect_done(1, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(the_key_is_released_if_the_waiter_leaves)
+	{
+		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+		answer_without_counter(STORE_OK, true);
+		request_cancel(&call_of(1)->request);
+		world_pass_ms(0);
+		world_reply(STORE_RELEASE, STORE_OK);
+	}
+END_TEST
+
+START_TEST(the_period_outlasts_an_upgrade)
+	{
+		const int64_t end_us = world_now_us + GRACE_US;
+
+		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+		answer_without_counter(STORE_OK, true);
+		upgrade();
+		for (; !call_of(1)->done; world_pass_ms(1))
+			if (world_n_open() > 0)
+				world_answer_ok(STORE_ACQUIRE, 9);
+		ck_assert_int_eq(mutex_lock(world_mutex())->granted_us, end_us);
+	}
+END_TEST
+
+/* Before the restart, the waiter sees 0: a counter, 1: only a listener, 2: neither. */
+START_TEST(after_a_restart_a_waiter_allows_for_a_holder_with_a_daemon)
+	{
+		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+		if (_i == 0)
+			world_reply(STORE_ACQUIRE, STORE_HELD);
+		else
+			answer_without_counter(STORE_HELD, _i == 1);
+		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		world_watch_ready();
+		answer_without_counter(STORE_OK, false);
+		if (_i < 2)
+			expect_grant_after_ms(2000);
+		expect_done(1, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(a_local_holder_gets_its_time_without_a_subscription)
+	{
+		hold_and_listen();
+		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+		lose();
+		answer_without_counter(STORE_OK, false);
+		expect_grant_after_ms(2000);
+	}
+END_TEST
+
+/* ------------------------------------------------------------------ detached locks */
+static void hold_detached(void)
+{
+	call_of(0)->request = (struct lock_request){.owner = table_nobody(table)};
+	world_request(call_of(0), REQUEST_ACQUIRE);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	world_pass_ms(1);
+}
+
+static const enum store_status statuses[] = {STORE_GONE, STORE_OK, STORE_REFUSED};
+
+START_TEST(a_try_gets_a_detached_lock_only_if_the_store_says_that_it_is_gone)
+	{
+		hold_detached();
+		world_acquire(call_of(1), client_of(1), 0);
+		world_pass_ms(0);
+		world_reply(STORE_CHECK, statuses[_i]);
+		if (statuses[_i] == STORE_GONE)
+			world_answer_ok(STORE_ACQUIRE, 8);
+		expect_done(1, statuses[_i] == STORE_GONE ? OUTCOME_OK : OUTCOME_ALREADY_LOCKED);
+		ck_assert_ptr_null(world_watch());
+	}
+END_TEST
+
+START_TEST(a_detached_lock_exists_unless_the_store_says_that_it_is_gone)
+	{
+		hold_detached();
+		world_request(call_of(1), REQUEST_EXISTS);
+		world_reply(STORE_LOOK, _i ? STORE_REFUSED : STORE_GONE);
+		expect_done(1, OUTCOME_OK);
+		ck_assert_int_eq(call_of(1)->request.locked, _i);
+	}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("core/loss");
+	TCase *tc = tcase_create("loss");
+
+	tcase_add_checked_fixture(tc, begin, upgrade_end);
+	tcase_add_test(tc, a_lock_shorter_than_a_second_costs_nothing_more);
+	tcase_add_loop_test(tc, nobody_listens_without_the_setting_or_renewal_or_a_server, 0, 3);
+	tcase_add_loop_test(
+		tc, a_listener_stays_for_two_seconds_after_a_loss_unless_its_client_ends, 0, 2);
+	tcase_add_test(tc, the_first_use_of_a_store_is_not_delayed);
+	tcase_add_test(tc, a_forgotten_lock_is_granted_after_two_seconds_with_its_whole_lease);
+	tcase_add_test(tc, a_second_flush_does_not_prolong_the_period);
+	tcase_add_loop_test(tc, a_request_waits_only_as_long_as_it_can, 0, 2);
+	tcase_add_test(tc, the_key_is_released_if_the_waiter_leaves);
+	tcase_add_test(tc, the_period_outlasts_an_upgrade);
+	tcase_add_loop_test(tc, after_a_restart_a_waiter_allows_for_a_holder_with_a_daemon, 0, 3);
+	tcase_add_test(tc, a_local_holder_gets_its_time_without_a_subscription);
+	tcase_add_loop_test(tc, a_try_gets_a_detached_lock_only_if_the_store_says_that_it_is_gone,
+			    0, 3);
+	tcase_add_loop_test(tc, a_detached_lock_exists_unless_the_store_says_that_it_is_gone, 0, 2);
+	suite_add_tcase(suite, tc);
+	return suite_run(suite);
+}

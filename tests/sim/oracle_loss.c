@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: MIT */
+/* Holders hear of a loss at once, and get time to stop after a single server has forgotten them. */
+#include "config.h"
+
+#include "oracle.h"
+
+#include <string.h>
+
+#include "nodes.h"
+
+#define OLD_US (1200 * MS) /* a renewed lock of this age is listened for */
+#define GRACE_MIN_US (1950 * MS)
+#define GRACE_MAX_US (2200 * MS)
+#define AT_ONCE_US (100 * MS)
+
+static bool is_subscribed(const struct daemon *daemon, int key)
+{
+	return daemon->world->server.keys[loss_channel(key)].subscribers & 1u << daemon->index;
+}
+
+static bool has_client(const struct sim_lock *held)
+{
+	return held->live && held->lock && held->client && held->client->session_open;
+}
+
+/* ------------------------------------------------------------------ listening */
+void oracle_loss_told(struct daemon *daemon, int key)
+{
+	struct sim_lock *held;
+
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
+		if (held->key == key && held->vanished && !held->loss_told_us &&
+		    !world_stands_anywhere(daemon->world, held->at_key, held->value))
+			held->loss_told_us = daemon->world->now_us;
+}
+
+void oracle_check_listening(struct daemon *daemon)
+{
+	struct world *world = daemon->world;
+	const struct sim_lock *held;
+
+	if (world->traits.n_nodes || daemon->reloads || !oracle_is_clear(daemon, OLD_US))
+		return;
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
+		if (!has_client(held) || !held->renew ||
+		    !daemon->settings[held->mutex].listen_for_loss)
+			continue;
+		if (world->now_us - held->granted_us > OLD_US && !is_subscribed(daemon, held->key))
+			world_fail(world, "d%d does not listen for the loss of %.6s", daemon->index,
+				   held->token);
+		if (held->loss_told_us > daemon->trouble_us &&
+		    world->now_us - held->loss_told_us > AT_ONCE_US)
+			world_fail(world, "d%d could know that %.6s is lost", daemon->index,
+				   held->token);
+	}
+}
+
+/* ------------------------------------------------------------------ the grace period */
+void oracle_forgetting(struct world *world, int index)
+{
+	struct sim_key *key = &world->server.keys[index];
+	const struct sim_lock *held;
+
+	key->forgotten = (struct sim_forgotten){.at_us = world->now_us};
+	/* No message tells the hosts in a flushed queue. They enter again with their next look. */
+	if (world->traits.flushes && key->queue.n > 0)
+		key->last_vanished_us = world->now_us;
+	TAILQ_FOREACH (held, &key->locks, key_entry)
+		if (has_client(held) && oracle_relies_on(held) && held->renew && !held->shared &&
+		    world->now_us - held->granted_us > OLD_US &&
+		    is_subscribed(held->daemon, index)) {
+			key->forgotten.client = held->client;
+			strcpy(key->forgotten.token, held->token);
+		}
+}
+
+void oracle_loss_reported(const struct sim_lock *held)
+{
+	struct world *world = held->daemon->world;
+	struct sim_forgotten *forgotten = &world->server.keys[held->key].forgotten;
+
+	if (strcmp(forgotten->token, held->token) == 0)
+		forgotten->reported_us = world->now_us;
+}
+
+void oracle_hung_up(const struct client *client)
+{
+	struct sim_key *keys = client->daemon->world->server.keys;
+
+	for (int i = 0; i < N_KEYS; i++)
+		if (keys[i].forgotten.client == client)
+			keys[i].forgotten.client = NULL;
+}
+
+/* May the holder of the forgotten lock still work, while its daemon has a subscription to show? */
+static bool is_holder_at_work(struct world *world, const struct sim_forgotten *forgotten)
+{
+	const struct sim_lock *held = oracle_find(world, forgotten->token);
+
+	if (!forgotten->client ||
+	    !oracle_is_clear(forgotten->client->daemon, world->now_us - forgotten->at_us))
+		return false;
+	return (held && has_client(held)) || world->now_us < forgotten->reported_us + GRACE_MIN_US;
+}
+
+void oracle_claimed(struct world *world, int index)
+{
+	struct sim_forgotten *forgotten = &world->server.keys[index].forgotten;
+
+	if (!forgotten->at_us || forgotten->claimed_us)
+		return;
+	forgotten->claimed_us = world->now_us;
+	forgotten->was_in_use = is_holder_at_work(world, forgotten);
+}
+
+void oracle_note_attempt(struct daemon *daemon, const struct store_op *op, int key, unsigned run_id)
+{
+	struct sim_request *request;
+
+	TAILQ_FOREACH (request, &daemon->requests, entry) {
+		if (request->key != key || request->request.state != REQUEST_WAITING)
+			continue;
+		if (op->status == STORE_HELD && !op->acquire.plain)
+			request->denied_run_id =
+				op->kind == STORE_KIND_LOCK && !op->fence.is_new ? run_id : 0;
+		else if (op->status == STORE_OK && !request->claimed_us)
+			request->claimed_us = daemon->world->now_us;
+	}
+}
+
+/* Is it an exclusive ACQUIRE, which was first at its daemon, and got the key without trouble? */
+static bool is_plain_claim(const struct sim_request *request)
+{
+	struct daemon *daemon = request->daemon;
+	struct world *world = daemon->world;
+	const struct sim_key *key = &world->server.keys[request->key];
+
+	if (world->traits.n_nodes || world->traits.reloads || world->traits.order != ORDER_PLAIN ||
+	    oracle_n_slots(world, request->mutex) > 1)
+		return false;
+	return !request->request.options.shared && !request->queued_behind && !request->since_us &&
+	       request->claimed_us >= key->claimed_us && key->claimed_us >= request->arrived_us &&
+	       key->last_vanished_us < key->claimed_us &&
+	       key->last_held_us <=
+		       key->claimed_us + (key->forgotten.was_in_use ? GRACE_MAX_US : 0) &&
+	       max_us(daemon->trouble_us, daemon->resumed_us) < key->claimed_us;
+}
+
+static bool needs_grace(const struct sim_request *request)
+{
+	const struct sim_server *server = &request->daemon->world->server;
+	const struct sim_key *key = &server->keys[request->key];
+	const struct mutex_settings *settings = &request->daemon->settings[request->mutex];
+	const bool saw_restart =
+		request->denied_run_id && request->denied_run_id != server->run_id && !request->was;
+
+	return settings->listen_for_loss && settings->fence &&
+	       key->claimed_us == key->forgotten.claimed_us &&
+	       (key->forgotten.was_in_use || saw_restart);
+}
+
+void oracle_check_grace(const struct sim_request *request)
+{
+	struct daemon *daemon = request->daemon;
+	struct world *world = daemon->world;
+	const struct sim_key *key = &world->server.keys[request->key];
+	const int64_t delay_us = world->now_us - key->claimed_us;
+	const bool could_wait = request->request.wait_us > 0;
+	const bool may_be_delayed = key->forgotten.at_us && request->wait_us > 0;
+
+	if (!is_plain_claim(request))
+		return;
+	if (request->request.outcome == OUTCOME_ALREADY_LOCKED && needs_grace(request))
+		world_fail(world, "d%d: a grace period has cost a client k%d", daemon->index,
+			   request->key);
+	if (request->request.outcome != OUTCOME_OK)
+		return;
+	if (could_wait && needs_grace(request) && delay_us < GRACE_MIN_US)
+		world_fail(world, "d%d: the last holder of k%d had no time to stop", daemon->index,
+			   request->key);
+	if (delay_us > (may_be_delayed ? GRACE_MAX_US : AT_ONCE_US) + 2 * world->traits.slow_us &&
+	    !world->traits.distance_us[daemon->index])
+		world_fail(world, "d%d: k%d was granted %lld ms after it was taken", daemon->index,
+			   request->key, (long long)(delay_us / MS));
+}
