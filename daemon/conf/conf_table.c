@@ -95,6 +95,8 @@ const struct conf_row conf_rows[] = {
 	{MUTEX(settings.announce), "announce", &conf_type_enum, "no", .words = bool_words},
 	{MUTEX(shared_history), "shared_history", &conf_type_enum, "no", .words = bool_words,
 	 .dumps_no_default = true},
+	{MUTEX(settings.listen_for_loss), "listen_for_loss", &conf_type_enum, "yes",
+	 .words = bool_words, .dumps_no_default = true},
 	{MUTEX(store.username), "username", &conf_type_text, .max = 512},
 	{MUTEX(store.password_file), "password_file", &conf_type_password, .max = 4096},
 	{MUTEX(store.sentinel_username), "sentinel_username", &conf_type_text, .max = 512},

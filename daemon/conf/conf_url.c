@@ -26,6 +26,7 @@ static const struct {
 	{"shared_history", NULL},
 	{"expiration_in_seconds", NULL},
 	{"fence", NULL},
+	{"listen_for_loss", NULL},
 	{"slots", NULL},
 	{"connect_timeout_ms", NULL},
 	{"command_timeout_ms", NULL},

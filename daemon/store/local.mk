@@ -85,6 +85,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/announce.lua \
 	daemon/store/redis/lua/blocks/describe.lua \
 	daemon/store/redis/lua/blocks/find_data.lua \
+	daemon/store/redis/lua/blocks/find_listener.lua \
 	daemon/store/redis/lua/blocks/free_slots.lua \
 	daemon/store/redis/lua/blocks/give_turn.lua \
 	daemon/store/redis/lua/blocks/keep_fence.lua \

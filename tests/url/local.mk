@@ -9,6 +9,7 @@ url_scripts = \
 	tests/url/check_goodbye.py \
 	tests/url/check_on_call.py \
 	tests/url/check_hosted.py \
+	tests/url/check_loss.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py

@@ -414,7 +414,7 @@ static void link_write_first(struct link *link)
 		link_write_probe(link, op);
 	if (op->fence.wanted)
 		link_prepare_fence(link, op, form);
-	if (op->fence.wanted || op->verb == STORE_RAISE) {
+	if (op->fence.wanted || op->verb == STORE_RAISE || op->release.fence) {
 		op->link.counter_ttl = counters_choose(link->setup->counters, link_now_us(link));
 		caller.counter_ttl_ms = counter_ttls_ms[op->link.counter_ttl];
 	}

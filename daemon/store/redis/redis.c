@@ -332,6 +332,8 @@ static void redis_up(struct link *link)
 		redis_log_warnings(redis);
 		redis->n_endless = 0;
 	}
+	if (changed || failed)
+		watcher_hurry(&redis->watcher);
 	if (changed && !first)
 		store_notify(&redis->store, STORE_EVENT_CHANGED);
 	if (failed)

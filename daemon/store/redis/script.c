@@ -17,7 +17,8 @@
  *	{K}:host-queue:turn	at a quorum, the daemon whose turn it is
  *
  * Its channel is {K}:free, or {K}:free:<db> in another database than 0. A daemon in the queue also
- * has a channel of its own, with :<id> after that name. The commands are:
+ * has a channel of its own, with :<id> after that name. Holders listen on {K}:lost or
+ * {K}:lost:<db>. The commands are:
  *
  *	at connect	AUTH, SELECT, CLIENT SETNAME, CLIENT ID, CLIENT KILL ID (only of connections
  *			that were lost with commands in flight), INFO, CONFIG GET save, EVAL,
@@ -46,6 +47,8 @@
  *	queue of hosts	TIME; ZADD, ZREM, ZREVRANGE, ZSCORE and PEXPIRE of {K}:host-queue; SET of K;
  *			GET, SET and DEL of {K}:host-queue:<id>; PUBLISH to the channels, and their
  *			PUBSUB NUMSUB
+ *	losses		PUBSUB NUMSUB of {K}:lost if acquire finds no counter; PUBLISH to it; GET
+ *			and SET of {K}:fence when a listener releases its lock
  *	announcements	TIME; GET, SET, DEL and PTTL of their keys
  *	scan		SCAN, without a script
  *	history		EVAL; ZREVRANGE, ZSCORE, ZADD, ZREM, PEXPIRE and DEL of its own key
@@ -79,6 +82,9 @@
 #include "store/slots.h"
 #include "util/alloc.h"
 
+/* No key has this name, so it is no auxiliary suffix, and other locks may have it. */
+#define LOSS_SUFFIX ":lost"
+
 /* ------------------------------------------------------------------ words of a script */
 
 /* The keys and arguments of a script. Collected first, since RESP begins with their number. */
@@ -88,7 +94,7 @@ struct words {
 		const char *text, *rest; /* the two parts of the word */
 	} at[2 * STORE_SLOTS_MAX + 20];
 	char numbers[10][NUMBER_LEN_MAX + 1];
-	char channel[32], mask[STORE_SLOTS_MAX + 1],
+	char channel[32], loss_channel[32], mask[STORE_SLOTS_MAX + 1],
 		mode[sizeof("expected,gap,called,freed,leave,ask,vacated,call,list,")];
 	char details[(STORE_WAITERS_TIMED + 2) * (NUMBER_LEN_MAX + 1) + 1];
 	bool queues; /* the script uses the queue of hosts */
@@ -115,10 +121,8 @@ static void add_auxiliary(struct words *words, const struct store_key *key,
 }
 
 /* Return: the part of the channel's name after the stem {K}, such as ":free" or ":free:3". */
-static const char *channel_suffix(const struct store_key *key, int db, char *text, size_t size)
+static const char *channel_suffix(const char *suffix, int db, char *text, size_t size)
 {
-	const char *suffix = store_key_suffix(key, STORE_CHANNEL);
-
 	if (db == 0)
 		return suffix;
 	snprintf(text, size, "%s:%d", suffix, db);
@@ -129,14 +133,36 @@ char *script_channel(const struct store_key *key, int db)
 {
 	char text[32];
 
-	return xasprintf("%s%s", key->stem, channel_suffix(key, db, text, sizeof(text)));
+	return xasprintf(
+		"%s%s", key->stem,
+		channel_suffix(store_key_suffix(key, STORE_CHANNEL), db, text, sizeof(text)));
+}
+
+char *script_loss_channel(const struct store_key *key, int db)
+{
+	char text[32];
+
+	return xasprintf("%s%s", key->stem, channel_suffix(LOSS_SUFFIX, db, text, sizeof(text)));
+}
+
+/* Adds the name of the loss channel, or an empty word. */
+static void add_loss_channel(struct words *words, const struct store_op *op,
+			     const struct script_caller *caller)
+{
+	if (op->verb == STORE_BREAK || op->acquire.seeks_listener || op->release.foreign)
+		add(words, op->key->stem,
+		    channel_suffix(LOSS_SUFFIX, caller->db, words->loss_channel,
+				   sizeof(words->loss_channel)));
+	else
+		add(words, "", "");
 }
 
 static void add_channel(struct words *words, const struct store_op *op,
 			const struct script_caller *caller)
 {
 	add(words, op->key->stem,
-	    channel_suffix(op->key, caller->db, words->channel, sizeof(words->channel)));
+	    channel_suffix(store_key_suffix(op->key, STORE_CHANNEL), caller->db, words->channel,
+			   sizeof(words->channel)));
 }
 
 /* Adds the details of this daemon's entry: the length of its turn, and who waits. */
@@ -273,7 +299,8 @@ static bool is_announced(const struct store_op *op)
 		return op->announce;
 	if (op->verb == STORE_RAISE || op->verb == STORE_SERVE)
 		return false;
-	return op->verb == STORE_LOOK || op->verb == STORE_BREAK || !op->unannounced;
+	return op->verb == STORE_LOOK || op->verb == STORE_BREAK || !op->unannounced ||
+	       op->release.fence;
 }
 
 /* Adds the number of slots, and a text with a digit for each: 1 if it is selected, otherwise 0. */
@@ -314,6 +341,8 @@ static void add_keys(struct words *words, const struct store_op *op, unsigned n_
 		add_auxiliary(words, op->key, STORE_FENCE);
 	for (unsigned i = 0; i < n_slots && is_announced(op); i++)
 		add_auxiliary(words, &op->key[i], STORE_HOLDER);
+	if (op->release.fence)
+		add_auxiliary(words, op->key, STORE_FENCE);
 	if (op->verb == STORE_BREAK)
 		add_auxiliary(words, op->key, STORE_SHARED);
 	words->n_keys = words->n;
@@ -336,8 +365,30 @@ static enum script_id add_acquire(struct words *words, const struct store_op *op
 	}
 	add_fence(words, op, caller->counter_ttl_ms);
 	add(words, op->announce ? op->announce : "", "");
+	if (id != SCRIPT_ACQUIRE_SLOT)
+		add_loss_channel(words, op, caller);
 	add_want(words, op, caller);
 	return id;
+}
+
+/* Only the script for slots can tell a holder of the release, so that the usual one stays fast. */
+static enum script_id add_release(struct words *words, const struct store_op *op,
+				  const struct script_caller *caller)
+{
+	if (slots_of(op).n > 1 || op->release.foreign) {
+		add_number(words, slots_of(op).n);
+		add(words, op->value, "");
+		add_loss_channel(words, op, caller);
+		add_free(words, op, caller);
+		return SCRIPT_RELEASE_SLOT;
+	}
+	add(words, op->value, "");
+	add_free(words, op, caller);
+	if (op->release.fence) {
+		add_number(words, op->release.fence);
+		add_number(words, caller->counter_ttl_ms);
+	}
+	return SCRIPT_RELEASE;
 }
 
 static enum script_id add_look(struct words *words, const struct store_op *op,
@@ -375,11 +426,7 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		add(words, op->announce ? op->announce : "", "");
 		return SCRIPT_REPLACE;
 	case STORE_RELEASE:
-		if (slots.n > 1)
-			add_number(words, slots.n);
-		add(words, op->value, "");
-		add_free(words, op, caller);
-		return slots.n > 1 ? SCRIPT_RELEASE_SLOT : SCRIPT_RELEASE;
+		return add_release(words, op, caller);
 	case STORE_EXTEND:
 		add(words, op->value, "");
 		add_number(words, DAEMON_MISTAKE(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
@@ -399,6 +446,7 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 	case STORE_BREAK:
 		add_mask(words, slots);
 		add(words, STORE_MARKER, "");
+		add_loss_channel(words, op, caller);
 		add_free(words, op, caller);
 		return SCRIPT_BREAK;
 	case STORE_SERVE:

@@ -60,9 +60,17 @@ enum script_id {
  * The first member of the array that a script answers. SCRIPT_OTHER: the key is no lock. The next
  * members are what it holds, such as "list", and the key's remaining time in ms. SCRIPT_QUEUED: the
  * script has used the queue of hosts. The next member is the script's usual answer, followed by the
- * members of store_op.queued.
+ * members of store_op.queued. SCRIPT_NOTED, which may be inside that: the usual answer of an
+ * ACQUIRE, followed by store_acquire.has_listener.
  */
-enum script_outcome { SCRIPT_DONE, SCRIPT_HELD, SCRIPT_GONE, SCRIPT_OTHER, SCRIPT_QUEUED };
+enum script_outcome {
+	SCRIPT_DONE,
+	SCRIPT_HELD,
+	SCRIPT_GONE,
+	SCRIPT_OTHER,
+	SCRIPT_QUEUED,
+	SCRIPT_NOTED,
+};
 
 extern const char *const script_texts[N_SCRIPTS];
 
@@ -92,6 +100,8 @@ struct script_caller {
  * the number of the database, unless that is 0. Return: to be freed.
  */
 char *script_channel(const struct store_key *key, int db);
+/* The same for the loss channel: see store_watch.is_for_loss. */
+char *script_loss_channel(const struct store_key *key, int db);
 
 enum script_form {
 	SCRIPT_SHORT, /* EVALSHA */

@@ -363,6 +363,19 @@ static const redisReply *script_read_queued(struct store_op *op, const redisRepl
 	return reply->element[1];
 }
 
+/* Reads what an ACQUIRE has noted. Return: the script's usual answer; NULL: malformed */
+static const redisReply *script_read_noted(struct store_op *op, const redisReply *reply)
+{
+	int64_t outcome;
+
+	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome) ||
+	    outcome != SCRIPT_NOTED)
+		return reply;
+	if (!reply_flag(reply, 2, &op->acquire.has_listener))
+		return NULL;
+	return reply->element[1];
+}
+
 bool script_read(struct store_op *op, const redisReply *reply, struct script_room *room)
 {
 	int64_t outcome;
@@ -377,6 +390,8 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 	if (op->verb == STORE_SCAN)
 		return script_read_scan(op, reply, room);
 	if (op->queuing.on && !(reply = script_read_queued(op, reply)))
+		return false;
+	if (op->verb == STORE_ACQUIRE && !(reply = script_read_noted(op, reply)))
 		return false;
 	if (reply->type == REDIS_REPLY_INTEGER)
 		return script_read_number(op, reply->integer);

@@ -18,6 +18,10 @@ enum {
 	/* After this much silence, send a PING; after twice as much, close the connection. */
 	PING_INTERVAL_MS = 3000,
 	IDLE_CLOSE_US = 30 * 1000000,
+	LONG_PAUSE_MIN_MS = 500,
+	LONG_PAUSE_MAX_MS = 120000,
+	/* A connection that has lasted this long resets the long pause. */
+	LASTING_US = 600 * 1000000,
 };
 
 struct watcher_channel {
@@ -31,6 +35,7 @@ struct watcher_channel {
 	bool asked;		    /* the last command was SUBSCRIBE, not UNSUBSCRIBE */
 	bool confirmed;		    /* the subscription was confirmed */
 	bool denied;	    /* the subscription was refused: not tried again on this connection */
+	bool is_for_loss;   /* see struct store_watch */
 	bool with_own;	    /* also subscribes to the daemon's own channel, <name>:<daemon id> */
 	bool own_denied;    /* the server has refused the own channel */
 	unsigned n_pending; /* number of replies that are still to come */
@@ -103,19 +108,33 @@ static bool watcher_call(struct watcher_channel *channel, bool fresh, enum store
 	return any;
 }
 
+void watcher_hurry(struct watcher *watcher)
+{
+	/* Without the timer, the next flush connects. */
+	if (watcher->long_pause_ms && watcher->conn.state == CONN_CLOSED)
+		event_del(&watcher->conn.timer);
+	watcher->long_pause_ms = 0;
+}
+
 void watcher_watch(struct watcher *watcher, struct store_watch *watch)
 {
-	char *name = script_channel(watch->key, watcher->setup->db);
+	const int db = watcher->setup->db;
+	char *name = watch->is_for_loss ? script_loss_channel(watch->key, db)
+					: script_channel(watch->key, db);
 	struct watcher_channel *channel = watcher_find(watcher, name);
 
 	if (!channel) {
 		channel = xcalloc(1, sizeof(*channel) + strlen(name) + 1);
 		channel->watcher = watcher;
 		channel->with_own = watch->queues;
+		channel->is_for_loss = watch->is_for_loss;
+		watcher->n_for_waiters += !watch->is_for_loss;
 		strcpy(channel->name, name);
 		HASH_ADD_STR(watcher->channels, name, channel);
 	}
 	free(name);
+	if (!watch->is_for_loss)
+		watcher_hurry(watcher);
 	if (LIST_EMPTY(&channel->watches))
 		watcher->n_watched++;
 	watch->is_ready = false;
@@ -166,7 +185,7 @@ enum link_listens watcher_listens(const struct watcher *watcher, const struct st
 	const struct watcher_channel *channel;
 	char *name;
 
-	if (!watcher->channels)
+	if (watcher->n_for_waiters == 0)
 		return LINK_DEAF;
 	name = script_channel(key, watcher->setup->db);
 	channel = watcher_find(watcher, name);
@@ -243,6 +262,7 @@ static bool watcher_settle(struct watcher *watcher, struct watcher_channel *chan
 	if (wanted && channel->confirmed)
 		return watcher_call(channel, true, STORE_MESSAGE_FREE);
 	if (!wanted && !channel->asked && channel->n_pending == 0) {
+		watcher->n_for_waiters -= !channel->is_for_loss;
 		HASH_DEL(watcher->channels, channel);
 		free(channel);
 	}
@@ -286,6 +306,15 @@ bool watcher_flush(struct watcher *watcher)
 
 /* ------------------------------------------------------------------ connecting */
 
+static int64_t watcher_next_pause_ms(struct watcher *watcher)
+{
+	if (watcher->n_for_waiters > 0)
+		return conn_next_pause_ms(&watcher->conn);
+	watcher->long_pause_ms =
+		min_us(max_us(2 * watcher->long_pause_ms, LONG_PAUSE_MIN_MS), LONG_PAUSE_MAX_MS);
+	return backoff_spread_ms(watcher->setup->env->entropy, watcher->long_pause_ms);
+}
+
 static void watcher_set_down(struct watcher *watcher)
 {
 	struct watcher_channel *channel, *next;
@@ -304,7 +333,7 @@ static void watcher_set_down(struct watcher *watcher)
 	}
 	if (watcher->n_watched > 0)
 		conn_wake_in(&watcher->conn,
-			     conn_next_pause_ms(&watcher->conn) + link_tick_ms(watcher->setup));
+			     watcher_next_pause_ms(watcher) + link_tick_ms(watcher->setup));
 }
 
 static void watcher_close(struct watcher *watcher)
@@ -316,6 +345,7 @@ static void watcher_close(struct watcher *watcher)
 void watcher_reconnect(struct watcher *watcher)
 {
 	conn_reset_pause(&watcher->conn);
+	watcher_hurry(watcher);
 	if (watcher->conn.state != CONN_CLOSED)
 		watcher_close(watcher);
 }
@@ -365,6 +395,9 @@ static void watcher_woken(struct conn *conn)
 	}
 	if (watcher_is_idle(watcher)) {
 		watcher_close(watcher);
+	} else if (watcher->n_for_waiters == 0) {
+		if (clock_now_us(watcher->setup->env->clock) - conn->established_us >= LASTING_US)
+			watcher->long_pause_ms = 0;
 	} else if (!watcher->heard && !watcher->pinged) {
 		watcher->pinged = true;
 		watcher_ask(watcher, REPLY_PING, "PING", NULL);
@@ -423,6 +456,8 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 	channel = watcher_find(watcher, name);
 	if (!channel || strcmp(id + 1, watcher->setup->env->daemon_id) == 0)
 		return;
+	if (message_says(text, id, "forgotten"))
+		watcher_call(channel, false, STORE_MESSAGE_FORGOTTEN);
 	/* Report "want" first: on "free" the core needs to know whether other daemons wait. */
 	if (message_says(text, id, "want"))
 		watcher_call(channel, false,
@@ -440,7 +475,7 @@ static void watcher_answered(struct watcher *watcher, struct watcher_channel *ch
 	const bool refused = reply->type == REDIS_REPLY_ERROR;
 
 	channel->n_pending--;
-	if (kind == REPLY_SUBSCRIBE)
+	if (kind == REPLY_SUBSCRIBE && !channel->is_for_loss)
 		watcher->setup->class->tried_pubsub(watcher->setup, LINK_SUBSCRIBE,
 						    refused ? reply->str : NULL);
 	if (refused) {

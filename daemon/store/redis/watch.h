@@ -4,6 +4,9 @@
 /*
  * The messages of a store, on one connection that subscribes to the channels of all watched keys.
  * The connection opens with the first watch, and closes a while after the last one.
+ *
+ * Loss channels can be watched for months, and no client waits for them. So while there are no
+ * others, the watcher sends no PING, and reconnects less and less often.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -21,10 +24,12 @@ struct watcher {
 	bool heard;	       /* data have come since the last check */
 	bool pinged;	       /* a PING is unanswered */
 	int64_t idle_since_us; /* since when there is no watch; CLOCK_NEVER: there is one */
+	int64_t long_pause_ms; /* the last pause before reconnecting for loss channels; 0: none */
 
 	struct watcher_channel *channels;    /* a hash by name */
 	struct watcher_channels dirty;	     /* channels for the next watcher_flush() */
 	size_t n_watched;		     /* channels with a watch */
+	size_t n_for_waiters;		     /* channels other than loss channels, watched or not */
 	TAILQ_HEAD(, watcher_reply) replies; /* expected replies, in their order */
 };
 
@@ -55,5 +60,7 @@ bool watcher_flush(struct watcher *watcher);
 enum link_listens watcher_listens(const struct watcher *watcher, const struct store_key *key);
 /* Connects anew, because the server or the login has changed. */
 void watcher_reconnect(struct watcher *watcher);
+/* Ends a long pause before the next attempt to connect. */
+void watcher_hurry(struct watcher *watcher);
 
 #endif

@@ -2,7 +2,7 @@
 -- members have expired. Otherwise the key `writer` says for writer_ttl that a client waits for
 -- exclusive mode.
 local lock, members, writer, counter, holder = unpack(KEYS)
-local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, channel,
+local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, loss_channel, channel,
   message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include next_fence
@@ -13,6 +13,7 @@ if mode and there == '~turn.' .. me then
   --include take_alone
   return last and fence or -fence
 end
+--include find_listener
 if there == marker then
   --include read_clock
   local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
@@ -28,10 +29,15 @@ if there ~= value and not may_take(there) then
     redis.pcall('SET', writer, entered and '~wish.queued' or '~wish', 'PX', writer_ttl)
   end
   if not there then serve({lock}) end
-  return with_queue({1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, 8), fence,
-    last and 0 or 1})
+  local answer = {1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, 8), fence,
+    last and 0 or 1}
+  return with_queue(listens and {5, answer, 1} or answer)
 end
 --include take_alone
 if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
 leave('first')
+if listens then
+  redis.pcall('PUBLISH', loss_channel, 'forgotten -')
+  return with_queue({5, -fence, 1})
+end
 return with_queue(last and fence or -fence)

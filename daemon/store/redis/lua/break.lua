@@ -1,6 +1,6 @@
 -- Removes the locks at the slots of the mask, whoever holds them. KEYS: n slots, n holders, the
 -- members of a shared lock. In the mask, 49 is the digit 1.
-local n, mask, marker, channel, message = unpack(ARGV)
+local n, mask, marker, loss_channel, channel, message = unpack(ARGV)
 n = tonumber(n)
 
 --include read_slots
@@ -19,5 +19,6 @@ for i = 1, n do
   end
 end
 if not first then return refusal or {2} end
+redis.pcall('PUBLISH', loss_channel, 'free -')
 --include tell
 return {0, type(first) == 'string' and first or ''}

@@ -1,9 +1,15 @@
 -- Removes the lock if it has this value, and passes it on.
-local lock, holder = unpack(KEYS)
+-- With the key of the counter, the last two arguments are the lock's fence and the counter's ttl.
+local lock, holder, counter = unpack(KEYS)
+local counter_ttl = counter and table.remove(ARGV)
+local fence = counter and table.remove(ARGV)
 local value, channel, message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include read_lock
 if there ~= value then return {there and 1 or 2} end
+if counter and #(redis.pcall('GET', counter) or '') < 10 then
+  redis.pcall('SET', counter, fence, 'PX', counter_ttl)
+end
 if holder then redis.pcall('DEL', holder) end
 --include give_turn
 redis.call('DEL', lock)

@@ -1,5 +1,5 @@
 -- Removes the value from each slot that has it. KEYS: n slots, and if announced n holders.
-local n, value, channel, message = unpack(ARGV)
+local n, value, loss_channel, channel, message = unpack(ARGV)
 n = tonumber(n)
 
 --include read_slots
@@ -12,5 +12,6 @@ for i = 1, n do
   end
 end
 if not done then return {taken > 0 and 1 or 2} end
+if loss_channel ~= '' then redis.pcall('PUBLISH', loss_channel, 'free -') end
 --include tell
 return got
