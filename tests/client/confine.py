@@ -11,6 +11,7 @@ import platform
 import socket
 import struct
 import sys
+from typing import Callable
 
 UNSUPPORTED = 125
 LOAD, JUMP_IF_EQUAL, FINISH, FAIL, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000  # of seccomp filters
@@ -49,8 +50,12 @@ def seccomp(program: list[tuple[int, int, int, int]]) -> None:
         sys.exit(UNSUPPORTED)
 
 
+def number_on(**numbers: int) -> int:
+    return numbers.get(platform.machine()) or sys.exit(UNSUPPORTED)
+
+
 def forbid_unix_sockets() -> None:
-    number = {"x86_64": 41, "aarch64": 198}.get(platform.machine()) or sys.exit(UNSUPPORTED)
+    number = number_on(x86_64=41, aarch64=198)
     seccomp([
         (LOAD, 0, 0, 0),  # the system call
         (JUMP_IF_EQUAL, 0, 3, number),
@@ -61,20 +66,22 @@ def forbid_unix_sockets() -> None:
     ])  # fmt: skip
 
 
-def forbid_pidfd_open() -> None:
-    number = 434  # on all architectures
-    refuse = (FINISH, 0, 0, FAIL | errno.ENOSYS)
+def forbid(number: int, error: int = errno.EPERM) -> None:
+    refuse = (FINISH, 0, 0, FAIL | error)
     seccomp([(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, number), refuse, (FINISH, 0, 0, ALLOW)])
 
 
 if __name__ == "__main__":
     NO_NEW_PRIVS = 38
     libc.prctl(NO_NEW_PRIVS, 1, 0, 0, 0)
-    KINDS = {
+    KINDS: dict[str, Callable[[], None]] = {
         "writes": forbid_writes_outside_tmp,
         "abstract": forbid_abstract_sockets,
         "unix": forbid_unix_sockets,
-        "pidfd": forbid_pidfd_open,
+        "pidfd": lambda: forbid(434, errno.ENOSYS),  # new calls have the same number on all architectures
+        "faccessat2": lambda: forbid(439),
+        "prctl": lambda: forbid(number_on(x86_64=157, aarch64=167)),
+        "setsid": lambda: forbid(number_on(x86_64=112, aarch64=157)),
     }
     KINDS[sys.argv[1]]()
     os.execvp(sys.argv[2], sys.argv[2:])

@@ -56,6 +56,9 @@ class Controls(unittest.TestCase):
     def test_lock_without_a_holder_is_found(self) -> None:
         self.assert_finds("the release of all", "--control", "leak", "--round", "0", "--patience", "1", "--jobs", "0")
 
+    def test_lock_that_a_container_leaves_in_silence_is_found(self) -> None:
+        self.assert_finds("a lock stays", "--setup", "containers", "--control", "leak", "--jobs", "1", "--seed", "1")
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -13,6 +13,7 @@ EXTRA_DIST += \
 	tests/torture/check_torture.py \
 	tests/torture/clients.py \
 	tests/torture/history.py \
+	tests/torture/job_containers.py \
 	tests/torture/job_faults.py \
 	tests/torture/job_judge.py \
 	tests/torture/job_plans.py \

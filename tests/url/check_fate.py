@@ -13,9 +13,8 @@ import subprocess
 import sys
 import threading
 
-from url_case import CONTAINER, LIBRARIES, PORT, TOOLS, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
-
-ANY_UID = 45066
+from url_case import ANY_UID, AS_ANY_USER, CONTAINER, LIBRARIES, PORT, TOOLS, URL, WAIT_MS
+from url_case import UrlCase, daemons, for_clients, key_of, main, world
 
 
 def processes_of(root: int) -> list[int]:
@@ -114,8 +113,7 @@ class Fate(UrlCase):
             script = f"""for place in / /tmp /dev/shm /run/user /mnt; do mount -o remount,bind,ro $place; done
                 mount -t tmpfs none {writable} && exec "$@" """
             container = [*CONTAINER, "sh", "-ec", script, "-", sys.executable, f"{TOOLS}/confine.py", "pidfd"]
-            user = ["setpriv", f"--reuid={ANY_UID}", f"--regid={ANY_UID}", "--clear-groups", "env", "-u", "HOME"]
-            holder = self.holder(before=container + user)
+            holder = self.holder(before=container + AS_ANY_USER)
             holder.lock("a")
             (daemon,) = daemons()
             self.assertTrue(glob.glob(f"/proc/{daemon}/root{writable}/redmutex-url-{ANY_UID}/*.sock"))

@@ -51,6 +51,8 @@ URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT}"
 CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
 # What pid 1 of a container may be.
 INITS = {"none": [], "sh": ["sh", "-c", '"$@"; exit', "-"], "tini": ["tini", "--"], "dumb-init": ["dumb-init"]}
+ANY_UID = 45066
+AS_ANY_USER = ["setpriv", f"--reuid={ANY_UID}", f"--regid={ANY_UID}", "--clear-groups", "env", "-u", "HOME"]
 WAIT_MS = world.WAIT_S * 1000
 
 HOLDERS = {
@@ -93,6 +95,11 @@ def daemons() -> list[int]:
             if b"--private" in arguments.read():
                 found.append(pid)
     return found
+
+
+def start_server(port: int, *arguments: str) -> Any:
+    user = ["--user", "app", "on", f">{PASSWORD}", "~*", "&*", "+@all"]
+    return world.Redis("--port", str(port), "--bind", "127.0.0.1", *user, *arguments)
 
 
 def key_of(name: str) -> str:
@@ -177,9 +184,7 @@ class UrlCase(unittest.TestCase):
         for directory in glob.glob("/tmp/redmutex-url-*") + glob.glob("/dev/shm/redmutex-url-*"):
             shutil.rmtree(directory)
 
-    def server(self, port: int, *arguments: str) -> Any:
-        user = ["--user", "app", "on", f">{PASSWORD}", "~*", "&*", "+@all"]
-        return world.Redis("--port", str(port), "--bind", "127.0.0.1", *user, *arguments)
+    server = staticmethod(start_server)
 
     def holder(
         self,

@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: MIT
+"""The setup `containers` of tests/torture/jobs: containers with a URL exit during a fault of Redis, or just after it.
+
+Each round has one fault. No lock may have two holders, and none may stay unless a program has warned about it.
+Importing this module enters a machine of its own.
+"""
+
+from __future__ import annotations
+
+import argparse
+import collections
+import concurrent.futures
+import itertools
+import math
+import os
+import random
+import shutil
+import signal
+import sys
+import time
+from typing import Any
+
+from job_judge import Violation
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "url"))
+
+import url_case  # noqa: E402
+from url_case import CONTAINER, HOLDERS, INITS, PORT, URL, Holder, environment, key_of, world  # noqa: E402
+
+CUT_LEASE_MS = 5000
+HOLD_MS = 600_000
+FAULT_AT_S = 0.3  # from the start of a round
+
+
+class Store:
+    """A server at PORT. Each fault takes its duration as an argument."""
+
+    def __init__(self) -> None:
+        self.master = url_case.start_server(PORT, "--repl-diskless-sync-delay", "0")
+        self.replica: Any = None
+
+    def prepare(self) -> None:
+        if self.replica is None:
+            self.replica = url_case.start_server(0, "--repl-diskless-sync-delay", "0")
+            self.replica.ask("REPLICAOF", "127.0.0.1", PORT)
+        self.await_replica()
+
+    def await_replica(self) -> None:
+        mark = str(self.master.ask("INCR", "mark")).encode()
+        world.until("the replica", lambda: self.replica.ask("GET", "mark") == mark)
+
+    def disconnect(self) -> None:
+        self.master.ask("CLIENT", "KILL", "USER", "app")
+
+    def reset(self, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            self.disconnect()
+            time.sleep(0.02)
+
+    def pause(self, seconds: float) -> None:
+        self.master.signal(signal.SIGSTOP)
+        time.sleep(seconds)
+        self.master.signal(signal.SIGCONT)
+
+    def close_port(self, seconds: float) -> None:
+        if self.master.ask("CONFIG", "SET", "port", 0) != b"OK":
+            raise Violation("this server cannot close its port")
+        self.disconnect()
+        time.sleep(seconds)
+
+    def outage(self, seconds: float) -> None:
+        self.close_port(seconds)
+        self.master.ask("CONFIG", "SET", "port", PORT)
+
+    def failover(self, seconds: float) -> None:
+        """The replica takes over the address, as at a hosted service. No write is lost."""
+        self.close_port(seconds)
+        self.await_replica()
+        self.master.end()
+        self.master, self.replica = self.replica, None
+        self.master.ask("REPLICAOF", "NO", "ONE")
+        self.master.ask("CONFIG", "SET", "port", PORT)
+
+
+class Container:
+    def __init__(self, chance: random.Random, name: str, fault_s: float, query: str) -> None:
+        self.name = name
+        self.client = chance.choice([client for client, argv in HOLDERS.items() if shutil.which(argv[0])])
+        self.init = chance.choice([init for init, argv in INITS.items() if not argv or shutil.which(argv[0])])
+        self.ask_at_s = chance.choice((0, FAULT_AT_S + chance.uniform(-0.02, 0.1)))
+        self.end_at_s = FAULT_AT_S + chance.choice((0, fault_s * chance.random(), fault_s)) + chance.uniform(-0.02, 0.1)
+        self.has_hold = chance.random() < 0.3
+        self.request = f"lock {name} {chance.choice((0, 0, 300, 1500))} {HOLD_MS if self.has_hold else ''}"
+        of_libraries = [] if self.client == "command" else ["close", f"queue {name}\nexit"]
+        self.ending = chance.choice(["", "release", *of_libraries])
+        self.held_from = self.held_until = math.inf
+        user = url_case.AS_ANY_USER if os.environ["OWN_MACHINE_UID"] == "0" else []
+        variables = environment(URL + query)
+        self.holder = Holder([*CONTAINER, *user, *INITS[self.init], *HOLDERS[self.client]], variables)
+        self.holder.send("ping")
+
+    def __str__(self) -> str:
+        return (
+            f"{self.client} below {self.init}: {self.request!r} at {self.ask_at_s:.3f}, {self.ending!r} at "
+            f"{self.end_at_s:.3f}, held from {self.held_from:.3f} to {self.held_until:.3f}: {self.holder.errors()!r}"
+        )
+
+    def has_run(self) -> bool:
+        return self.held_from != math.inf
+
+    def play(self, start: float) -> None:
+        time.sleep(self.ask_at_s)
+        if self.holder.ask(self.request).startswith("ok"):
+            self.held_from = time.monotonic() - start
+            time.sleep(max(0, self.end_at_s - self.held_from))
+            self.held_until = time.monotonic() - start
+            if self.ending:
+                self.holder.send(self.ending)
+        self.holder.exit()
+
+
+class ContainerTorture:
+    def __init__(self, arguments: argparse.Namespace) -> None:
+        self.arguments = arguments
+        self.chance = random.Random(f"containers {arguments.seed}")
+        self.store = Store()
+        self.counts: collections.Counter[str] = collections.Counter()
+
+    def check(self, name: str, users: list[Container], fault: str) -> None:
+        def violation(problem: str) -> Violation:
+            return Violation("\n    ".join([f"{problem}, after {fault}", *map(str, users)]))
+
+        if any(a.held_from <= b.held_from < a.held_until for a, b in itertools.permutations(users, 2)):
+            raise violation(f"two holders of {name}")
+        if any("Traceback" in user.holder.errors() for user in users):
+            raise violation("a program has failed")
+        left_ms = self.store.master.ask("PTTL", key_of(name))
+        is_cooling = any(user.has_hold and user.has_run() for user in users)
+        has_warned = any(f"'{name}' may stay locked" in user.holder.errors() for user in users)
+        if left_ms > CUT_LEASE_MS and not is_cooling and not has_warned:
+            raise violation(f"a lock stays without a warning: {name}, for {left_ms} ms")
+        if has_warned and self.arguments.verbose:
+            print(violation("allowed: a warning"), flush=True)
+        self.counts.update(jobs=len(users), granted=sum(user.has_run() for user in users), warned=has_warned)
+
+    def play_round(self, number: int) -> None:
+        fault = self.chance.choice((self.store.reset, self.store.pause, self.store.outage, self.store.failover))
+        (fault_s,) = self.chance.choices((0.01, 0.3, 1.6, 7), weights=(6, 6, 8, 1))
+        names = [f"job{number}-{i}" for i in range(self.arguments.jobs)]
+        self.store.prepare()
+        queries = [f"?key={i}:{{name}}" if self.arguments.control == "overlap" else "" for i in range(len(names))]
+        containers = [Container(self.chance, self.chance.choice(names), fault_s, query) for query in queries]
+        for container in containers:
+            container.holder.expect("ok")
+        if self.arguments.control == "leak":
+            self.store.master.ask("SET", key_of(names[0]), "leaked", "PX", HOLD_MS)
+        with concurrent.futures.ThreadPoolExecutor(len(containers)) as pool:
+            plays = pool.map(Container.play, containers, itertools.repeat(time.monotonic()))
+            time.sleep(FAULT_AT_S)
+            fault(fault_s)
+            list(plays)  # raises their exceptions
+        self.counts[f"{fault.__name__}s"] += 1
+        for name in names:
+            self.check(name, [one for one in containers if one.name == name], f"{fault_s} s of {fault.__name__}")
+        for container in containers:
+            container.holder.close()
+
+    def run(self) -> int:
+        start, status, numbers = time.monotonic(), 0, itertools.count()
+        world.limit(self.arguments.seconds + 900)
+        try:
+            while time.monotonic() < start + self.arguments.seconds:
+                self.play_round(next(numbers))
+            if not self.counts["granted"]:
+                raise Violation("no lock was granted")
+        except Violation as violation:
+            print(f"FAIL: {violation}")
+            status = 1
+        counts = ", ".join(f"{count} {what}" for what, count in sorted(self.counts.items()))
+        print(f"containers, seed {self.arguments.seed}, {time.monotonic() - start:.0f} s: {counts}")
+        return status
