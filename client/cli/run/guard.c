@@ -451,6 +451,14 @@ static bool start(struct guard *guard)
 	return run->command > 0;
 }
 
+/* A daemon needs them to bind a lock to a process. */
+static bool has_pidfds(void)
+{
+	const int fd = process_open_pidfd(getpid());
+
+	return fd >= 0 && close(fd) == 0;
+}
+
 /* Gives this process the name, the process group and the connection of a guard. */
 static void become_guard(struct guard *guard)
 {
@@ -464,7 +472,7 @@ static void become_guard(struct guard *guard)
 	redmutex_take_over(run->conn->rm);
 	/* Before 0.5.0, only the lock of a process outlived the user's daemon. Such a lock ends
 	 * with the guard, so a daemon that is merely slow to answer must not get this request. */
-	if (run->conn->user && redmutex_can_resume(run->conn->rm) == 0) {
+	if (run->conn->user && redmutex_can_resume(run->conn->rm) == 0 && has_pidfds()) {
 		run->options.acquire.owner = REDMUTEX_OWNER_PID;
 		run->options.acquire.owner_pid = run->guard;
 	}
