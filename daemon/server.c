@@ -33,7 +33,6 @@
 #include "serve/session_end.h"
 #include "serve/state.h"
 #include "serve/verbs.h"
-#include "upgrade/upgrade.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
 #include "util/log.h"
@@ -56,7 +55,7 @@ static int64_t next_due_us(struct server *server)
 	if (server->phase != SERVER_RUNNING)
 		due_us = min_us(due_us, server->phase_end_us);
 	if (server->upgrade)
-		due_us = min_us(due_us, upgrade_due_us(server));
+		due_us = min_us(due_us, server->upgrade_hooks->due_us(server));
 	if (!server->draining)
 		due_us = min_us(due_us, gauges_due_us(server));
 	return due_us;
@@ -155,7 +154,8 @@ static void begin_stop(struct server *server, bool is_restart)
 {
 	if (server->phase != SERVER_RUNNING)
 		return;
-	upgrade_cancel(server);
+	if (server->upgrade)
+		server->upgrade_hooks->cancel(server);
 	/* A lock can only stay if the next daemon finds it in the state file. */
 	server->is_restarting =
 		is_restart && server->env.journal && journal_flush(server->env.journal);
@@ -301,7 +301,7 @@ static bool end_tick(struct server *server)
 	has_more |= sessions_watch_some(server) || table_continue(server->table);
 	/* A session that ended after the last round has cancelled its requests. */
 	has_more |= table_has_answers(server->table);
-	if (server->upgrade && upgrade_step(server, has_more))
+	if (server->upgrade && server->upgrade_hooks->step(server, has_more))
 		return true;
 	if (!server->draining)
 		has_more |= gauges_continue(server);
@@ -582,7 +582,8 @@ void server_free(struct server *server)
 
 	if (!server)
 		return;
-	upgrade_cancel(server);
+	if (server->upgrade)
+		server->upgrade_hooks->cancel(server);
 	metrics_close(server->report.metrics);
 	server->report.metrics = NULL;
 	listener_close(server->listener);

@@ -238,6 +238,19 @@ struct section_access {
 
 enum server_phase { SERVER_RUNNING, SERVER_GRACE, SERVER_RELEASING, SERVER_STOPPED };
 
+/* How the loop drives an upgrade that is in progress. */
+struct upgrade_hooks {
+	/*
+	 * Continues the upgrade, at the end of each tick.
+	 * @has_more: table_continue() has work left, which must be done before the table is saved
+	 * Return: true: work is left, so the event loop must not sleep
+	 */
+	bool (*step)(struct server *server, bool has_more);
+	int64_t (*due_us)(const struct server *server);
+	/* Gives up the upgrade, and serves clients again. */
+	void (*cancel)(struct server *server);
+};
+
 /* The timer and the current tick, for server.c. */
 struct server_loop {
 	struct event timer_event;
@@ -298,7 +311,8 @@ struct server {
 	bool is_restarting;   /* it stops, but leaves resumable locks to the next daemon */
 	int64_t phase_end_us; /* when the next phase begins at the latest */
 
-	struct upgrade *upgrade; /* an upgrade; or NULL */
+	struct upgrade *upgrade;		   /* an upgrade; or NULL */
+	const struct upgrade_hooks *upgrade_hooks; /* set with `upgrade` */
 	/* During an upgrade: only PING and HELLO are answered, so that open requests end. */
 	bool draining;
 

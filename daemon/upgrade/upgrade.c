@@ -159,7 +159,7 @@ static int trial_end(struct upgrade *upgrade)
 	return status;
 }
 
-void upgrade_cancel(struct server *server)
+static void upgrade_cancel(struct server *server)
 {
 	struct upgrade *upgrade = server->upgrade;
 
@@ -493,26 +493,6 @@ static void execute(struct upgrade *upgrade)
 	log_error("upgrade: cannot execute %s: %s" GOING_ON, upgrade->env.path, strerror(error));
 }
 
-void upgrade_start(struct server *server, const struct upgrade_env *env)
-{
-	struct upgrade *upgrade;
-
-	if (server->phase != SERVER_RUNNING) {
-		log_warning("upgrade: request ignored because the daemon is stopping");
-		return;
-	}
-	if (server->upgrade) {
-		log_warning("upgrade: already in progress");
-		return;
-	}
-	upgrade = xcalloc(1, sizeof(*upgrade));
-	upgrade->server = server;
-	upgrade->env = *env;
-	upgrade->state = UPGRADE_ASKED;
-	server->upgrade = upgrade;
-	log_debug("upgrade: checking %s", env->path);
-}
-
 /*
  * Would the upgrade's pause be short if it began now? The daemon has to write each mutex with an
  * open command during the pause, and all mutexes if a LIST is in progress. After waiting for
@@ -536,7 +516,7 @@ static bool awaits_stores(const struct server *server, unsigned n_commands)
 	       shared_log_is_writing(server->report.shared_log);
 }
 
-bool upgrade_step(struct server *server, bool has_more)
+static bool upgrade_step(struct server *server, bool has_more)
 {
 	struct upgrade *upgrade = server->upgrade;
 	unsigned n_breaks;
@@ -590,12 +570,34 @@ bool upgrade_step(struct server *server, bool has_more)
 	return true;
 }
 
-int64_t upgrade_due_us(const struct server *server)
+static int64_t upgrade_due_us(const struct server *server)
 {
 	const struct upgrade *upgrade = server->upgrade;
 
 	return upgrade->state == UPGRADE_ASKED ? table_recovered_us(server->table)
 					       : upgrade->until_us;
+}
+
+void upgrade_start(struct server *server, const struct upgrade_env *env)
+{
+	static const struct upgrade_hooks hooks = {upgrade_step, upgrade_due_us, upgrade_cancel};
+	struct upgrade *upgrade;
+
+	if (server->phase != SERVER_RUNNING) {
+		log_warning("upgrade: request ignored because the daemon is stopping");
+		return;
+	}
+	if (server->upgrade) {
+		log_warning("upgrade: already in progress");
+		return;
+	}
+	upgrade = xcalloc(1, sizeof(*upgrade));
+	upgrade->server = server;
+	upgrade->env = *env;
+	upgrade->state = UPGRADE_ASKED;
+	server->upgrade = upgrade;
+	server->upgrade_hooks = &hooks;
+	log_debug("upgrade: checking %s", env->path);
 }
 
 /* ------------------------------------------------------------------ in the new program */

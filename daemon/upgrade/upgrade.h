@@ -34,16 +34,6 @@ struct upgrade_env {
 
 /* Starts an upgrade. Its outcome is logged. */
 void upgrade_start(struct server *server, const struct upgrade_env *env);
-/* Gives up an upgrade, and serves clients again. */
-void upgrade_cancel(struct server *server);
-
-/*
- * Continues an upgrade. To be called at the end of each tick of the event loop.
- * @has_more: table_continue() has work left, which must be done before the table is saved
- * Return: true: work is left, so the event loop must not sleep
- */
-bool upgrade_step(struct server *server, bool has_more);
-int64_t upgrade_due_us(const struct server *server);
 
 /* ------------------------------------------------------------------ in the new program */
 

@@ -54,7 +54,7 @@ own_allowed()
 	journal) echo "journal/*|core/*|util/*|common/process.h|proto/*" ;;
 	history) echo 'history/*|util/*|proto/*' ;;
 	serve) echo "$serve" ;;
-	server) echo "server.h|upgrade/upgrade.h|journal/*|$serve" ;;
+	server) echo "server.h|journal/*|$serve" ;;
 	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
 	user) echo "user/*|journal/*|$serve" ;;
 	process) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
