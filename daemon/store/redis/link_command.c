@@ -659,6 +659,12 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		link_follow_failover(link, op, error);
 		return;
 	}
+	/* Locks may work although the history does not, so that is no failure of the store. */
+	if (op->verb == STORE_HISTORY && class != SERVER_ERROR_REPLICA &&
+	    class != SERVER_ERROR_LOGIN) {
+		link_answer_failure(link, op, STORE_REFUSED, class != SERVER_ERROR_BUSY, error);
+		return;
+	}
 	link->setup->stats->errors++;
 	if (class == SERVER_ERROR_OTHER && !needs_scripts) {
 		log_warning("%s: unexpected error: %s", link->setup->name, error);
