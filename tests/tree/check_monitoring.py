@@ -171,8 +171,8 @@ def main():
         return SKIPPED
     promtool("check", "rules", ALERTS)
     listen = f"127.0.0.1:{free_port()}"
-    others = " ".join(Redis().url for _ in range(2))
-    with Redis() as redis, Daemon(SECTIONS.format(url=redis.url, others=others), f"metrics_listen = {listen}") as daemon:
+    redis, others = Redis(), " ".join(Redis().url for _ in range(2))
+    with Daemon(SECTIONS.format(url=redis.url, others=others), f"metrics_listen = {listen}") as daemon:
         with redmutex.Client(daemon.path) as client, redmutex.Client(daemon.path) as other:
             held = work(client)
             waiter = threading.Thread(target=lambda: other.acquire("one").release())

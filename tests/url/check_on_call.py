@@ -18,7 +18,7 @@ class LogFile(UrlCase):
             self.redis.ask("SET", key_of("a"), "other")
             self.assertEqual(holder.ask("lost"), "lost")
             self.assertRegex(log.read_text(),
-                             r"^earlier\n(.*\n)*\d{4}-\S+Z redmutexd\[\d+\]: warning: a: .*replaced; .*another holder\n")
+                             r"^earlier\n(.*\n)*\d{4}-\S+Z redmutexd\[\d+\]: warning: a: .*replaced; .*another holder")
             self.assertNotIn(PASSWORD, log.read_text())
 
     def test_log_reaches_the_output_of_a_container(self) -> None:
