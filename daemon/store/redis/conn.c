@@ -294,18 +294,30 @@ static int conn_take_context(struct conn *conn, redisContext *context)
 	return 0;
 }
 
-/* Tries the host's remaining addresses one after the other. @error: errno of the last one */
-static void conn_connect_next(struct conn *conn, int error)
+/* Many hosts have no IPv6. An address that they cannot use at all says nothing about the server. */
+static void conn_note_error(struct conn *conn, int error)
+{
+	const bool is_unusable =
+		error == ENETUNREACH || error == EADDRNOTAVAIL || error == EAFNOSUPPORT;
+
+	if (!conn->connect_error || (!is_unusable && conn->connect_error != ECONNREFUSED))
+		conn->connect_error = error;
+}
+
+/* Tries the host's remaining addresses one after the other. */
+static void conn_connect_next(struct conn *conn)
 {
 	conn->state = CONN_CONNECTING;
-	while (conn->next_address < conn->addresses->n) {
+	while (conn->n_untried > 0) {
 		const struct sockaddr *peer = (struct sockaddr *)&conn->peer;
 		char number[ADDRESS_SIZE], port[8];
+		int error;
 
-		conn->peer = conn->addresses->at[conn->next_address++];
+		conn->n_untried--;
+		conn->peer = conn->addresses->at[conn->next_address++ % conn->addresses->n];
 		if (getnameinfo(peer, sizeof(conn->peer), number, sizeof(number), port,
 				sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-			error = EAFNOSUPPORT;
+			conn_note_error(conn, EAFNOSUPPORT);
 			continue;
 		}
 		errno = 0;
@@ -314,9 +326,10 @@ static void conn_connect_next(struct conn *conn, int error)
 			event_add(&conn->write_event, NULL);
 			return;
 		}
+		conn_note_error(conn, error);
 		conn_free_context(conn);
 	}
-	conn_fail(conn, "%s", strerror(error));
+	conn_fail(conn, "%s", strerror(conn->connect_error));
 }
 
 static void conn_resolved(struct resolver *resolver, struct addresses *all, const char *error)
@@ -334,7 +347,9 @@ static void conn_resolved(struct resolver *resolver, struct addresses *all, cons
 	i += conn->shun;
 	conn->addresses = all;
 	conn->next_address = i < all->n ? i : 0;
-	conn_connect_next(conn, 0);
+	conn->n_untried = all->n;
+	conn->connect_error = 0;
+	conn_connect_next(conn);
 }
 
 static void conn_connect_unix(struct conn *conn, const char *path)
@@ -399,15 +414,26 @@ void conn_wake_in(struct conn *conn, int64_t ms)
 	timer_in_us(&conn->timer, ms * MS_US);
 }
 
-static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
+static void conn_time_out(struct conn *conn)
 {
-	struct conn *conn = arg;
 	static const char *const missing[] = {
 		[CONN_RESOLVING] = "cannot resolve the host name",
 		[CONN_CONNECTING] = "no connection",
 		[CONN_SECURING] = "connected, but no TLS handshake",
 		[CONN_OPEN] = "connected, but no reply",
 	};
+	/* Some TLS ports wait in silence for a handshake. A server that once replied just hangs. */
+	const bool may_need_tls = conn->state == CONN_OPEN && !conn->session &&
+				  !conn->established_us &&
+				  conn->context->connection_type == REDIS_CONN_TCP;
+
+	conn_fail(conn, "%s within %lld ms%s", missing[conn->state], (long long)conn->timeout_ms,
+		  may_need_tls ? "; hint: if the server requires TLS, use rediss://" : "");
+}
+
+static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct conn *conn = arg;
 
 	(void)fd;
 	(void)what;
@@ -415,8 +441,7 @@ static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
 	if (conn->state == CONN_CLOSED || conn->established)
 		conn->class->woken(conn);
 	else if (conn_poll(conn) && !conn->established && !evtimer_pending(&conn->timer, NULL))
-		conn_fail(conn, "%s within %lld ms", missing[conn->state],
-			  (long long)conn->timeout_ms);
+		conn_time_out(conn);
 }
 
 void conn_init(struct conn *conn, const struct store_env *env, const struct login *login,
@@ -485,8 +510,9 @@ static void conn_write_cb(evutil_socket_t fd, short what, void *arg)
 	} else if (conn->state == CONN_SECURING) {
 		conn_secure(conn);
 	} else if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 && error) {
+		conn_note_error(conn, error);
 		conn_free_context(conn);
-		conn_connect_next(conn, error);
+		conn_connect_next(conn);
 	} else {
 		conn_connected(conn);
 	}

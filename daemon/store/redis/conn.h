@@ -80,7 +80,9 @@ struct conn {
 	unsigned n_steps; /* how often the server has answered before conn_established() */
 	struct resolver resolver;
 	struct addresses *addresses; /* the host's IP addresses; owned */
-	size_t next_address;	     /* index of the next address to try */
+	size_t next_address;	     /* index of the next address to try; it wraps around */
+	size_t n_untried;
+	int connect_error; /* the most telling errno of the addresses tried so far; 0: none */
 	/*
 	 * `peer` is the address that was tried last. If that attempt ended before
 	 * conn_established(), `shun` is set, and the next attempt begins with the address after
