@@ -69,13 +69,41 @@ class Tls(unittest.TestCase):
         other = make_certificate(self.directory, "other")
         for login, keys, text in (
             ("", "", "hint: set tls_ca"),
-            ("", f"tls_ca = {other}", "hint: set tls_ca"),
+            ("", f"tls_ca = {other}", "its issuer is not in tls_ca"),
             ("", f"tls_ca = {self.ca}\ntls_server_name = other.test", "hostname mismatch"),
             ("locker:wrong@", f"tls_ca = {self.ca}", "WRONGPASS"),
         ):
             with self.subTest(keys):
                 self.assert_refused(world.Daemon(sections(f"rediss://{login}{redis.address}", keys)), text)
         self.assertEqual(redis.ask("DBSIZE"), 0)
+
+    def test_unusable_files_get_their_reason(self) -> None:
+        intermediate = make_signed(self.ca, "intermediate")
+        redis = TlsRedis(make_signed(intermediate, "leaf"))
+        missing, locked = self.directory / "missing", self.directory / "locked"
+        encrypt = ["openssl", "pkey", "-aes256", "-passout", "pass:secret"]
+        subprocess.run([*encrypt, "-in", self.certificate, "-out", locked], check=True)
+        for parameters, text in (
+            (f"tls_ca={missing}", "No such file"),
+            (f"tls_ca={self.ca}/file", "Not a directory"),
+            (f"tls_ca={intermediate}", "hint: add its root CA"),
+            (f"tls_cert={missing}", "No such file"),
+            (f"tls_cert={locked}", "no valid PEM data"),
+            (f"tls_cert={self.certificate}&tls_key={locked}", "has a passphrase"),
+        ):
+            with self.subTest(parameters):
+                self.assert_refused(world.Daemon(sections(f"rediss://{redis.address}?{parameters}")), text)
+
+    def test_the_minimum_version_of_openssl_cnf_is_kept(self) -> None:
+        redis = TlsRedis(self.certificate, "--tls-protocols", "TLSv1.2")
+        conf = self.directory / "openssl.cnf"
+        conf.write_text("openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nMinProtocol = TLSv1.3\n")
+        url = f"rediss://{redis.address}?tls_ca={self.ca}"
+        daemon = world.Daemon(sections(url), before=["env", f"OPENSSL_CONF={conf}"])
+        if os.path.samefile(COMMAND, world.DAEMON):  # the static binary does not read that file
+            self.assert_locks(daemon, redis)
+        else:
+            self.assert_refused(daemon, "protocol version")
 
     def test_verification_stays_off_in_an_upgrade_and_is_warned_about(self) -> None:
         redis = TlsRedis(make_certificate(self.directory, "self-signed"))

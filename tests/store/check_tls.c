@@ -224,7 +224,7 @@ START_TEST(a_certificate_of_another_authority_is_not_accepted)
 	{
 		ca = "other.pem";
 		open_at("127.0.0.1", server.port);
-		expect_refused(true, "hint: set tls_ca");
+		expect_refused(true, "its issuer is not in tls_ca");
 	}
 END_TEST
 
@@ -289,7 +289,7 @@ static const struct {
 	bool skip_verify;
 	const char *refusal; /* NULL: the lock is granted */
 } self_signed[] = {
-	{"family=0", "ca.pem", false, "self-signed; hint: set tls_ca"},
+	{"family=0", "ca.pem", false, "self-signed, and not in tls_ca"},
 	{"family=0", "self.pem", false, "IP address mismatch"},
 	{"family=0", NULL, true, NULL},
 	{"tls_verify=no", NULL, false, NULL},

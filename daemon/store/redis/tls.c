@@ -39,6 +39,7 @@ struct tls {
 	unsigned n_seeds;
 
 	SSL_CTX *ctx; /* NULL: not made yet */
+	bool key_has_passphrase;
 	struct stamp stamps[N_FILES];
 	/* The system's bundle in `ctx`, which is loaded on demand if there is no `ca`. */
 	enum { BUNDLE_UNUSED, BUNDLE_LOADED, BUNDLE_MISSING } bundle;
@@ -96,12 +97,14 @@ static void tls_look_at_files(const struct tls *tls, struct stamp stamps[N_FILES
 
 static const char *last_reason(void)
 {
-	unsigned long error = ERR_peek_last_error();
+	const unsigned long first = ERR_peek_error(), error = ERR_peek_last_error();
 	const char *reason = NULL;
 
 	/* OpenSSL has no text for errors of the system, so use strerror(). */
-	if (error && ERR_GET_LIB(error) == ERR_LIB_SYS)
-		return strerror(ERR_GET_REASON(error));
+	if (first && ERR_GET_LIB(first) == ERR_LIB_SYS)
+		return strerror(ERR_GET_REASON(first));
+	if (ERR_GET_REASON(error) == ERR_R_PEM_LIB)
+		return "the file has no valid PEM data of that kind";
 	if (error)
 		reason = ERR_reason_error_string(error);
 	return reason ? reason : "unknown error";
@@ -110,10 +113,12 @@ static const char *last_reason(void)
 /* A key with a passphrase is an error, since a daemon can't ask for one. */
 static int no_passphrase(char *buf, int size, int rwflag, void *arg)
 {
+	struct tls *tls = arg;
+
 	(void)buf;
 	(void)size;
 	(void)rwflag;
-	(void)arg;
+	tls->key_has_passphrase = true;
 	return -1;
 }
 
@@ -199,7 +204,8 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 		snprintf(why, size, "cannot set up TLS: %s", last_reason());
 		return NULL;
 	}
-	SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
+	if (SSL_CTX_get_min_proto_version(ctx) < TLS1_2_VERSION) /* openssl.cnf may demand more */
+		SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
 	SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
 	/* When a write is repeated, the buffer may have moved and grown. */
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
@@ -208,6 +214,8 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 	SSL_CTX_set_options(ctx, SSL_OP_IGNORE_UNEXPECTED_EOF);
 #endif
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
+	SSL_CTX_set_default_passwd_cb_userdata(ctx, tls);
+	tls->key_has_passphrase = false;
 	if (tls->verifies && !ca) {
 		SSL_CTX_set_default_verify_dir(ctx); /* SSL_CERT_DIR, if that is set */
 		SSL_CTX_set_cert_verify_callback(ctx, verify_with_system_cb, tls);
@@ -222,7 +230,10 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 		what = "tls_key", path = key;
 	if (!what)
 		return ctx;
-	snprintf(why, size, "cannot use %s '%s': %s", what, path, last_reason());
+	snprintf(why, size, "cannot use %s '%s': %s", what, path,
+		 tls->key_has_passphrase
+			 ? "the key has a passphrase; hint: remove it with 'openssl pkey'"
+			 : last_reason());
 	SSL_CTX_free(ctx);
 	ERR_clear_error();
 	return NULL;
@@ -446,7 +457,14 @@ static void explain_rejection(const struct tls_session *session, long result, ch
 			 X509_verify_cert_error_string(result));
 		return;
 	}
-	if (session->tls->bundle == BUNDLE_MISSING && bundle_of_environment()) {
+	if (session->tls->ca && result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT) {
+		reason = "tls_ca has only an intermediate CA";
+		hint = "add its root CA to the file";
+	} else if (session->tls->ca) {
+		reason = is_self_signed ? "self-signed, and not in tls_ca"
+					: "its issuer is not in tls_ca";
+		hint = "get this server's CA file, with any intermediate CAs";
+	} else if (session->tls->bundle == BUNDLE_MISSING && bundle_of_environment()) {
 		reason = "cannot load SSL_CERT_FILE";
 		hint = "set tls_ca, or fix the variable";
 	} else if (session->tls->bundle == BUNDLE_MISSING && !is_self_signed) {
