@@ -118,7 +118,7 @@ class Run(UrlCase):
         waiter.expect("ok")
 
 
-@for_clients(["command", "c"])
+@for_clients(["command", "c", "python", "node"])
 class Acquire(UrlCase):
     def test_refusal_says_what_is_there(self) -> None:
         fill(self.redis, DATA)
