@@ -8,6 +8,9 @@
  * why this daemon does not serve it. So URLs are compared in memory, and a password never appears
  * in a name, an argument or the environment.
  *
+ * While a new daemon logs in, it sends notices before that reply. Each starter decides how long it
+ * waits, and the daemon gives up when the last one has left.
+ *
  * To start a daemon, the starter binds a control socket, sends its request to it, and runs
  * `redmutexd --private` with that socket as standard input. The first request configures the
  * daemon.
@@ -21,7 +24,7 @@
 #define PRIVATE_SOCKET_SUFFIX ".sock"
 
 enum {
-	PRIVATE_LOGIN_MS = 4000, /* how long a new daemon tries to reach its server */
+	PRIVATE_NOTICE_MS = 250, /* between two notices */
 	PRIVATE_PATH_SIZE = 108, /* of sockaddr_un.sun_path */
 	PRIVATE_RANDOM_LEN = 12,
 };
@@ -45,11 +48,16 @@ enum private_verdict {
 	PRIVATE_OTHER,	 /* ask another daemon */
 	PRIVATE_INVALID, /* the URL has an error */
 	PRIVATE_FAILED,	 /* the daemon could not log in, and exits */
+	/* The notices. Starters of 0.6.0 get none, but PRIVATE_FAILED when the usual time is over.
+	 */
+	PRIVATE_TRYING,	 /* the usual time for a login is not over yet */
+	PRIVATE_DELAYED, /* it is over, but a look-up is running, or the server has asked to wait */
+	PRIVATE_FAILING, /* it is over, and there is no such sign */
 };
 
 struct private_reply {
 	uint32_t verdict;
-	char text[1000];     /* READY: the socket for clients; INVALID, FAILED: the reason */
+	char text[1000];     /* READY: the socket for clients; otherwise the reason */
 	char warnings[2048]; /* lines, only for the starter of this daemon */
 };
 

@@ -18,6 +18,7 @@ enum {
 	SILENCE_MS = 1000, /* until the notice that the daemon does not answer */
 	GIVE_UP_MS = 10000,
 	START_POLL_MS = 200,	 /* between attempts to reach a daemon that has not started yet */
+	SILENT_LOGIN_MS = 30000, /* until the notice that the first login for a URL is delayed */
 	RESTART_WAIT_MS = 15000, /* how long a waiter waits for the service to come back */
 };
 
@@ -167,10 +168,32 @@ int connection_try(struct connection *conn, struct redmutex_connect_options opti
 	return redmutex_connect(&conn->rm, conn->url == NULL ? conn->socket : NULL, &options);
 }
 
+static int64_t ms_until(int64_t us)
+{
+	const int64_t left_us = us - redmutex_now_us();
+
+	return left_us > 0 ? left_us / 1000 : 0;
+}
+
+/* Waits for a delayed login for as long as the command would wait for its lock. */
+static int try_patiently(struct connection *conn, struct redmutex_connect_options options)
+{
+	int error;
+
+	options.login_wait_ms = least(ms_until(conn->wanted_us), SILENT_LOGIN_MS);
+	error = connection_try(conn, options);
+	options.login_wait_ms = ms_until(conn->wanted_us);
+	if (error != REDMUTEX_ECONNECT || errno != ETIMEDOUT || options.login_wait_ms == 0)
+		return error;
+	if (!conn->quiet)
+		print_notice("waiting for %s", without_hint(redmutex_error_text(NULL)).s);
+	return connection_try(conn, options);
+}
+
 /* @timeout_ms: for the library's blocking calls; 0: its default */
 static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 {
-	const struct redmutex_connect_options options = {
+	struct redmutex_connect_options options = {
 		.timeout_ms = timeout_ms,
 		/* The user's own daemon may exit at any time: the library starts the next one. */
 		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
@@ -180,7 +203,8 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 	int error, cause;
 
 	for (;;) {
-		error = connection_try(conn, options);
+		options.connect_timeout_ms = conn->url != NULL ? ms_until(give_up_us) : 0;
+		error = try_patiently(conn, options);
 		cause = errno;
 		if (error != REDMUTEX_ECONNECT || redmutex_now_us() >= give_up_us)
 			break;

@@ -16,6 +16,7 @@ struct connection {
 	bool user;  /* the user's own daemon: --user or REDMUTEX_SOCKET=user */
 	bool quiet; /* don't report that the daemon is slow to answer */
 	int64_t start_wait_ms; /* how long to wait for a daemon that is not running yet */
+	int64_t wanted_us;     /* until when the command waits for its lock; 0: it does not wait */
 	redmutex_t *rm;	       /* stays open until the process exits */
 };
 

@@ -56,7 +56,7 @@ static int connect_once(struct redmutex *rm, bool block)
 	int error;
 
 	if (rm->url != NULL) {
-		error = rm_url_connect(rm, block);
+		error = rm_url_connect(rm, block, rm_calls_wanted_us(rm));
 	} else if (rm->own_daemon) {
 		error = rm_user_connect(rm, block);
 	} else {
@@ -103,7 +103,9 @@ bool rm_retry(struct redmutex *rm, bool block)
 		error = connect_once(rm, block);
 		if (error < 0)
 			snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
-		if (rm_url_is_starting(rm)) /* even a request that does not wait gets its daemon */
+		if (rm_url_is_overdue(rm))
+			rm_calls_prolong_waiters(rm);
+		else if (rm_url_is_starting(rm)) /* even a single try gets its daemon */
 			rm_calls_clamp_patience(rm, rm_time_after(RETRY_MAX_MS), INT64_MAX);
 		else if (rm->url != NULL && rm->client == 0) /* this URL has never worked */
 			rm_calls_clamp_patience(rm, 0, 0);
@@ -111,6 +113,7 @@ bool rm_retry(struct redmutex *rm, bool block)
 	ended = rm_calls_unsent(rm, error, text);
 	if (TAILQ_EMPTY(&rm->unsent) && rm->fd < 0 && rm->resume.n_absent == 0) {
 		/* No request is left. The next one tries to connect at once. */
+		rm_url_give_up(rm);
 		rm->pause_ms = 0;
 		rm->retry_us = redmutex_now_us();
 	}
@@ -148,6 +151,7 @@ static bool options_copy(const struct redmutex_connect_options *given,
 	       options->connect_timeout_ms >= REDMUTEX_FOREVER &&
 	       options->timeout_ms >= REDMUTEX_FOREVER &&
 	       options->reconnect_ms >= REDMUTEX_FOREVER &&
+	       options->login_wait_ms >= REDMUTEX_FOREVER &&
 	       options->restart_wait_ms >= REDMUTEX_FOREVER;
 }
 
@@ -174,7 +178,7 @@ static bool choose_daemon(struct redmutex *rm, const char *path,
 		rm->own_daemon = url == NULL && strcmp(path, "user") == 0;
 	}
 	if (url != NULL || text_is_url(path))
-		return rm_url_init(rm, url != NULL ? url : path);
+		return rm_url_init(rm, url != NULL ? url : path, options);
 	rm->path = strdup(path);
 	return rm->path != NULL;
 }

@@ -24,12 +24,12 @@ enum {
 	/* Daemons that exit leave gaps, so this many numbers are tried even after a free one. */
 	NUMBERS_TRIED = 16,
 	NUMBERS_MAX = 1000,
-	REPLY_MS = PRIVATE_LOGIN_MS + 6000, /* a daemon that takes longer is stopped, or hangs */
+	REPLY_MS = 10000, /* a daemon that is silent for longer is stopped, or hangs */
 };
 
 struct rm_search {
 	struct private_request request;
-	struct private_reply reply; /* PRIVATE_OTHER: the search continues */
+	struct private_reply reply; /* PRIVATE_OTHER, or a notice: the search continues */
 	char prefix[PRIVATE_PATH_SIZE];
 	int fd; /* the connection to the daemon that was asked last; -1: none */
 	int64_t give_up_us;
@@ -99,7 +99,7 @@ static bool is_free(struct rm_search *search, const struct sockaddr_un *address)
 	return false;
 }
 
-/* Return: false: the reply has not come yet. */
+/* Reads the reply or a notice. Return: false: nothing has come. */
 static bool read_reply(struct rm_search *search, bool block)
 {
 	struct pollfd input = {.fd = search->fd, .events = POLLIN};
@@ -114,7 +114,10 @@ static bool read_reply(struct rm_search *search, bool block)
 	if (reply->verdict == PRIVATE_OTHER && search->has_started)
 		fail(search, PRIVATE_FAILED, "cannot start redmutexd: it %s",
 		     left_ms > 0 ? "exited without a message" : "does not reply");
-	rm_close_fd(&search->fd);
+	if (reply->verdict >= PRIVATE_TRYING)
+		search->give_up_us = rm_time_after(REPLY_MS);
+	else
+		rm_close_fd(&search->fd);
 	return true;
 }
 
@@ -227,13 +230,18 @@ static void ask_next(struct rm_search *search)
 
 const struct private_reply *rm_search_run(struct rm_search *search, bool block)
 {
-	while (search->reply.verdict == PRIVATE_OTHER) {
+	const struct private_reply *reply = &search->reply;
+
+	while (reply->verdict == PRIVATE_OTHER || reply->verdict >= PRIVATE_TRYING) {
 		if (search->fd < 0)
 			ask_next(search);
-		else if (!read_reply(search, block) && !block)
-			return NULL;
+		else if (read_reply(search, block))
+			block &=
+				reply->verdict == PRIVATE_OTHER; /* the reply may follow a notice */
+		else if (!block)
+			return reply->verdict > PRIVATE_TRYING ? reply : NULL;
 	}
-	return &search->reply;
+	return reply;
 }
 
 /* Copies a variable with a path, and makes that absolute. */

@@ -20,10 +20,10 @@ void rm_search_free(struct rm_search *search);
 
 /*
  * rm_search_run - continue a search
- * @block: wait for the daemons' replies
+ * @block: wait for the final reply, or for the next notice
  *
  * Return: the final reply, which belongs to the search and is never PRIVATE_OTHER; NULL: call
- * again.
+ * again. After PRIVATE_DELAYED or PRIVATE_FAILING, the caller may also call again.
  */
 const struct private_reply *rm_search_run(struct rm_search *search, bool block);
 

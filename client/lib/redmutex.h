@@ -117,7 +117,7 @@ struct redmutex_connect_options {
 	size_t size;
 	/*
 	 * How long to wait while the daemon's listen backlog is full. Default: 10000. May be
-	 * REDMUTEX_FOREVER.
+	 * REDMUTEX_FOREVER. With a URL, a value above 4000 also extends the first login.
 	 */
 	int64_t connect_timeout_ms;
 	/*
@@ -152,10 +152,16 @@ struct redmutex_connect_options {
 	/* Not 0: use the user's daemon instead of a path, whatever the environment says. Since: 0.6
 	 */
 	int64_t user;
+	/*
+	 * With a URL: how long to wait for the first login while the host name is being looked up,
+	 * or the server is loading its data. Set it to the time that you would wait for a lock. May
+	 * be REDMUTEX_FOREVER. When it is over, errno is ETIMEDOUT. Since: 0.7
+	 */
+	int64_t login_wait_ms;
 };
 #define REDMUTEX_CONNECT_OPTIONS_INIT                                                              \
 	{                                                                                          \
-		sizeof(struct redmutex_connect_options), 0, 0, 0, 0, NULL, 0                       \
+		sizeof(struct redmutex_connect_options), 0, 0, 0, 0, NULL, 0, 0                    \
 	}
 
 /*
@@ -498,7 +504,8 @@ REDMUTEX_EXPORT int64_t redmutex_now_us(void);
  * @options: NULL for the defaults
  *
  * With a URL, this finds or starts a private daemon, and waits until that has logged in to the
- * server. If it cannot within four seconds, the error is REDMUTEX_ECONNECT. Since: 0.6
+ * server. If it cannot within four seconds, or the time that @options or the URL allow, the error
+ * is REDMUTEX_ECONNECT. Since: 0.6
  *
  * REDMUTEX_SOCKET=user selects the user's daemon, and starts it if necessary. That daemon can exit
  * at any time, so set reconnect_ms to keep your locks.

@@ -48,19 +48,20 @@ void rm_call_free(struct rm_call *call)
 	free(call);
 }
 
-void rm_call_defer(struct redmutex *rm, struct rm_call *call)
+/* Return: until when the call waits for its lock; 0: it does not wait. */
+static int64_t wanted_us(const struct rm_call *call)
 {
 	const struct redmutex_acquire_options *options = &call->ask.options;
+
+	if (!rm_call_waits(call) || call->outcome != 0)
+		return 0;
+	return options->wait_ms == 0 ? options->deadline_us : INT64_MAX;
+}
+
+static void insert_unsent(struct redmutex *rm, struct rm_call *call)
+{
 	struct rm_call *before;
 
-	call->unsent = true;
-	call->refused = 0; /* the next daemon may be newer */
-	/* Still connected to a stopping daemon: reconnect_ms counts only once it has closed. */
-	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
-	if (rm_call_waits(call) && options->wait_ms == 0 && options->deadline_us < call->give_up_us)
-		call->give_up_us = options->deadline_us;
-	if (call->ask.verb == VERB_RELEASE && rm_lease_is_absent(rm, call->token))
-		call->give_up_us = rm_min(call->give_up_us, rm_time_after(RELEASE_WAIT_MS));
 	TAILQ_FOREACH_REVERSE (before, &rm->unsent, rm_call_list, entry)
 		if (before->outcome != 0 || before->give_up_us <= call->give_up_us)
 			break;
@@ -68,6 +69,19 @@ void rm_call_defer(struct redmutex *rm, struct rm_call *call)
 		TAILQ_INSERT_AFTER(&rm->unsent, before, call, entry);
 	else
 		TAILQ_INSERT_HEAD(&rm->unsent, call, entry);
+}
+
+void rm_call_defer(struct redmutex *rm, struct rm_call *call)
+{
+	call->unsent = true;
+	call->refused = 0; /* the next daemon may be newer */
+	/* Still connected to a stopping daemon: reconnect_ms counts only once it has closed. */
+	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
+	if (rm_call_waits(call))
+		call->give_up_us = rm_min(call->give_up_us, wanted_us(call));
+	if (call->ask.verb == VERB_RELEASE && rm_lease_is_absent(rm, call->token))
+		call->give_up_us = rm_min(call->give_up_us, rm_time_after(RELEASE_WAIT_MS));
+	insert_unsent(rm, call);
 }
 
 /* Moves an unsent call to the front, where rm_calls_unsent() ends it with the outcome. */
@@ -211,6 +225,30 @@ void rm_calls_clamp_patience(struct redmutex *rm, int64_t earliest_us, int64_t l
 
 	TAILQ_FOREACH (call, &rm->unsent, entry)
 		call->give_up_us = rm_min(rm_max(call->give_up_us, earliest_us), latest_us);
+}
+
+int64_t rm_calls_wanted_us(const struct redmutex *rm)
+{
+	const struct rm_call *call;
+	int64_t latest_us = 0;
+
+	TAILQ_FOREACH (call, &rm->unsent, entry)
+		latest_us = rm_max(latest_us, wanted_us(call));
+	return latest_us;
+}
+
+void rm_calls_prolong_waiters(struct redmutex *rm)
+{
+	struct rm_call *call, *next;
+
+	for (call = TAILQ_FIRST(&rm->unsent); call != NULL; call = next) {
+		next = TAILQ_NEXT(call, entry);
+		if (call->give_up_us >= wanted_us(call))
+			continue;
+		TAILQ_REMOVE(&rm->unsent, call, entry);
+		call->give_up_us = wanted_us(call);
+		insert_unsent(rm, call);
+	}
 }
 
 int64_t rm_unsent_due(const struct redmutex *rm)

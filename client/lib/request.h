@@ -50,6 +50,10 @@ bool rm_call_may_send_again(const struct redmutex *rm, struct rm_call *call);
 bool rm_calls_unsent(struct redmutex *rm, int error, const char *text);
 /* Moves the time at which each unsent call gives up into this range. */
 void rm_calls_clamp_patience(struct redmutex *rm, int64_t earliest_us, int64_t latest_us);
+/* Return: until when any unsent call waits for its lock; 0: none waits. */
+int64_t rm_calls_wanted_us(const struct redmutex *rm);
+/* Lets each unsent call wait for a connection for as long as it would wait for its lock. */
+void rm_calls_prolong_waiters(struct redmutex *rm);
 
 /* Ends the open calls with an error, except those that are repeated on the next
  * connection. Calls back. */

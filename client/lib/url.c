@@ -22,16 +22,24 @@ enum {
 };
 
 struct rm_url {
-	char *text;		  /* with absolute paths; may contain a password */
-	struct rm_search *search; /* NULL: none is under way */
-	char *warnings;		  /* NULL: none */
+	char *text;			/* with absolute paths; may contain a password */
+	struct rm_search *search;	/* NULL: none is under way */
+	int64_t begun_us;		/* of the search */
+	int64_t delayed_ms, failing_ms; /* how long it continues despite such notices */
+	bool is_overdue;
+	char *warnings; /* NULL: none */
 };
 
-bool rm_url_init(struct redmutex *rm, const char *url)
+bool rm_url_init(struct redmutex *rm, const char *url,
+		 const struct redmutex_connect_options *options)
 {
 	rm->url = calloc(1, sizeof(*rm->url));
 	if (rm->url == NULL)
 		return false;
+	rm->url->failing_ms = options->connect_timeout_ms;
+	rm->url->delayed_ms = options->login_wait_ms == REDMUTEX_FOREVER
+				      ? INT64_MAX
+				      : rm_max(options->login_wait_ms, options->connect_timeout_ms);
 	rm->url->text = url_make_absolute(url);
 	rm->path = calloc(1, PRIVATE_PATH_SIZE);
 	return rm->url->text != NULL && rm->path != NULL;
@@ -62,11 +70,13 @@ static int use_reply(struct redmutex *rm, const struct private_reply *reply)
 	}
 	if (reply->verdict != PRIVATE_READY) {
 		rm->start_us = rm_time_after(START_PAUSE_MS);
-		errno = ECONNREFUSED;
+		errno = reply->verdict == PRIVATE_DELAYED && rm->url->delayed_ms > 0 ? ETIMEDOUT
+										     : ECONNREFUSED;
 		return rm_error_note(rm, REDMUTEX_ECONNECT, "%s", reply->text);
 	}
 	if (reply->warnings[0] != '\0' && rm->url->warnings == NULL)
 		rm->url->warnings = strdup(reply->warnings);
+	rm->url->delayed_ms = rm->url->failing_ms = 0; /* they are for the first login only */
 	snprintf(rm->path, PRIVATE_PATH_SIZE, "%.*s", PRIVATE_PATH_SIZE - 1, reply->text);
 	rm->fd = rm_open_socket(rm->path, strlen(rm->path));
 	return rm->fd < 0 ? rm_connect_failed(rm) : 0;
@@ -78,7 +88,16 @@ static int not_started(const struct redmutex *rm)
 	return rm_error_note(rm, REDMUTEX_ECONNECT, "the daemon for the URL has not started yet");
 }
 
-int rm_url_connect(struct redmutex *rm, bool block)
+/* True if this is a notice, and the options of the connection allow more time. */
+static bool has_patience(const struct rm_url *url, const struct private_reply *reply)
+{
+	const int64_t waited_ms = (redmutex_now_us() - url->begun_us) / 1000;
+
+	return (reply->verdict == PRIVATE_DELAYED && waited_ms < url->delayed_ms) ||
+	       (reply->verdict == PRIVATE_FAILING && waited_ms < url->failing_ms);
+}
+
+int rm_url_connect(struct redmutex *rm, bool block, int64_t wanted_us)
 {
 	struct rm_url *url = rm->url;
 	bool has_exited = true;
@@ -106,16 +125,24 @@ int rm_url_connect(struct redmutex *rm, bool block)
 		const struct private_reply *reply;
 		int saved;
 
-		if (url->search == NULL && (url->search = rm_search_new(url->text)) == NULL)
+		if (url->search == NULL) {
+			url->search = rm_search_new(url->text);
+			url->begun_us = redmutex_now_us();
+		}
+		if (url->search == NULL)
 			return rm_error(rm, REDMUTEX_ENOMEM);
-		reply = rm_search_run(url->search, block);
-		if (reply == NULL)
+		do {
+			reply = rm_search_run(url->search, block);
+			url->is_overdue = reply != NULL && !has_patience(url, reply);
+		} while (block && !url->is_overdue && !(reply != NULL && rm->interrupted));
+		if (!url->is_overdue)
 			return not_started(rm);
+		if (reply->verdict == PRIVATE_DELAYED && redmutex_now_us() < wanted_us)
+			return rm_error_note(rm, REDMUTEX_ECONNECT, "%s", reply->text);
 		error = use_reply(rm, reply);
 		saved = errno;
 		has_exited = reply->verdict == PRIVATE_READY && error == REDMUTEX_ECONNECT;
-		rm_search_free(url->search);
-		url->search = NULL;
+		rm_url_give_up(rm);
 		errno = saved;
 	}
 	return error;
@@ -124,6 +151,19 @@ int rm_url_connect(struct redmutex *rm, bool block)
 bool rm_url_is_starting(const struct redmutex *rm)
 {
 	return rm->url != NULL && rm->url->search != NULL;
+}
+
+bool rm_url_is_overdue(const struct redmutex *rm)
+{
+	return rm_url_is_starting(rm) && rm->url->is_overdue;
+}
+
+void rm_url_give_up(struct redmutex *rm)
+{
+	if (rm->url == NULL)
+		return;
+	rm_search_free(rm->url->search);
+	rm->url->search = NULL;
 }
 
 char *rm_url_take_warnings(struct redmutex *rm)

@@ -7,11 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/user_socket.h"
 #include "core/view.h"
+#include "private/first_login.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
 #include "util/alloc.h"
@@ -20,10 +22,11 @@
 /* A connection whose request has not come yet, or waits for control_decide(). */
 struct starter {
 	struct control *control;
-	LIST_ENTRY(starter) entry;
+	TAILQ_ENTRY(starter) entry;
 	int fd;
 	struct event event;
 	bool is_waiting;
+	int64_t since_us; /* if is_waiting */
 };
 
 /* Return: the next connection of this daemon's user; -1 with errno set. */
@@ -60,7 +63,7 @@ static void send_reply(int fd, const struct private_reply *reply)
 /* A starter that has got no reply asks another daemon. */
 static void starter_free(struct starter *starter)
 {
-	LIST_REMOVE(starter, entry);
+	TAILQ_REMOVE(&starter->control->starters, starter, entry);
 	event_del(&starter->event);
 	close(starter->fd);
 	free(starter);
@@ -70,6 +73,7 @@ static void starter_answer(struct starter *starter)
 {
 	starter->control->n_served++;
 	send_reply(starter->fd, &starter->control->reply);
+	starter->control->reply.warnings[0] = '\0';
 	starter_free(starter);
 }
 
@@ -98,20 +102,72 @@ static bool serves(const struct control *control, const struct private_request *
 	return socket_files_exist(&control->files);
 }
 
+/* A starter may be stopped. Its notices must not fill the socket, or the reply would be lost. */
+static bool has_unread_notice(const struct starter *starter)
+{
+	int n_bytes;
+
+	return ioctl(starter->fd, TIOCOUTQ, &n_bytes) == 0 && n_bytes > 0;
+}
+
+static void notice_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct starter *starter = arg;
+	const struct control *control = starter->control;
+	const bool knows_notices = strcmp(control->first.target.release, "0.6.0") != 0;
+	struct private_reply notice = {0};
+
+	server_tick(control->server);
+	first_login_describe(control->login, starter->since_us, &notice);
+	if (what & EV_READ) { /* it has given up */
+		starter_free(starter);
+	} else if (knows_notices && !has_unread_notice(starter)) {
+		send_reply(fd, &notice);
+	} else if (!knows_notices && notice.verdict != PRIVATE_TRYING) {
+		notice.verdict = PRIVATE_FAILED;
+		send_reply(fd, &notice);
+		starter_free(starter);
+	}
+}
+
+static void starter_wait(struct starter *starter)
+{
+	const struct timeval interval = {.tv_usec = PRIVATE_NOTICE_MS * MS_US};
+	struct server *server = starter->control->server;
+
+	starter->is_waiting = true;
+	starter->since_us = server_now_us(server);
+	event_assign(&starter->event, server->base, starter->fd, EV_READ | EV_PERSIST, notice_cb,
+		     starter);
+	event_add(&starter->event, &interval);
+}
+
 static void starter_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct starter *starter = arg;
 	const struct control *control = starter->control;
 	struct private_request request;
+	bool is_served;
 
 	server_tick(control->server);
-	starter->is_waiting =
-		(what & EV_READ) && receive_request(fd, &request) && serves(control, &request);
+	is_served = (what & EV_READ) && receive_request(fd, &request) && serves(control, &request);
 	explicit_bzero(&request, sizeof(request));
-	if (!starter->is_waiting)
+	if (!is_served)
 		starter_free(starter);
 	else if (control->reply.verdict != PRIVATE_OTHER)
 		starter_answer(starter);
+	else
+		starter_wait(starter);
+}
+
+static struct starter *starter_new(struct control *control, int fd)
+{
+	struct starter *starter = xcalloc(1, sizeof(*starter));
+
+	starter->control = control;
+	starter->fd = fd;
+	TAILQ_INSERT_TAIL(&control->starters, starter, entry);
+	return starter;
 }
 
 static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
@@ -128,10 +184,7 @@ static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
 		/* This daemon is full. Its clients stay, and further ones get a new daemon. */
 		control_close(control);
 	} else if (fd >= 0) {
-		starter = xcalloc(1, sizeof(*starter));
-		starter->control = control;
-		starter->fd = fd;
-		LIST_INSERT_HEAD(&control->starters, starter, entry);
+		starter = starter_new(control, fd);
 		event_assign(&starter->event, control->server->base, fd, EV_READ, starter_cb,
 			     starter);
 		event_add(&starter->event, &patience);
@@ -143,6 +196,7 @@ bool control_init(struct control *control, int fd)
 	control->fd = fd;
 	control->first_fd = -1;
 	control->reply.verdict = PRIVATE_OTHER;
+	TAILQ_INIT(&control->starters);
 	return socket_files_init(&control->files, fd);
 }
 
@@ -152,9 +206,12 @@ bool control_read_first(struct control *control)
 	return control->first_fd >= 0 && receive_request(control->first_fd, &control->first);
 }
 
-void control_start(struct control *control, struct server *server)
+void control_start(struct control *control, struct server *server, const struct first_login *login)
 {
 	control->server = server;
+	control->login = login;
+	starter_wait(starter_new(control, control->first_fd));
+	control->first_fd = -1;
 	event_assign(&control->event, server->base, control->fd, EV_READ | EV_PERSIST, accept_cb,
 		     control);
 	event_add(&control->event, NULL);
@@ -163,21 +220,27 @@ void control_start(struct control *control, struct server *server)
 void control_decide(struct control *control, enum private_verdict verdict, const char *text,
 		    const char *warnings)
 {
-	struct private_reply first;
+	struct private_reply *reply = &control->reply;
 	struct starter *starter, *next;
 
-	control->reply.verdict = verdict;
-	snprintf(control->reply.text, sizeof(control->reply.text), "%s", text);
-	first = control->reply;
-	snprintf(first.warnings, sizeof(first.warnings), "%s", warnings);
-	send_reply(control->first_fd, &first);
-	close(control->first_fd);
-	control->first_fd = -1;
-	for (starter = LIST_FIRST(&control->starters); starter; starter = next) {
-		next = LIST_NEXT(starter, entry);
+	reply->verdict = verdict;
+	snprintf(reply->text, sizeof(reply->text), "%s", text);
+	snprintf(reply->warnings, sizeof(reply->warnings), "%s", warnings);
+	if (control->first_fd >= 0) {
+		send_reply(control->first_fd, reply);
+		close(control->first_fd);
+		control->first_fd = -1;
+	}
+	for (starter = TAILQ_FIRST(&control->starters); starter; starter = next) {
+		next = TAILQ_NEXT(starter, entry);
 		if (starter->is_waiting)
 			starter_answer(starter);
 	}
+}
+
+bool control_is_abandoned(const struct control *control)
+{
+	return control->reply.verdict == PRIVATE_OTHER && TAILQ_EMPTY(&control->starters);
 }
 
 void control_close(struct control *control)
@@ -191,8 +254,8 @@ void control_close(struct control *control)
 		event_del(&control->event);
 	close(control->fd);
 	control->fd = -1;
-	for (starter = LIST_FIRST(&control->starters); starter; starter = next) {
-		next = LIST_NEXT(starter, entry);
+	for (starter = TAILQ_FIRST(&control->starters); starter; starter = next) {
+		next = TAILQ_NEXT(starter, entry);
 		starter_free(starter);
 	}
 }

@@ -7,32 +7,36 @@
 
 #include "private/socket_files.h"
 
+struct first_login;
 struct server;
 
 struct control {
 	int fd;
 	struct socket_files files;
 	struct private_request first; /* says what this daemon serves, and for whom */
-	int first_fd;		      /* the connection that sent it; -1: it was answered */
+	int first_fd; /* the connection that sent it; -1: answered, or in `starters` */
 	/* The reply to requests like the first. PRIVATE_OTHER: not known yet, so they wait. */
 	struct private_reply reply;
 	uint64_t n_served; /* starters that have got PRIVATE_READY */
 
 	struct server *server; /* NULL: control_start() was not called */
+	const struct first_login *login;
 	struct event event;
-	LIST_HEAD(, starter) starters;
+	TAILQ_HEAD(, starter) starters;
 };
 
 /* Takes over the listening socket. Return: false: @fd is not one. */
 bool control_init(struct control *control, int fd);
 /* Reads the request that the starter has sent in advance. Return: false: there is none. */
 bool control_read_first(struct control *control);
-/* Begins to accept further starters. */
-void control_start(struct control *control, struct server *server);
+/* Begins to accept further starters, and to send them notices about @login. */
+void control_start(struct control *control, struct server *server, const struct first_login *login);
+/* True if all starters have left before control_decide(). */
+bool control_is_abandoned(const struct control *control);
 /*
  * control_decide - answer the first request, and all like it from now on
  * @text: as in struct private_reply
- * @warnings: for the first starter only
+ * @warnings: only for the starter that has waited longest
  */
 void control_decide(struct control *control, enum private_verdict verdict, const char *text,
 		    const char *warnings);

@@ -5,13 +5,18 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
-#include "common/private_control.h"
+#include "proto/error_texts.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
 #include "util/alloc.h"
 
-enum { RETRY_MS = 100 };
+enum {
+	USUAL_MS = 4000,
+	AFTER_CONNECT_MS = 3000, /* the time beyond a longer connect_timeout_ms */
+	RETRY_MS = 100,
+};
 
 static void start_timer(struct event *timer, int ms)
 {
@@ -22,7 +27,7 @@ void first_login_stop(struct first_login *login)
 {
 	login->is_over = true;
 	evtimer_del(&login->retry);
-	evtimer_del(&login->deadline);
+	evtimer_del(&login->finish);
 }
 
 static void finish_cb(evutil_socket_t fd, short what, void *arg)
@@ -39,16 +44,20 @@ static void finish_cb(evutil_socket_t fd, short what, void *arg)
 static void looked(struct store_op *op)
 {
 	struct first_login *login = container_of(op, struct first_login, op);
+	const struct store_stats *stats = &login->store->stats;
 	const bool is_lasting = op->status == STORE_REFUSED && op->lasting;
 	/* An ACL may allow only the keys of certain locks, and this one is not among them. */
-	const bool is_key_denied = is_lasting && login->store->stats.connects > 0;
-	const bool works = op_is_answered(op) || is_key_denied;
+	const bool is_key_denied = is_lasting && stats->connects > 0;
+	/* The shard of this key may be down, while the client's locks are on others. */
+	const bool has_other_shard =
+		login->store->has_hash_slots && stats->connects > stats->disconnects;
+	const bool works = op_is_answered(op) || is_key_denied || has_other_shard;
 
 	if (login->is_over)
 		return;
 	snprintf(login->failure, sizeof(login->failure), "%s", works ? "" : op->text);
 	if (works || is_lasting)
-		start_timer(&login->deadline, 0);
+		start_timer(&login->finish, 0);
 	else
 		start_timer(&login->retry, RETRY_MS);
 }
@@ -72,18 +81,40 @@ static void retry_cb(evutil_socket_t fd, short what, void *arg)
 
 void first_login_start(struct first_login *login, struct server *server)
 {
-	char *key = store_key_expand(server->conf->mutexes[0].key, "redmutexd");
+	const struct conf_mutex *mutex = &server->conf->mutexes[0];
+	char *key = store_key_expand(mutex->key, "redmutexd");
 
 	login->server = server;
 	login->store = LIST_FIRST(&server->stores)->store;
 	store_key_init(&login->key, key);
 	free(key);
-	snprintf(login->failure, sizeof(login->failure), "%s: no reply within %d s",
-		 login->store->name, PRIVATE_LOGIN_MS / 1000);
+	login->usual_us =
+		max_us(USUAL_MS, mutex->store.connect_timeout_ms + AFTER_CONNECT_MS) * MS_US;
+	server->store_env.delayed_us = &login->delayed_us;
+	snprintf(login->failure, sizeof(login->failure), "%s: no reply", login->store->name);
 	evtimer_assign(&login->retry, server->base, retry_cb, login);
-	evtimer_assign(&login->deadline, server->base, finish_cb, login);
-	start_timer(&login->deadline, PRIVATE_LOGIN_MS);
+	evtimer_assign(&login->finish, server->base, finish_cb, login);
 	look(login);
+}
+
+void first_login_describe(const struct first_login *login, int64_t since_us,
+			  struct private_reply *notice)
+{
+	const int64_t recent_us = server_now_us(login->server) - login->usual_us;
+
+	if (since_us > recent_us || evtimer_pending(&login->finish, NULL))
+		notice->verdict = PRIVATE_TRYING;
+	else
+		notice->verdict = login->delayed_us > recent_us ? PRIVATE_DELAYED : PRIVATE_FAILING;
+	snprintf(notice->text, sizeof(notice->text),
+		 "%s%sto wait longer, set connect_timeout_ms in the URL, or run 'redmutex ping "
+		 "--wait 60' first",
+		 login->failure, strstr(login->failure, PROTO_TEXT_HINT) ? "; " : PROTO_TEXT_HINT);
+}
+
+void first_login_give_up(struct first_login *login)
+{
+	start_timer(&login->finish, 0);
 }
 
 void first_login_deinit(struct first_login *login)

@@ -7,6 +7,7 @@
  */
 #include <event2/event_struct.h>
 
+#include "common/private_control.h"
 #include "core/store.h"
 
 struct server;
@@ -21,13 +22,20 @@ struct first_login {
 	struct server *server;
 	struct store_key key;
 	struct store_op op;
-	struct event retry, deadline;
+	struct event retry, finish;
+	int64_t usual_us;   /* how long a login may take */
+	int64_t delayed_us; /* see struct store_env; 0: never */
 	bool is_over;
 	char failure[900]; /* of the last attempt */
 };
 
 /* @login: its `done` is set; must outlive the server */
 void first_login_start(struct first_login *login, struct server *server);
+/* Writes the notice for a starter that has been waiting since @since_us. */
+void first_login_describe(const struct first_login *login, int64_t since_us,
+			  struct private_reply *notice);
+/* Has done() called soon, with the last failure. */
+void first_login_give_up(struct first_login *login);
 /* To be called before the server is freed, which may answer a command. done() is not called. */
 void first_login_stop(struct first_login *login);
 /* To be called after the server is freed. */

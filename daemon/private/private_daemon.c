@@ -227,7 +227,9 @@ static void plan(void *arg)
 {
 	struct private_daemon *daemon = arg;
 
-	if (daemon->server->n_sessions > 0)
+	if (control_is_abandoned(&daemon->control))
+		first_login_give_up(&daemon->login);
+	else if (daemon->server->n_sessions > 0)
 		outer_jobs_plan(&daemon->outer_jobs);
 	plan_exit(daemon);
 }
@@ -255,7 +257,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 		     daemon);
 	event_add(&daemon->signal_event, NULL);
 	outer_jobs_init(&daemon->outer_jobs, daemon->server);
-	control_start(&daemon->control, daemon->server);
+	control_start(&daemon->control, daemon->server, &daemon->login);
 	daemon->login.done = logged_in;
 	first_login_start(&daemon->login, daemon->server);
 	if (server_listen(daemon->server) == 0)

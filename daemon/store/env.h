@@ -15,6 +15,8 @@ struct store_env {
 	/* Called first in each callback from the loop, to run the core's timers. May be NULL. */
 	void (*tick)(void *arg);
 	void *arg;
+	/* Gets the time of each sign that a server will be usable later. May be NULL. */
+	int64_t *delayed_us;
 };
 
 /* To be called first in each callback from the event loop. */
@@ -22,6 +24,13 @@ static inline void store_env_tick(const struct store_env *env)
 {
 	if (env->tick)
 		env->tick(env->arg);
+}
+
+/* To be called when the look-up of a host takes long, or a server asks its clients to wait. */
+static inline void store_env_note_delay(const struct store_env *env)
+{
+	if (env->delayed_us)
+		*env->delayed_us = clock_now_us(env->clock);
 }
 
 #endif

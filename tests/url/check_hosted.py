@@ -75,6 +75,18 @@ class Cluster(UrlCase):
         holder.lock("a", 0)
         self.assertEqual(new.ask("EXISTS", key_of("a")), 1)
 
+    def test_first_call_needs_only_the_shard_of_its_lock(self) -> None:
+        alive, dead = (self.server(PORT + n, *NODE, "--cluster-require-full-coverage", "no") for n in (1, 2))
+        slot = alive.ask("CLUSTER", "KEYSLOT", key_of("a"))
+        alive.ask("CLUSTER", "ADDSLOTS", slot)
+        dead.ask("CLUSTER", "ADDSLOTS", *set(range(16384)) - {slot})
+        alive.ask("CLUSTER", "MEET", "127.0.0.1", PORT + 2)
+        until_says(alive, b"cluster_state:ok\r\ncluster_slots_assigned:16384", "CLUSTER", "INFO")
+        dead.kill()
+        for scheme in ("redis", "redis-cluster"):
+            self.command("run", "-n", "a", "--", "true", url=f"{scheme}://127.0.0.1:{PORT + 1}")
+            self.command("run", "-n", "b", "--", "true", url=f"{scheme}://127.0.0.1:{PORT + 1}", status=69)
+
 
 class Eviction(UrlCase):
     def url_without(self, field: bytes) -> str:

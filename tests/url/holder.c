@@ -67,12 +67,14 @@ static void add_name(redmutex_t *rm, const struct redmutex_info *info, void *arg
 		snprintf(holder->reply + len, sizeof(holder->reply) - len, " %s", info->name);
 }
 
-static int open_connection(struct holder *holder)
+static int open_connection(struct holder *holder, const char *line)
 {
 	struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
+	const int wait_ms = strncmp(line, "lock ", 5) == 0 ? atoi(strrchr(line, ' ')) : 0;
 	int error;
 
 	options.url = holder->url;
+	options.login_wait_ms = holder->uses_loop ? 0 : wait_ms; /* a request knows its own wait */
 	error = holder->uses_loop ? redmutex_connect_nowait(&holder->rm, NULL, &options)
 				  : redmutex_connect(&holder->rm, NULL, &options);
 	if (error == 0) {
@@ -170,7 +172,7 @@ int main(int argc, char **argv)
 	holder.uses_loop = strcmp(argv[1], "loop") == 0;
 	holder.url = argc > 2 ? argv[2] : NULL;
 	while (fgets(line, sizeof(line), stdin) != NULL) {
-		int error = holder.rm == NULL ? open_connection(&holder) : 0;
+		int error = holder.rm == NULL ? open_connection(&holder, line) : 0;
 
 		strcpy(holder.reply, "ok");
 		if (error == 0)

@@ -81,6 +81,7 @@ static int acquire_main(struct invocation *inv)
 	choose_owner(inv, &options.acquire, detach);
 
 	inv->conn.quiet = options.quiet;
+	inv->conn.wanted_us = options.deadline_us;
 	connection_open(&inv->conn);
 	wait.name = inv->name;
 	lock_wait_or_exit(&wait);
@@ -246,6 +247,7 @@ static int wait_main(struct invocation *inv)
 	wait_options_complete(&options, false);
 
 	inv->conn.quiet = options.quiet;
+	inv->conn.wanted_us = options.deadline_us;
 	connection_open(&inv->conn);
 	wait.name = inv->name;
 	lock_wait_or_exit(&wait);

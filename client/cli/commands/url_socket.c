@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -33,7 +34,12 @@ static int url_socket_main(struct invocation *inv)
 {
 	/* One byte more than the longest URL, so that a longer one is refused rather than cut. */
 	static char url[sizeof(((struct private_target *)0)->url) + 1];
-	const struct redmutex_connect_options options = {.size = sizeof(options), .url = url};
+	const char *wait_ms = getenv("REDMUTEX_WAIT_MS");
+	const struct redmutex_connect_options options = {
+		.size = sizeof(options),
+		.url = url,
+		.login_wait_ms = wait_ms != NULL ? strtoll(wait_ms, NULL, 10) : 0,
+	};
 	int error;
 
 	if (inv->n_args > 1)

@@ -262,6 +262,7 @@ static int run_main(struct invocation *inv)
 	run.title = inv->title;
 	no_fork = parse_arguments(inv, &run);
 	run.conn->quiet = run.options.quiet;
+	run.conn->wanted_us = run.options.deadline_us;
 	connection_open(run.conn);
 	slot_env_check_lists(&run);
 	environment_set_names(&run);

@@ -427,6 +427,8 @@ static void conn_time_out(struct conn *conn)
 				  !conn->established_us &&
 				  conn->context->connection_type == REDIS_CONN_TCP;
 
+	if (conn->state == CONN_RESOLVING)
+		store_env_note_delay(conn->env);
 	conn_fail(conn, "%s within %lld ms%s", missing[conn->state], (long long)conn->timeout_ms,
 		  may_need_tls ? "; hint: if the server requires TLS, use rediss://" : "");
 }
@@ -599,6 +601,8 @@ static bool conn_read(struct conn *conn)
 		conn->n_elements = 0;
 		conn->n_bytes = reader_has(context->reader);
 		if (reply->type == REDIS_REPLY_ERROR) {
+			if (server_error_is_delay(reply->str))
+				store_env_note_delay(conn->env);
 			login_hide(conn->login, reply->str);
 			server_error_trim(reply->str);
 		}
