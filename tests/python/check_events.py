@@ -112,7 +112,7 @@ class Listeners(Base):
         self.addCleanup(redmutex.remove_listener, redmutex.add_listener(self.events.append))
 
     def seen(self) -> str:
-        return ", ".join(f"{event.kind} {event.name}" for event in self.events)
+        return ", ".join(f"{event.type} {event.name}" for event in self.events)
 
     def test_each_attempt_and_each_lock_ends_in_one_event(self) -> None:
         with self.locks.hold("b"):
@@ -130,6 +130,12 @@ class Listeners(Base):
         until("the event", lambda: len(self.events) == 2)
         self.assertRaises(redmutex.LockLost, lock.release)
         self.assertEqual((self.seen(), self.events[1].reason), ("acquired a, lost a", "broken"))
+
+    def test_detached_lock_that_expires_is_no_loss(self) -> None:
+        lock = redmutex.acquire("a", owner="none")
+        self.locks.lose("a", "expired")
+        self.assertRaises(redmutex.LockLost, lock.release)
+        self.assertEqual(self.seen(), "acquired a")
 
     def test_cancelled_task_and_end_of_the_loop(self) -> None:
         async def main() -> None:

@@ -13,10 +13,11 @@ from ._log import logger
 class Event(NamedTuple):
     """What a listener receives. Times are in seconds. Later releases may add fields.
 
-    Each attempt to acquire a lock ends in "acquired", "busy" or "failed". Each lock ends in "released" or "lost".
+    Each attempt to acquire a lock ends in "acquired", "busy" or "failed". Each lock ends in "released" or "lost",
+    except a lock with `owner="none"` that expires or that another client releases.
     """
 
-    kind: Literal["acquired", "busy", "failed", "released", "lost"]
+    type: Literal["acquired", "busy", "failed", "released", "lost"]
     name: str
     waited: float
     held: Optional[float] = None  #: for "released" and "lost"
@@ -54,4 +55,4 @@ def emit(event: Event) -> None:
         try:
             listener(event)
         except Exception:
-            logger().exception("a listener failed on the event %r of lock %r", event.kind, event.name)
+            logger().exception("a listener failed on the event %r of lock %r", event.type, event.name)

@@ -140,13 +140,16 @@ class LockState:
     def new_loss(self, reason: str) -> LockLost:
         return LockLost(self.name, reason, self.detail)
 
+    def _has_ended_as_intended(self) -> bool:
+        """A detached lock is meant to expire, or to be released by another process."""
+        return self.options.owner == "none" and self.loss is not None and self.loss.reason in ("expired", "released")
+
     def log_loss(self) -> None:
         """Log a loss that the program has not been told of."""
         unreported.discard(self)
         if self.loss and not self.is_end_reported and self.connection.realm.pid == os.getpid():
             self.is_end_reported = True
-            # A detached lock is meant to expire, or to be released by another process.
-            if not (self.options.owner == "none" and self.loss.reason in ("expired", "released")):
+            if not self._has_ended_as_intended():
                 logger().warning("%s", self.loss)
 
     def take_error(self) -> Error:
@@ -192,7 +195,8 @@ class LockState:
         except IndexError:
             return
         held, loss = (now_ns() - self.granted_ns) / 1e9, copy.copy(self.loss)
-        emit(Event("lost" if loss else "released", self.name, waited, held, loss.reason if loss else None, loss))
+        if not self._has_ended_as_intended():
+            emit(Event("lost" if loss else "released", self.name, waited, held, loss.reason if loss else None, loss))
 
 
 @functools.lru_cache(maxsize=256)
