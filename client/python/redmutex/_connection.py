@@ -22,6 +22,7 @@ R = TypeVar("R")
 
 IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
+BATCH_MAX = 8  # requests in one write; with more, the daemon would be idle while they are collected
 LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
 
 
@@ -49,6 +50,8 @@ class Connection(ABC):
         self.address = ""  # a socket path, "user", or a Url
         self.old_transports: list[Transport] = []  # their proofs of life stay open until their locks are resumed
         self.is_broken = False  # a write to the current socket has failed
+        self.unsent: list[Call] = []  # the callers' requests that flush() has not seen yet
+        self.answered: set[object] = set()  # the waiters that have their reply, and are about to run
         self.closed = False  # the program has called close()
         self.reconnecting = False  # a background thread or task is reconnecting
         self.backlog: dict[str, dict[Call, None]] = {}  # ACQUIREs that are not sent yet, by name and in order
@@ -160,7 +163,7 @@ class Connection(ABC):
             self.end(error)
         if size < READ_SIZE and not got_proof:  # otherwise the reply to a lease query may still be unread
             session.check_leases()
-        if session.out:
+        if session.out and not (self.unsent and self.answered):
             self.flush()
         if self.old_transports:
             self.close_old_proofs()
@@ -174,7 +177,7 @@ class Connection(ABC):
 
     def flush(self, descriptor: Optional[int] = None) -> bool:
         """Send as much as the socket accepts, with the mutex held. Return whether everything was sent."""
-        out = self.session.out
+        out, calls, self.unsent = self.session.out, self.unsent, []
         try:
             if self.session.ended is None:
                 self.transport.send(out, descriptor)
@@ -182,6 +185,9 @@ class Connection(ABC):
             return False
         except ConnectionError:
             self.is_broken = True  # the next read finds the end of the connection, and possibly the reason
+        finally:
+            for call in calls:
+                call.is_written = not self.is_broken
         if out:
             self.session.out = Output()
         return True
@@ -201,9 +207,18 @@ class Connection(ABC):
                 if not (self.flush() and self.transport.is_ready_for(call.descriptor)):
                     return False
             self.session.send(call)
-            self.flush(call.descriptor)
-            call.is_written = not self.is_broken
+            self.unsent.append(call)
+            # Callers that are about to run will probably send requests too. The last of them writes for all.
+            if not self.answered or len(self.unsent) >= BATCH_MAX or call.descriptor is not None:
+                self.flush(call.descriptor)
             return True
+
+    def _end_wait(self, waiter: object) -> None:
+        """Called with the mutex held, when a waiter runs again."""
+        self.session.waiters.pop(waiter, None)
+        self.answered.discard(waiter)
+        if self.unsent and not self.answered:
+            self.flush()
 
     async def ask(self, call: Call, timeout: Optional[float]) -> None:
         """Send a request and wait for its outcome, which may be `call.error`."""
@@ -284,6 +299,7 @@ class Connection(ABC):
         """End the current socket."""
         with self.mutex:
             if self.session.ended is None:
+                self.unsent = []
                 self.session.end(error)
                 self._close_transport()
                 self.old_transports.append(self.transport)

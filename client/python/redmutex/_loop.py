@@ -7,6 +7,7 @@ import asyncio
 import concurrent.futures
 import functools
 import inspect
+import math
 import os
 from typing import Any, AsyncGenerator, Callable, Coroutine, Optional
 
@@ -33,7 +34,8 @@ class LoopConnection(Connection):
         self.attempts: dict[object, asyncio.Task[Optional[Failure]]] = {}
         self.loop = asyncio.get_running_loop()
         self.timer: Optional[asyncio.TimerHandle] = None
-        self.timer_due = 0.0
+        self.timer_due = math.inf
+        self.deadlines: dict[asyncio.Future[None], float] = {}  # of the waits
         self.end_of_loop: Optional[AsyncGenerator[None, None]] = None
 
     @staticmethod
@@ -87,19 +89,24 @@ class LoopConnection(Connection):
 
     def tick(self, is_readable: bool = True) -> bool:
         more = super().tick(is_readable)
-        now = self.loop.time()
-        due = now + self.next_tick()
-        if (self.session.ended is not None and not self.session.locks) or self.loop.is_closed():
-            return more
-        if self.timer_due <= now or due < self.timer_due:
+        if self.session.locks or self.session.out:
+            self.tick_by(self.loop.time() + self.next_tick())
+        return more
+
+    def tick_by(self, due: float) -> None:
+        """One timer serves the leases and all waits. Most of them end in time, so it seldom has to move."""
+        if due < self.timer_due and not self.loop.is_closed():
             if self.timer is not None:
                 self.timer.cancel()
             self.timer, self.timer_due = self.loop.call_at(due, self.on_timer), due
-        return more
 
     def on_timer(self) -> None:
-        self.timer_due = 0  # a timer can fire slightly early
+        now, self.timer_due = max(self.loop.time(), self.timer_due), math.inf  # a timer can fire slightly early
         self.tick()
+        for answer, end in self.deadlines.items():
+            if end <= now:
+                self.wake(answer)
+        self.tick_by(min((end for end in self.deadlines.values() if end > now), default=math.inf))
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
         end = None if timeout is None else self.loop.time() + timeout
@@ -107,18 +114,24 @@ class LoopConnection(Connection):
             if end is not None and self.loop.time() >= end:
                 return False
             answer: "asyncio.Future[None]" = self.loop.create_future()
-            wake = functools.partial(settle, answer)
-            self.session.waiters[answer] = wake
+            self.session.waiters[answer] = wake = functools.partial(self.wake, answer)
             if call is not None:
                 call.wake = wake
-            timer = None if end is None else self.loop.call_at(end, wake)
+            if end is not None:
+                self.deadlines[answer] = end
+                self.tick_by(end)
             try:
                 await answer
             finally:
-                del self.session.waiters[answer]
-                if timer is not None:
-                    timer.cancel()
+                self.deadlines.pop(answer, None)
+                with self.mutex:
+                    self._end_wait(answer)
         return True
+
+    def wake(self, answer: asyncio.Future[None]) -> None:
+        if not answer.done() and not self.loop.is_closed():
+            self.answered.add(answer)
+            answer.set_result(None)
 
     async def wait_at_exit(self, done: Callable[[], object], timeout: float, call: Call) -> bool:
         """The loop has stopped, or runs in another thread and may be blocked."""
@@ -145,13 +158,14 @@ class LoopConnection(Connection):
 
     def catch_up(self) -> None:
         if self.loop is asyncio.get_running_loop() and self.realm.pid == os.getpid():
-            while self.tick():  # a block that never yields has missed the events about its lock
+            # A block that never yields has missed the events about its lock.
+            while self.session.ended is None and self.transport.may_have_input() and self.tick():
                 pass
 
     def _close_transport(self) -> None:
-        if self.timer is not None:
+        if self.timer is not None and not self.deadlines:
             self.timer.cancel()
-        self.timer_due = 0
+            self.timer_due = math.inf
         if not self.loop.is_closed():
             self.transport.remove_reader(self.loop)
         self.transport.hang_up()
@@ -170,8 +184,3 @@ class LoopConnection(Connection):
             task = asyncio.ensure_future(result)
             running.add(task)
             task.add_done_callback(running.discard)
-
-
-def settle(future: "asyncio.Future[None]") -> None:
-    if not future.done() and not future.get_loop().is_closed():
-        future.set_result(None)

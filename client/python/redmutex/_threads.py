@@ -108,7 +108,7 @@ class ThreadConnection(Connection):
         try:
             self.session.waiters[bell] = bell.ring
             if call is not None:
-                call.wake = bell.ring
+                call.wake = functools.partial(self.wake_caller, bell)
             while not done():
                 left = None if deadline is None else deadline - monotonic()
                 if left is not None and left <= 0:
@@ -134,6 +134,11 @@ class ThreadConnection(Connection):
         call.wake = bell.ring
         return call.done or bell.wait(timeout)
 
+    def wake_caller(self, bell: Bell) -> None:
+        if bell is not self.leader and bell in self.session.waiters:
+            self.answered.add(bell)
+        bell.ring()
+
     def lead(self, bell: Bell, timeout: float) -> None:
         if self.polled is None:
             bell.wait(timeout)
@@ -151,11 +156,11 @@ class ThreadConnection(Connection):
     def resign(self, bell: Bell) -> None:
         """End a wait, and let another thread read."""
         with self.mutex:
-            self.session.waiters.pop(bell, None)
+            self._end_wait(bell)
             if self.leader is bell:
                 self.stop_polling()
                 self.leader = None
-            if self.leader is None and self.session.waiters:
+            if self.leader is None and self.session.waiters and not self.answered:
                 for wake in [*self.session.waiters.values()][:1]:
                     wake()
 
