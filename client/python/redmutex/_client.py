@@ -5,11 +5,11 @@ from __future__ import annotations
 
 import functools
 import sys
-from typing import TYPE_CHECKING, Any, Callable, List, Literal, Optional, Sequence, TypeVar, Union, cast, overload
+from typing import TYPE_CHECKING, Any, Callable, List, Literal, Optional, TypeVar, Union, cast, overload
 
 from . import _acquire, _held, _verbs
 from ._acquire import How
-from ._base_client import AnyClient, BaseClient
+from ._base_client import BaseClient
 from ._blocking import run_blocking
 from ._callers import Caller
 from ._deadlock import Block
@@ -97,13 +97,12 @@ class Guard(BaseGuard[T]):
 
     _lock_class, _locks_class = Lock, Locks
 
-    def __init__(self, client: AnyClient, requests: Sequence[LockOptions], several: bool) -> None:
-        super().__init__(client, requests, several)
-        if self._options.cancel:
+    def _check_options(self) -> None:
+        options = self._options
+        if options.cancel:
             raise Invalid("cancel=True requires redmutex.aio.lock()")
-        for callback in (self._options.on_lost, self._options.on_expiring):
-            if callback is not None and is_async(callback):
-                raise Invalid("an async callback requires redmutex.aio.lock()")
+        if options.has_callbacks and (is_async(options.on_lost) or is_async(options.on_expiring)):
+            raise Invalid("an async callback requires redmutex.aio.lock()")
 
     @overload
     def acquire(self) -> T: ...

@@ -12,7 +12,7 @@ from typing import Any, Callable, ClassVar, Coroutine, NamedTuple, Optional, Typ
 
 from ._clock import now_ns
 from ._errors import Closed, Error, TimedOut
-from ._lock_state import LockState, released
+from ._lock_state import RELEASED, LockState
 from ._log import logger
 from ._realm import Realm
 from ._session import Call, Session
@@ -136,22 +136,27 @@ class Connection(ABC):
             if self.session.n_ended > 0:  # the first HELLO goes out with the first request
                 self.flush()
 
-    def tick(self, is_readable: bool = True) -> bool:
-        """Read once, check the leases, and send. Return whether anything was read.
+    def needs_tick(self) -> bool:
+        """Called with the mutex held. This is cheaper than a tick that finds nothing to do."""
+        session = self.session
+        if session.ended is None:
+            if self.transport.may_have_input() or session.received or (session.out and not self.unsent):
+                return True
+        return now_ns() >= session.due_ns
 
-        is_readable: False if the transport has just reported that it has no input.
-        """
+    def tick(self) -> bool:
+        """Read once, check the leases, and send. Return whether anything was read."""
         with self.mutex:
             try:
-                return self._tick(is_readable)
+                return self._tick()
             except BaseException:  # raised by a signal handler; other threads may depend on this tick
-                self._tick(True)
+                self._tick()
                 raise
 
-    def _tick(self, is_readable: bool) -> bool:
+    def _tick(self) -> bool:
         session, size, got_proof = self.session, -1, False
         try:
-            if session.ended is None and (is_readable or session.received):
+            if session.ended is None:
                 size = self.transport.receive(session.received)
                 if session.received:
                     if not session.has_proof:
@@ -192,11 +197,12 @@ class Connection(ABC):
             self.session.out = Output()
         return True
 
-    def next_tick(self) -> float:
+    def next_tick(self, limit: Optional[float] = None) -> float:
         """Seconds until the next tick is due, even if nothing arrives."""
-        if self.session.out and self.session.ended is None:
-            return RETRY
-        return min(max(0, self.session.due_ns - now_ns()) / 1e9, LEASE_PAUSE if self.session.locks else IDLE_PAUSE)
+        session = self.session
+        pause = RETRY if session.out and session.ended is None else LEASE_PAUSE if session.locks else IDLE_PAUSE
+        seconds = min((session.due_ns - now_ns()) / 1e9, pause, limit or pause)
+        return seconds if seconds > 0 else 0
 
     def _send(self, call: Call) -> bool:
         """Return False if the call has to wait: a descriptor must be sent with the first byte of its line."""
@@ -261,13 +267,11 @@ class Connection(ABC):
 
     # ---- locks
 
-    def track(self, lock: LockState) -> None:
-        """Called with the mutex held, when the lock is granted."""
-        self.realm.add(lock)
+    def watch(self, lock: LockState) -> None:
+        """Notice the events of a lock with callbacks, even if the program makes no calls. Called with the mutex."""
 
-    def untrack(self, lock: LockState) -> None:
-        """Called with the mutex held, when the lock has ended."""
-        self.realm.discard(lock)
+    def unwatch(self, lock: LockState) -> None:
+        """That lock has ended. Called with the mutex."""
 
     def update(self, lock: LockState) -> None:
         """Bring a lock up to date with the daemon's messages and the clock."""
@@ -285,7 +289,7 @@ class Connection(ABC):
         """Release a lock that is still held, without waiting for the reply."""
         if lock.gone is None:
             with self.mutex:
-                self.session.give_up(lock, released(lock.name), rest)
+                self.session.give_up(lock, RELEASED, rest)
                 self.flush()
                 self.close_old_proofs()
 

@@ -34,6 +34,10 @@ class BaseGuard(Generic[T]):
         self._options = requests[0]  # the others differ only in their names
         self._grants: list[Grant[T]] = []
         self._failed: dict[object, object] = {}  # the callers whose last attempt failed, each with its job
+        self._check_options()
+
+    def _check_options(self) -> None:
+        """Raise Invalid for an option that this kind of client cannot serve."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the guard without its locks."""

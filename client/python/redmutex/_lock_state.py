@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import copy
-import functools
 import os
 import weakref
 from typing import TYPE_CHECKING, Any, Callable, Optional
@@ -28,6 +27,8 @@ NOTICE_NS = 5000 * MS_NS  # EVENT EXPIRING comes this long before a lease ends, 
 LAST_ANSWER_NS = 100 * MS_NS  # if the lease had not been renewed just before its end
 ANSWER_NS = 1000 * MS_NS  # if this process was stopped or busy, so that the lease may have been renewed
 RESTART_NS = 5000 * MS_NS  # if the daemon is restarting too
+
+RELEASED = UnlockFail()  #: the `gone` of a released lock
 
 unreported: set[LockState] = set()  # lost locks to log at the exit, unless the program is told before
 
@@ -155,7 +156,9 @@ class LockState:
     def take_error(self) -> Error:
         """The exception for a caller that uses the lock although it is no longer held."""
         self.is_end_reported = self.gone is not None
-        return copy.copy(self.gone or released(self.name))
+        if self.gone is None or self.gone is RELEASED:
+            return UnlockFail(f"lock {self.name!r} was already released")
+        return copy.copy(self.gone)
 
     def raise_if_gone(self) -> None:
         if self.gone is not None or self.is_releasing:
@@ -175,7 +178,9 @@ class LockState:
                 weakref.finalize(self.handle, self.log_loss).atexit = False  # no exception can report it after that
         if self.announced and not self.is_releasing:
             self.connection.call_back(self.announce_end)
-        self.connection.untrack(self)
+        if self.options.has_callbacks:
+            self.connection.unwatch(self)
+        self.connection.realm.discard(self)
         self.handle = None
 
     # ---- listeners
@@ -197,9 +202,3 @@ class LockState:
         held, loss = (now_ns() - self.granted_ns) / 1e9, copy.copy(self.loss)
         if not self._has_ended_as_intended():
             emit(Event("lost" if loss else "released", self.name, waited, held, loss.reason if loss else None, loss))
-
-
-@functools.lru_cache(maxsize=256)
-def released(name: str) -> Error:
-    """The `gone` of a released lock. Locks share it, so raise only a copy."""
-    return UnlockFail(f"lock {name!r} was already released")

@@ -87,8 +87,8 @@ class LoopConnection(Connection):
         super().open(transport, address)
         transport.add_reader(self.loop, self.tick)
 
-    def tick(self, is_readable: bool = True) -> bool:
-        more = super().tick(is_readable)
+    def tick(self) -> bool:
+        more = super().tick()
         if self.session.locks or self.session.out:
             self.tick_by(self.loop.time() + self.next_tick())
         return more
@@ -138,7 +138,7 @@ class LoopConnection(Connection):
         deadline = monotonic() + timeout
         with self.mutex:
             while not done() and (left := deadline - monotonic()) > 0:
-                self.transport.wait_for_input(min(left, self.next_tick()))
+                self.transport.wait_for_input(self.next_tick(left))
                 super().tick()
         self.read_events()  # wakes such a loop for the other replies that were read here
         return bool(done())
@@ -159,8 +159,9 @@ class LoopConnection(Connection):
     def catch_up(self) -> None:
         if self.loop is asyncio.get_running_loop() and self.realm.pid == os.getpid():
             # A block that never yields has missed the events about its lock.
-            while self.session.ended is None and self.transport.may_have_input() and self.tick():
-                pass
+            with self.mutex:
+                while self.needs_tick() and self.tick():
+                    pass
 
     def _close_transport(self) -> None:
         if self.timer is not None and not self.deadlines:

@@ -135,6 +135,7 @@ class LockOptions:
         self.wait = checked_wait("wait", self.wait)
         #: Whether closing the client releases the lock.
         self.ends_with_client = self.owner in (None, "connection") and self.owner_pidfd is None
+        self.has_callbacks = self.on_lost is not None or self.on_expiring is not None
         #: The options of ACQUIRE that are the same for every request.
         self.encoded = self._encode()
 

@@ -6,7 +6,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-import signal
 import socket
 import sys
 from typing import Mapping, Optional
@@ -23,6 +22,7 @@ NO_PROGRAM = (
 )
 OTHER_SYSTEM = "hint: it was built for another system; the wheels of 'scripts/package wheel' need no libraries"
 LOADER_STATUS = 127
+SIGKILL = 9  # `signal` is slow to import
 
 
 # ---- finding the program
@@ -95,7 +95,7 @@ def communicate(argv: list[str], request: Optional[str], variables: Mapping[str,
                         break  # the end may never come, if another thread has forked meanwhile
         except BaseException:  # the caller was interrupted, and a login can take minutes
             with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+                os.kill(pid, SIGKILL)
             raise
         finally:
             with contextlib.suppress(ChildProcessError):  # the application may reap all of its children

@@ -16,7 +16,7 @@ from typing import Callable, Mapping, Optional, Sequence
 from ._clock import MS_NS, NEVER_NS, now_ns
 from ._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Unavailable, UnlockFail, from_code
 from ._job import job_options
-from ._lock_state import ANSWER_NS, LAST_ANSWER_NS, PAUSE_NS, RESTART_NS, LockState, released
+from ._lock_state import ANSWER_NS, LAST_ANSWER_NS, PAUSE_NS, RELEASED, RESTART_NS, LockState
 from ._log import logger
 from ._transport import Input, Output
 from ._version import __version__
@@ -167,7 +167,7 @@ class Session:
         """Cancel a call whose caller has stopped waiting. If it is granted a lock anyway, release that."""
         call.abandoned = True
         if call.lock is not None:
-            self.give_up(call.lock, released(call.lock.name), rest=False)
+            self.give_up(call.lock, RELEASED, rest=False)
         elif call.tag in self.calls and call.verb in ("ACQUIRE", "WAIT"):
             self.start("CANCEL", [call.tag])
             if call.verb == "ACQUIRE":
@@ -220,7 +220,7 @@ class Session:
 
     def forget(self, lock: LockState, error: Error) -> None:
         """Drop a lock that is no longer held. A lock that is being released does not count as lost."""
-        lock.end(released(lock.name) if lock.is_releasing and isinstance(error, LockLost) else error)
+        lock.end(RELEASED if lock.is_releasing and isinstance(error, LockLost) else error)
         self.locks.pop(lock.token, None)
         if not lock.is_releasing:
             self.wake_all()
@@ -320,7 +320,7 @@ class Session:
         """Apply the reply to a request that named the lock's token."""
         if call.verb == "RELEASE":
             if call.error is None or isinstance(call.error, (UnlockFail, Unavailable)):
-                self.forget(lock, released(lock.name))
+                self.forget(lock, RELEASED)
                 return
             lock.is_releasing = False
         elif call.verb == "EXTEND" and call.error is None:

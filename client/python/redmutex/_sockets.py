@@ -49,7 +49,7 @@ class SocketTransport(Transport):
         self._proofs: set[int] = set()
         self._probe = None  # the system's own poll object; a replacement would switch to other greenlets
         if hasattr(select, "poll") and select.poll.__module__ == "select":
-            self._probe = select.poll()
+            self._new_poll, self._probe = select.poll, select.poll()
             self._probe.register(sock, select.POLLIN)
         sock.setblocking(False)
         self._needs_pidfd = is_in_other_namespace(sock)  # our pids mean nothing to the daemon
@@ -59,13 +59,15 @@ class SocketTransport(Transport):
         self.close_proof()
 
     def send(self, out: Output, descriptor: Optional[int]) -> None:
-        while (start := sum(out.sent)) < len(out):
+        start = sum(out.sent) if out.sent else 0
+        while start < len(out):
             if descriptor is None:
                 append_result(out.sent, self.sock.send, out[start:], socket.MSG_NOSIGNAL)
             else:
                 rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, DESCRIPTOR.pack(descriptor))]
                 append_result(out.sent, self.sock.sendmsg, [out[start:]], rights, socket.MSG_NOSIGNAL)
                 descriptor = None
+            start += out.sent[-1]
 
     def receive(self, received: Input) -> int:
         try:
@@ -80,7 +82,10 @@ class SocketTransport(Transport):
         return self._probe is None or bool(self._probe.poll(0))
 
     def wait_for_input(self, timeout: float) -> None:
-        is_ready(self.sock, timeout)
+        if self._probe is not None and getattr(select, "poll", None) is self._new_poll:
+            self._probe.poll(timeout * 1000)
+        else:
+            is_ready(self.sock, timeout)
 
     def add_reader(self, loop: AbstractEventLoop, callback: Callable[[], object]) -> None:
         loop.add_reader(self.sock, callback)

@@ -113,14 +113,11 @@ class ThreadConnection(Connection):
                 left = None if deadline is None else deadline - monotonic()
                 if left is not None and left <= 0:
                     return False
-                with self.mutex:
-                    self.leader = self.leader or bell
-                    if self.leader is bell and self.polled is None and self.session.ended is None:
-                        self.polled = self.transport
-                if self.leader is not bell:
+                if self.leader in (None, bell) and self.take_lead(bell):
+                    if not done():  # the previous leader may have read the reply
+                        self.lead(bell, self.next_tick(left))
+                else:
                     bell.wait(left)
-                elif not done():  # the previous leader may have read the reply
-                    self.lead(bell, self.next_tick() if left is None else min(self.next_tick(), left))
             return True
         finally:
             try:
@@ -139,14 +136,22 @@ class ThreadConnection(Connection):
             self.answered.add(bell)
         bell.ring()
 
+    def take_lead(self, bell: Bell) -> bool:
+        with self.mutex:
+            self.leader = self.leader or bell
+            if self.leader is bell:
+                if self.polled is not None:
+                    self.stop_polling()
+                if self.session.ended is None:
+                    self.polled = self.transport
+            return self.leader is bell
+
     def lead(self, bell: Bell, timeout: float) -> None:
         if self.polled is None:
             bell.wait(timeout)
         else:
             self.polled.wait_for_input(timeout)
-        with self.mutex:
-            self.stop_polling()
-            self.tick()
+        self.tick()
 
     def stop_polling(self) -> None:
         if self.polled is not None and (self.polled is not self.transport or self.session.ended is not None):
@@ -166,9 +171,8 @@ class ThreadConnection(Connection):
 
     def read_events(self) -> None:
         with self.mutex:
-            if self.leader is None:
-                while self.tick(self.session.ended is None and self.transport.may_have_input()):
-                    pass
+            while self.leader is None and self.needs_tick() and self.tick():
+                pass
 
     def _update(self, lock: LockState) -> None:
         self.read_events()
@@ -186,17 +190,13 @@ class ThreadConnection(Connection):
     def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
         start_thread(lambda: run_blocking(function()))
 
-    def track(self, lock: LockState) -> None:
-        super().track(lock)
-        if lock.options.on_lost or lock.options.on_expiring:
-            self.watched.add(lock.token)
-            self.keep_reading()
+    def watch(self, lock: LockState) -> None:
+        self.watched.add(lock.token)
+        self.wake_watcher()
 
-    def untrack(self, lock: LockState) -> None:
-        super().untrack(lock)
-        if lock.token in self.watched:
-            self.watched.discard(lock.token)
-            self.session.wake_all()
+    def unwatch(self, lock: LockState) -> None:
+        self.watched.discard(lock.token)
+        self.session.wake_all()
 
     def keep_reading(self) -> None:
         if self.needs_reader():
@@ -206,7 +206,7 @@ class ThreadConnection(Connection):
         """Called with the mutex held."""
         if self.watcher is None:
             self.watcher_needed = Bell()  # gevent may have replaced threading.Lock since the last one
-            self.watcher = start_thread(self.watch)
+            self.watcher = start_thread(self.run_watcher)
         self.watcher_needed.ring()
 
     def idle_thread(self) -> Optional[int]:
@@ -221,7 +221,7 @@ class ThreadConnection(Connection):
         self.wake_watcher()
         self.session.wake_all()
 
-    def watch(self) -> None:
+    def run_watcher(self) -> None:
         while True:
             run_blocking(self.wait(lambda: self.callbacks or not self.needs_reader(), None))
             if self.callbacks:

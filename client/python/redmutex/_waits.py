@@ -52,7 +52,7 @@ class Acquire(Wait):
     def __init__(
         self, channel: Channel, wanted: LockOptions, wait: Optional[float], me: Caller, new_handle: Callable[..., Any]
     ) -> None:
-        super().__init__(channel, wanted.name, wait)
+        Wait.__init__(self, channel, wanted.name, wait)
         self.wanted, self.caller, self._new_handle = wanted, me, new_handle
         self.options = {**wanted.encoded, "newest": str(now_ns() // 1000)} if wanted.newest else wanted.encoded
 
@@ -96,7 +96,9 @@ class Acquire(Wait):
         is_bound = "owner" not in call.options
         self.lock = lock = LockState(self.channel, self.caller, self.wanted, call.reply, call.sent_ns, is_bound)
         self.handle = lock.handle = self._new_handle(lock)
-        lock.connection.track(lock)
+        lock.connection.realm.add(lock)
+        if self.wanted.has_callbacks:
+            lock.connection.watch(lock)
         return lock
 
 

@@ -69,8 +69,8 @@ class Reply:
         if self.kind in ("OK", "ITEM"):
             for part in parts:
                 key, equals, value = part.partition("=")
-                is_token = not value and len(part) == TOKEN_LENGTH  # it can look like a key without a value
-                if key and equals and not is_token and not key.strip(KEY_CHARACTERS):
+                # A token can look like a key without a value.
+                if (value or (equals and len(part) != TOKEN_LENGTH)) and key and not key.strip(KEY_CHARACTERS):
                     self.options[key] = value
                 else:
                     self.words.append(part)
