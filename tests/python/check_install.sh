@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 #
 # Installs the pure Python package into a new venv, without downloads: from git, from a directory, from a wheel and from
-# a source distribution. tests/node/check_packages.py tests the wheels that include the program.
+# a source distribution. tests/packages/check_packages.py tests the wheels with the program.
 set -euo pipefail
 src=$(cd "${srcdir:-.}" && pwd)
 work=$(mktemp -d)

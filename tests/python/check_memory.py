@@ -109,7 +109,8 @@ class Url(unittest.TestCase):
             self.assertRegex(run(program, url), r"^memory:// locks are not shared.*\nFalse False\n$", program)
 
     def test_leases_and_waits_end_in_frozen_time(self) -> None:
-        python = sys.executable if importlib.util.find_spec("freezegun") else "/usr/bin/python3"
+        needs_other = sys.platform == "linux" and not importlib.util.find_spec("freezegun")
+        python = "/usr/bin/python3" if needs_other else sys.executable
         if not os.path.exists(python) or run("import freezegun", python=python):
             self.skipTest("freezegun is not installed")
         program = """

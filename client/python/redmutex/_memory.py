@@ -79,11 +79,10 @@ def is_worker() -> bool:
     multiprocessing = sys.modules.get("multiprocessing")
     if os.getpid() != IMPORTER_PID or (multiprocessing and multiprocessing.parent_process()):
         return True
-    try:
-        with open("/proc/self/stat", "rb") as stat:  # gunicorn forks before it imports the application
+    if sys.platform == "linux":  # gunicorn forks before it imports the application
+        with contextlib.suppress(OSError), open("/proc/self/stat", "rb") as stat:
             return bool(int(stat.read().rpartition(b")")[2].split()[6]) & PF_FORKNOEXEC)
-    except OSError:
-        return False
+    return False
 
 
 def connect(realm: Realm, url: str) -> MemoryTransport:
