@@ -65,6 +65,11 @@ class UserDaemon(unittest.TestCase):
                        f"import os, sys\nvars(os).pop('pidfd_open', None)\n{setup}\n{program}"]  # fmt: skip
             self.assertEqual(subprocess.check_output(command, env=ENV, text=True, timeout=WAIT_S), f"{owner}\n")
 
+    def test_connection_owns_the_lock_if_the_daemon_has_no_pidfds(self):
+        program = "import redmutex\nfor name in 'ab':\n with redmutex.lock(name): print(redmutex.info(name).owner)"
+        command = [sys.executable, f"{SRCDIR}/tests/client/confine.py", "pidfd", sys.executable, "-c", program]
+        self.assertEqual(subprocess.check_output(command, env=ENV, text=True, timeout=WAIT_S), "connection\n" * 2)
+
     def test_first_lock_imports_nothing(self):
         """uWSGI may fork at that moment, and its workers would hang in the same import."""
         program = """

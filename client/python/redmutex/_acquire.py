@@ -12,7 +12,7 @@ from ._callers import Caller
 from ._channel import Channel, Request, time_left
 from ._clock import monotonic
 from ._deadlock import is_stuck
-from ._errors import AlreadyLocked, Deadlock, Error
+from ._errors import AlreadyLocked, Deadlock, Denied, Error
 from ._events import Event, emit, listeners
 from ._lock_state import LockState
 from ._options import LockOptions, Seconds, checked_name, checked_wait
@@ -89,7 +89,14 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
         await _backlog.await_turn(connection, name, time_left(request.wait, start))
         request.wait = time_left(request.wait, start)
     try:
-        await channel.send(request)
+        try:
+            await channel.send(request)
+        except Denied:
+            if not request.names_process:
+                raise
+            request.may_name_process = False  # there are no pidfds under gVisor, some sandboxes, or Linux before 5.3
+            await channel.send(request)
+            connection.session.can_name_process = False
     except Deadlock:
         raise
     except AlreadyLocked as error:

@@ -73,6 +73,7 @@ class Session:
         self.n_ended = 0  # the number of sockets that have ended
         self.version = ""  # the daemon's, once it has answered HELLO
         self.unknown_options: set[str] = set()  # the dispensable ones that this daemon has refused
+        self.can_name_process = True  # False once this daemon has turned out to be unable to watch our process
         self.asked_for_proof = False  # over this socket
         self.has_sent_job = False  # over this socket
         self.has_used_locks = False  # it has sent ACQUIRE or RELEASE
@@ -87,7 +88,7 @@ class Session:
         """Start on a new socket, and resume or query the locks that outlived the previous one."""
         self.received, self.out = [], Output()
         self.ended, self.version = None, ""
-        self.unknown_options = set()
+        self.unknown_options, self.can_name_process = set(), True
         self.asked_for_proof = self.has_sent_job = False
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():

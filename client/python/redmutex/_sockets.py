@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import functools
 import itertools
 import os
 import select
@@ -111,9 +110,6 @@ class SocketTransport(Transport):
         while self._proofs:
             os.close(self._proofs.pop())
 
-    def can_name_processes(self) -> bool:
-        return not self._needs_pidfd or has_pidfds()
-
     def open_pidfd(self, pid: int) -> Optional[int]:
         try:
             return pidfd_open(pid) if self._needs_pidfd else None
@@ -198,13 +194,3 @@ def pidfd_open(pid: int) -> int:
     if descriptor < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return descriptor
-
-
-@functools.lru_cache(maxsize=None)
-def has_pidfds() -> bool:
-    """False before Linux 5.3, and in sandboxes that forbid the system call."""
-    try:
-        os.close(pidfd_open(os.getpid()))
-    except OSError as error:
-        return error.errno not in (errno.ENOSYS, errno.EPERM)
-    return True

@@ -70,10 +70,6 @@ class Transport(ABC):
     def close_proof(self) -> None:
         """End the locks that a restarted daemon has kept for this stream."""
 
-    def can_name_processes(self) -> bool:
-        """Whether a process can own a lock."""
-        return False
-
     def open_pidfd(self, pid: int) -> Optional[int]:
         """Return a new descriptor that names the process to the daemon, or None if its pid does that."""
         return None

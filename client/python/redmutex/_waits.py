@@ -45,6 +45,8 @@ class Acquire(Wait):
     verb = "ACQUIRE"
     lock: LockState  #: once it is granted
     handle: Any  #: the same lock, as the program sees it
+    names_process = False  #: the package, not the caller, has made this process the owner
+    may_name_process = True
     _since_ns = 0  # when the request was first sent
     _id = ""
     _pidfd: Optional[int] = None
@@ -79,7 +81,9 @@ class Acquire(Wait):
     def _survive_exec(self, call: Call, options: dict[str, str]) -> None:
         """Tie the lock to this process rather than the connection, unless the caller has chosen an owner."""
         connection, wanted = self.channel.connection, self.wanted
-        if wanted.owner is None and wanted.ends_with_client and connection.transport.can_name_processes():
+        is_possible = self.may_name_process and connection.session.can_name_process
+        self.names_process = is_possible and wanted.owner is None and wanted.ends_with_client
+        if self.names_process:
             self._set_owner(call, options, connection.realm.pid)
             options["stoppable"] = "yes"
             # The new program reclaims it. That must never hit a lock that only lacks a connection at the moment.
