@@ -16,10 +16,27 @@
 #define SLOTS_OF "slots." /* and a name or pattern */
 #define SPACES " \t\r\n"
 
-/* The keys that a URL may set, and their defaults where these differ from a file's. */
-static const struct {
+/* A key that a URL may set, and its default where that differs from a file's. */
+struct url_key {
 	const char *key, *default_text;
-} url_keys[] = {
+};
+
+/* The daemon has one user, so its limits need not protect others. */
+static const struct url_key limit_keys[] = {
+	{"max_locks_per_user", "100000"},
+	{"max_locks_per_client", "100000"},
+	{"max_clients", NULL},
+	{"max_clients_per_user", NULL},
+	{"max_pending_per_client", NULL},
+	{"max_waiters", NULL},
+	{"max_waiters_per_user", NULL},
+	/* A client may lose all of its locks at once, and gets an event for each. */
+	{"max_output_bytes", "67108864"},
+	{"max_output_bytes_per_user", "67108864"},
+	{NULL, NULL},
+};
+
+static const struct url_key lock_keys[] = {
 	{"key", "red_mutex_lock:{name}"},
 	{"host_timeout_seconds", "60"},
 	{"announce", "yes"},
@@ -34,6 +51,7 @@ static const struct {
 	{"password_file", NULL},
 	{"sentinel_username", NULL},
 	{"sentinel_password_file", NULL},
+	{NULL, NULL},
 };
 
 /* A parameter that is meant for the daemon, decoded. The others belong to the store. */
@@ -60,12 +78,17 @@ static bool is_for_one_lock(const char *name)
 	return strncmp(name, SLOTS_OF, strlen(SLOTS_OF)) == 0;
 }
 
+static bool has_key(const struct url_key *keys, const char *name)
+{
+	while (keys->key && strcmp(keys->key, name) != 0)
+		keys++;
+	return keys->key != NULL;
+}
+
 static bool is_for_daemon(const char *name)
 {
-	for (size_t i = 0; i < sizeof(url_keys) / sizeof(*url_keys); i++)
-		if (strcmp(name, url_keys[i].key) == 0)
-			return true;
-	return is_for_one_lock(name) || strcmp(name, "log_file") == 0;
+	return has_key(limit_keys, name) || has_key(lock_keys, name) || is_for_one_lock(name) ||
+	       strcmp(name, "log_file") == 0;
 }
 
 /* Return: to be freed; NULL: the encoding is invalid. */
@@ -151,6 +174,16 @@ static char *split_urls(struct url_reader *r, const char *urls)
 	return copy;
 }
 
+static void add_entries(const struct url_reader *r, const struct url_key *keys)
+{
+	for (; keys->key; keys++) {
+		const char *value = find_value(r, keys->key);
+
+		if (value || keys->default_text)
+			conf_on_entry(r->load, keys->key, value ? value : keys->default_text);
+	}
+}
+
 static void add_sections(const struct url_reader *r, const char *urls)
 {
 	const char *announce = find_value(r, "announce");
@@ -158,15 +191,10 @@ static void add_sections(const struct url_reader *r, const char *urls)
 
 	conf_on_section(load, "redmutexd");
 	conf_on_entry(load, "history", "no");
+	add_entries(r, limit_keys);
 	conf_on_section(load, "defaults");
 	conf_on_entry(load, "url", urls);
-	for (size_t i = 0; i < sizeof(url_keys) / sizeof(*url_keys); i++) {
-		const char *value = find_value(r, url_keys[i].key);
-
-		if (value || url_keys[i].default_text)
-			conf_on_entry(load, url_keys[i].key,
-				      value ? value : url_keys[i].default_text);
-	}
+	add_entries(r, lock_keys);
 	if (!find_value(r, "shared_history"))
 		conf_on_entry(load, "shared_history", announce ? announce : "yes");
 	conf_on_section(load, "mutex *");

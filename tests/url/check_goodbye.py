@@ -3,16 +3,14 @@
 """A container that ends leaves no lock behind, or its program says so."""
 
 import contextlib
-import glob
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import time
 from typing import Iterator
 
-from url_case import CONTAINER, INITS, PORT, URL, Holder, UrlCase, daemons, for_clients, key_of, main, world
+from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, main, world
 
 CLIENTS = ["command", "c", "node"]
 LIBRARIES = [client for client in CLIENTS if client != "command"]
@@ -212,24 +210,9 @@ class Command(GoodbyeCase):
         self.assertEqual(self.command("acquire", "b", before=script).stderr, "")
 
 
-class Peer:
-    """Speaks the protocol with the only daemon."""
-
-    def __init__(self) -> None:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(world.WAIT_S)
-            connection.connect(*glob.glob("/tmp/redmutex-url-*/*.sock"))
-            self.stream = connection.makefile("rw")
-
-    def ask(self, lines: str) -> str:
-        print(lines, file=self.stream, flush=True)
-        return self.stream.readline().strip()
-
-
 class Daemon(GoodbyeCase):
     def peer(self) -> Peer:
-        self.command("ping", url=f"{URL}?slots.slotted=2")
-        return Peer()
+        return Peer(f"{URL}?slots.slotted=2")
 
     def test_cut_leases_are_renewed_until_the_connection_closes(self) -> None:
         peer = self.peer()

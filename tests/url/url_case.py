@@ -28,6 +28,7 @@ import glob
 import os
 import select
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -160,6 +161,45 @@ class Holder:
         for stream in (self.process.stdin, self.process.stdout, self.log):
             stream.close()
         self.process.poll()
+
+
+class Peer:
+    """Speaks the protocol with the daemon of a URL."""
+
+    BATCH = 500
+
+    def __init__(self, url: str, as_root: bool = True) -> None:
+        changes_user = not as_root and os.environ["OWN_MACHINE_UID"] == "0"
+        starter = [*(AS_ANY_USER if changes_user else []), "redmutex", "url-socket"]
+        path = subprocess.check_output(starter, input=url, text=True).split()[-1]
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(world.WAIT_S)
+            os.seteuid(ANY_UID if changes_user else 0)
+            try:
+                connection.connect(path)
+            finally:
+                os.seteuid(0)
+            self.stream = connection.makefile("rw")
+
+    def ask(self, lines: str) -> str:
+        """Return the first reply."""
+        print(lines, file=self.stream, flush=True)
+        return self.stream.readline().strip()
+
+    def ask_all(self, lines: list[str]) -> list[list[str]]:
+        """Send tagged requests that must succeed. Return the words of their replies."""
+        print(*lines, sep="\n", file=self.stream, flush=True)
+        replies = [self.stream.readline().split() for _ in lines]
+        for words in replies:
+            assert words[1:2] == ["OK"], " ".join(words)
+        return replies
+
+    def acquire_many(self, numbers: range, options: str, release: bool = False) -> None:
+        """The names are n0, n1 and so on."""
+        for first in range(0, len(numbers), self.BATCH):
+            grants = self.ask_all([f"@n{i} ACQUIRE n{i} {options}" for i in numbers[first:first + self.BATCH]])
+            if release:
+                self.ask_all([f"{tag} RELEASE {tag[1:]} {token}" for tag, _, token, *_ in grants])
 
 
 class UrlCase(unittest.TestCase):
