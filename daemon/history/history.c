@@ -479,9 +479,27 @@ void history_add(struct history *history, const struct history_record *record)
 	entry = entry_parse((struct span){lines + at, len - 1});
 	if (!entry)
 		return;
+	entry->added_id = record->lock_id;
 	remove_entry(history, begun);
 	insert(history, entry);
 	append(history, lines, at + len);
+}
+
+void history_correct(struct history *history, const struct history_record *record)
+{
+	struct history_entry *old, *entry;
+	char line[HISTORY_LINE_MAX];
+
+	TAILQ_FOREACH_REVERSE (old, &history->entries, history_entries, entry)
+		if (old->added_id == record->lock_id)
+			break;
+	entry = entry_parse((struct span){line, write_item(line, sizeof(line), record, old) - 1});
+	if (!entry)
+		return;
+	remove_entry(history, old);
+	insert(history, entry);
+	if (history->file)
+		compact(history);
 }
 
 /* ------------------------------------------------------------------ the usual time */

@@ -62,6 +62,7 @@ struct history_entry {
 	enum history_state state;
 	uint64_t lock_id;  /* of an entry from history_begin(); otherwise 0 */
 	UT_hash_handle hh; /* by lock_id, unless that is 0 */
+	uint64_t added_id; /* the lock_id of an entry that this process has finished; otherwise 0 */
 	uid_t uid;
 	struct span name; /* decoded */
 	/* The line without ITEM and its LF, and the part of it that other users may see. */
@@ -103,11 +104,13 @@ uint64_t history_take_lock_id(struct span *line, const char *word);
 void history_write_public(struct reply_writer *w, char *line, size_t size,
 			  const struct history_record *record);
 
-/* Both functions mask anything that looks like a token, and never wait for the disk. */
+/* These functions mask anything that looks like a token, and never wait for the disk. */
 /* Adds the entry of a lock that is held, unless it has one. */
 void history_begin(struct history *history, const struct history_record *record);
 /* Adds the entry of a finished lock. Its earlier entry, if any, supplies a missing command. */
 void history_add(struct history *history, const struct history_record *record);
+/* Replaces the entry that history_add() has made of this record, and keeps its command. */
+void history_correct(struct history *history, const struct history_record *record);
 
 /* True if history_begin() was called for the lock, perhaps by an earlier process. */
 bool history_has_begun(const struct history *history, const char *token);

@@ -141,7 +141,6 @@ static void describe_for_hosts(struct server *server, const struct lock *lock,
 		record->comm = session->comm;
 	record->host = server->report.host;
 	record->user = account ? account_name(account) : "";
-	record->command = record->dir = NULL;
 	record->ttl_ms = lock->lease.ttl_us / MS_US;
 	record->is_job = lock->job;
 	record->is_shared = lock->shared;
@@ -170,6 +169,7 @@ static void await_release(const struct lock *lock, const struct history_record *
 		return;
 	call->released = xcalloc(1, sizeof(*call->released));
 	call->released->record = *record;
+	call->released->record.command = call->released->record.dir = NULL;
 	call->released->record.note = call->released->note;
 	snprintf(call->released->note, sizeof(call->released->note), "%s",
 		 lock->note ? lock->note : "");
@@ -179,14 +179,19 @@ void lock_log_release_failed(const struct call *call)
 {
 	const struct section *section = mutex_section(call->mutex);
 	struct history_record record = call->released->record;
+	struct server *server = call->session->server;
 
-	if (!shared_log_covers(section))
-		return;
 	record.result = lost_word(LOST_REPLACED);
 	record.cause = "its key was gone or taken at the release";
 	record.held_ms++; /* of two lines of one lock, readers take the one that ends later */
-	shared_log_add(call->session->server->report.shared_log, section, &record);
-	call->session->has_shared_lines = true;
+	table_count_loss(server->table, LOST_REPLACED);
+	if (record.host && shared_log_covers(section)) {
+		shared_log_add(server->report.shared_log, section, &record);
+		call->session->has_shared_lines = true;
+	}
+	record.host = record.user = record.comm = NULL;
+	if (server->report.history)
+		history_correct(server->report.history, &record);
 }
 
 void lock_log_granted(struct session *session, const struct lock *lock)
@@ -243,7 +248,7 @@ static void note_end(struct server *server, const struct lock *lock, const struc
 		history_add(server->report.history, &record);
 	if (is_shared)
 		share(server, lock, &record);
-	if (is_shared && !lost)
+	if (!lost && !mutex_store(lock->mutex)->in_process)
 		await_release(lock, &record);
 }
 
