@@ -493,6 +493,17 @@ static void name_command(const struct run *run)
 		redmutex_flush(run->conn->rm);
 }
 
+/* The release may be the first to find that a lock was lost. */
+static void release(struct guard *guard)
+{
+	const char *lost = locks_release(guard->run);
+
+	if (lost != NULL && !guard->lost)
+		print_error("lock '%s' was lost before the command ended", lost);
+	if (lost != NULL && !guard->run->ignore_loss)
+		guard->status = exited_with(EXIT_LOST);
+}
+
 void guard_main(struct run *run, int front_fd, int signal_fd)
 {
 	struct guard guard = {
@@ -527,8 +538,7 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	record_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
 						  : WEXITSTATUS(guard.status));
 	had_slots = run->locks[0].exchange.lock.slot_mask != 0;
-	if (!locks_release(run) && !run->ignore_loss)
-		guard.status = exited_with(EXIT_LOST);
+	release(&guard);
 	if (guard.reason[0] != '\0')
 		print_error("%s", guard.reason);
 	if (guard.front.fd >= 0 && !guard.lost && run->background == BACKGROUND_HOLD)

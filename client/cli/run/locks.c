@@ -33,9 +33,9 @@ static bool is_still_held(const struct run *run, const struct lock_wait *wait)
 	       redmutex_check(run->conn->rm, wait->exchange.lock.lock, NULL) == 0;
 }
 
-bool locks_release(struct run *run)
+const char *locks_release(struct run *run)
 {
-	bool were_held = true;
+	const char *lost = NULL;
 
 	for (unsigned i = 0; i < run->n_locks; i++) {
 		struct lock_wait *wait = &run->locks[i];
@@ -55,9 +55,9 @@ bool locks_release(struct run *run)
 		if (error == REDMUTEX_ETIMEDOUT)
 			break;
 		if (error == REDMUTEX_EUNLOCK_FAIL)
-			were_held = false;
+			lost = run->locks[i].name;
 	}
-	return were_held;
+	return lost;
 }
 
 void locks_undo(struct run *run)
