@@ -51,7 +51,7 @@ class LoopConnection(Connection):
             self.attempts[key].add_done_callback(lambda _: self.attempts.pop(key))
         task = self.attempts[key]
         await asyncio.wait([task])  # it continues for the others if this caller is cancelled
-        return task.result()
+        return None if task.cancelled() else task.result()
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
