@@ -117,7 +117,11 @@ python3-venv       py  ensurepip
 gunicorn           py  gunicorn
 python3-celery     py  celery
 python3-redis      py  redis
+python3-django-redis py django_redis
 python3-gevent     py  gevent
+python3-eventlet   py  eventlet
+python3-freezegun  py  freezegun
+python3-prometheus-client py prometheus_client
 python3-pytest     py  pytest
 python3-yaml       py  yaml
 npm                cmd npm

@@ -1056,15 +1056,15 @@ class Alone(unittest.TestCase):
 
 
 class Examples(Base):
-    """The programs in examples/python and doc/python.md."""
+    """The programs in examples/python and in the documentation."""
 
-    def run_program(self, *argv, **more):
+    def run_program(self, *argv, python=sys.executable, status=0, **more):
         env = dict(os.environ, PYTHONPATH=os.path.join(SRCDIR, "client", "python"))
         done = subprocess.run(
-            [sys.executable, "-W", "error", *argv], env=env, stdout=subprocess.PIPE,
+            [python, "-W", "error", *argv], env=env, stdout=subprocess.PIPE,
             stderr=subprocess.PIPE, text=True, timeout=WAIT_S, **more,
         )  # fmt: skip
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        self.assertEqual((done.returncode, done.stderr), (status, ""))
         return done.stdout
 
     def example(self, name):
@@ -1104,13 +1104,36 @@ class Examples(Base):
             with peer.makefile() as answer:
                 return answer.read()
 
+    def blocks(self, page):
+        with open(os.path.join(SRCDIR, page), encoding="utf-8") as file:
+            return re.findall(r"^```python\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL)
+
     def test_pages(self):
         for page, least in (("README.md", 1), ("doc/python.md", 5)):
-            with open(os.path.join(SRCDIR, page), encoding="utf-8") as file:
-                blocks = re.findall(r"^```python\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL)
+            blocks = [block for block in self.blocks(page) if "prometheus" not in block]
             self.assertGreaterEqual(len(blocks), least, page)
             for block in blocks:
                 self.run_program("-", input=block)
+
+    def test_callback_stops_the_program(self):
+        (block,) = [block for block in self.blocks("doc/python.md") if "def stop" in block]
+        program = block + "redmutex.acquire('a', on_lost=stop); redmutex.break_('a'); signal.pause()"
+        self.assertEqual(self.run_program("-c", program, status=-signal.SIGTERM), "stopping: broken\n")
+
+    def test_metrics(self):
+        (block,) = [block for block in self.blocks("doc/python.md") if "prometheus" in block]
+        program = block + "with redmutex.lock('a'): redmutex.lock('a').acquire(False)\n"
+        program += "import prometheus_client; print(prometheus_client.generate_latest().decode())"
+        printed = self.run_program("-c", program, python=world.python_with("prometheus_client"))
+        for line in ('lock_events_total{type="busy"} 1', "lock_wait_seconds_count 2", "lock_hold_seconds_count 1"):
+            self.assertIn(line, printed)
+
+    def test_page_on_testing(self):
+        with open(f"{self.daemon.directory}/test_report.py", "w", encoding="utf-8") as file:
+            file.write(*self.blocks("doc/app-testing.md"))
+        with unittest.mock.patch.dict(os.environ, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1"):
+            printed = self.run_program("-m", "pytest", python=world.python_with("pytest"), cwd=self.daemon.directory)
+        self.assertIn("3 passed", printed)
 
 
 def held_by_worker(name):

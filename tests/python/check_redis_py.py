@@ -5,10 +5,14 @@
 import asyncio
 import concurrent.futures
 import os
+import re
+import subprocess
 import sys
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+import own_machine
+import world
 from world import SRCDIR, WAIT_S
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
@@ -17,6 +21,44 @@ sys.path.insert(0, PACKAGE)
 import redmutex
 import redmutex.aio
 import redmutex.testing
+
+# Runs each half of an example inside the other, where it must not get the lock.
+SIDE_BY_SIDE = """
+import sys, redis, redmutex
+setup, server, before, after = sys.argv[1:]
+exec(setup)
+def ship(_):
+    try:
+        exec(inner.replace("=5", "=0.05"), {**globals(), "ship": sys.exit})
+    except (redis.exceptions.LockError, redmutex.AlreadyLocked) as error:
+        print(type(error).__name__)
+for outer, inner in ((before, after), (after, before)):
+    exec(outer)
+"""
+DJANGO = """
+from django.conf import settings
+settings.configure(CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": server}})
+from django.core.cache import cache
+"""
+
+
+@unittest.skipIf(world.REDIS is None, "redis-server is not installed")
+class Examples(unittest.TestCase):
+    def assert_halves_exclude_each_other(self, module: str, receiver: str, setup: str) -> None:
+        with open(f"{SRCDIR}/doc/coming-from.md", encoding="utf-8") as page:
+            pattern = rf"(?s)# Before\n(with {receiver}\.lock.*?)# After.*?(\?key=.*?)'\n(.*?)```"
+            ((before, query, after),) = re.findall(pattern, page.read())
+        with world.Redis() as redis:
+            env = {"PYTHONPATH": PACKAGE, "PATH": f"{world.BUILD}/client", "REDMUTEX_URL": redis.url + query}
+            argv = [world.python_with(module), "-c", SIDE_BY_SIDE, setup, redis.url, before, after]
+            printed = subprocess.check_output(argv, env=env, text=True, timeout=WAIT_S)
+        self.assertEqual(printed.split(), ["AlreadyLocked", "LockError"])
+
+    def test_redis_py(self) -> None:
+        self.assert_halves_exclude_each_other("redis", "r", "r = redis.from_url(server)")
+
+    def test_django_redis(self) -> None:
+        self.assert_halves_exclude_each_other("django_redis", "cache", DJANGO)
 
 
 class LockObject(unittest.TestCase):
@@ -55,4 +97,5 @@ class LockObject(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    own_machine.enter()
     unittest.main(verbosity=2)

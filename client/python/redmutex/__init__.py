@@ -6,7 +6,7 @@
     with redmutex.lock("nightly", wait=60) as lock:
         store(report, fence=lock.fence)
 
-For locks across hosts, set REDMUTEX_URL to the URL of a Redis server.
+For locks across hosts, set REDMUTEX_URL to the URL of a Redis server. For tests, see `redmutex.testing`.
 
 The module-level functions share one client per process. Create a `Client` to use a different URL, socket or
 timeouts. Times are in seconds. All exceptions derive from `Error`. For asyncio, use `redmutex.aio`.

@@ -76,7 +76,7 @@ class BaseClient(Generic[One, All]):
         priority: 0 to 100. Among this user's waiters, the highest priority is served first.
         keep: If the lock is not acquired, keep the queue position for this long.
         ticket: Identifies a kept position, so that a later request with `keep` and the same ticket can reclaim it.
-        nested: Reuse the lock if a parent `redmutex run` holds it. This is the default with a per-user daemon, unless
+        nested: Reuse the lock if a parent `redmutex run` holds it. This is the default with the user daemon, unless
             `wait=0`. If True, a lock held by any parent process is reused as well.
         owner: What the lock's lifetime is tied to: "connection", a process ID, or "none" (held until it is released or
             expires). The default is this client.

@@ -193,9 +193,9 @@ class Guard(BaseGuard[T]):
 class Client(BaseClient[Guard[Lock], Guard[Locks]]):
     """A client of redmutexd. It connects on first use, and reconnects when the connection is lost.
 
-    socket: The daemon's socket, or "user" for the per-user daemon.
+    socket: The daemon's socket, or "user" for the user daemon.
     url: Instead of a socket, the URL of a Redis server, as in "rediss://:SECRET@cache.example.org:6380". The client
-        starts a private daemon for it. Without either argument, the client uses $REDMUTEX_URL if that is set, then
+        starts a URL daemon for it. Without either argument, the client uses $REDMUTEX_URL if that is set, then
         $REDMUTEX_SOCKET, and then /run/redmutexd/redmutexd.sock.
     timeout: Seconds to wait for a reply, in addition to any `wait`. An unreachable store raises `Unavailable` sooner.
     connect_timeout: Seconds to wait while the daemon has too many pending connections.
@@ -298,7 +298,7 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
         return run_blocking(_verbs.dequeue(self._channel(), name, place))
 
     def set_slots(self, name: str, slots: int) -> None:
-        """Set how many callers can hold a lock at once. This requires a per-user daemon, which saves the setting."""
+        """Set how many callers can hold a lock at once. This requires the user daemon, which saves the setting."""
         run_blocking(_verbs.set_slots(self._channel(), name, slots))
 
     def ping(self) -> None:

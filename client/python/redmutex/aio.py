@@ -297,7 +297,7 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
         return await _verbs.dequeue(self._channel(), name, place)
 
     async def set_slots(self, name: str, slots: int) -> None:
-        """Set how many callers can hold a lock at once. This requires a per-user daemon, which saves the setting."""
+        """Set how many callers can hold a lock at once. This requires the user daemon, which saves the setting."""
         await _verbs.set_slots(self._channel(), name, slots)
 
     async def ping(self) -> None:
