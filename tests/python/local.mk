@@ -7,6 +7,7 @@ python_tests = \
 	tests/serve/check_directory.py \
 	tests/python/check_deadlock.py \
 	tests/python/check_events.py \
+	tests/python/check_exit.py \
 	tests/python/check_guard.py \
 	tests/python/check_install.sh \
 	tests/python/check_lint.sh \

@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The ways in which a Python program with a URL can end. tests/url/check_goodbye.py has those of all clients."""
+
+import os
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "url"))
+from url_case import CONTAINER, URL, UrlCase, environment, key_of, main, world
+
+import releases
+
+LOOP = "import asyncio, threading, redmutex.aio; loop = asyncio.new_event_loop()\n"
+
+
+class Exit(UrlCase):
+    def contained(self, program: str, python: tuple[str, ...] = (sys.executable, "-S"), **variables: str) -> str:
+        """Return the output. Without -S, the installed packages might register exit handlers."""
+        argv = [*CONTAINER, *python, "-c", program]
+        return subprocess.check_output(argv, env=environment(URL, **variables), stderr=subprocess.STDOUT, text=True,
+                                       timeout=world.WAIT_S)  # fmt: skip
+
+    def test_lock_that_nothing_can_use_is_released_at_once(self) -> None:
+        for program in (
+            "import logging, redmutex; redmutex.acquire('a')",
+            "import atexit, redmutex; atexit.register(redmutex.acquire('a').check)",
+            LOOP + "loop.run_until_complete(redmutex.aio.acquire('a'))",
+            LOOP + "loop.run_until_complete(redmutex.aio.acquire('a')); loop.close()",
+        ):
+            self.assertEqual((self.contained(program), self.is_held("a")), ("", False), program)
+
+    def test_lock_of_a_running_thread_gets_a_short_lease(self) -> None:
+        program = LOOP + """
+threading.Thread(target=loop.run_forever, daemon=True).start()
+asyncio.run_coroutine_threadsafe(redmutex.aio.acquire("a"), loop).result()
+redmutex.acquire("b")
+"""
+        self.assertEqual(self.contained(program), "")
+        for name in "ab":
+            self.assertLessEqual(self.redis.ask("PTTL", key_of(name)), 5000)
+
+    def test_later_exit_handler_sees_the_short_lease(self) -> None:
+        program = """
+import atexit
+atexit.register(lambda: print(0 < lock.check() <= 5, lock.release()))
+import redmutex
+lock = redmutex.acquire("a")
+"""
+        self.assertEqual((self.contained(program), self.is_held("a")), ("True None\n", False))
+
+    def test_waiting_greenlet_stays_silent(self) -> None:
+        program = """
+from gevent import monkey, spawn; monkey.patch_all()
+import redmutex
+redmutex.acquire("a")
+spawn(lambda: print(redmutex.Client().acquire("a")))
+while not redmutex.info("a").waiters:
+    pass
+"""
+        self.assertEqual(self.contained(program, (world.python_with("gevent"),)), "")
+        self.assertLessEqual(self.redis.ask("PTTL", key_of("a")), 5000)
+
+    def test_failed_release_of_a_dropped_client_is_reported(self) -> None:
+        program = f"""
+import gc, socket, redmutex
+redmutex._goodbye.WAIT_MAX = 0.1
+with redmutex.Client().lock("a"), socket.socket(socket.AF_UNIX) as redis:
+    redis.connect({self.redis.path!r})
+    redis.sendall(b"SHUTDOWN\\n")
+    redis.recv(1)
+gc.collect()
+"""
+        self.assertIn("'a' may stay locked", self.contained(program))
+
+    def test_daemon_without_goodbyes_gets_a_quit(self) -> None:
+        program = f"{releases.prefix('0.6.0')}/bin/redmutex"
+        self.assertEqual(self.contained("import redmutex; redmutex.acquire('a')", REDMUTEX_PROGRAM=program), "")
+        self.assertFalse(self.is_held("a"))
+
+
+if __name__ == "__main__":
+    main()
