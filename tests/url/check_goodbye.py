@@ -12,7 +12,7 @@ from typing import Iterator
 
 from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, main, world
 
-CLIENTS = ["command", "c", "node"]
+CLIENTS = ["command", "c", "python", "aio", "node"]
 LIBRARIES = [client for client in CLIENTS if client != "command"]
 GOODBYE_MS = 5000
 HOLD_MS = 600_000
@@ -149,7 +149,7 @@ class Program(GoodbyeCase):
         holder = self.contained()
         holder.lock("a")
         self.assertEqual(holder.ask("linger"), "exiting")
-        self.assertTrue(self.is_held("a"))
+        self.assertEqual(self.is_held("a"), self.client != "aio")  # an event loop's locks end with the loop
         holder.exit()
         self.assertLessEqual(self.left_ms("a"), GOODBYE_MS)
 
