@@ -37,7 +37,7 @@ enum request_kind {
 	N_REQUEST_KINDS
 };
 
-enum { REQUEST_TEXT_SIZE = 160 };
+enum { REQUEST_TEXT_SIZE = 256 };
 
 /* Progress of a request. Other parts may read it; the core changes it. */
 enum request_state {

@@ -23,6 +23,8 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/login.h \
 	daemon/store/memory.c \
 	daemon/store/memory.h \
+	daemon/store/message.c \
+	daemon/store/message.h \
 	daemon/store/open.c \
 	daemon/store/open.h \
 	daemon/store/quorum/quorum.c \

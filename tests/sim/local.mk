@@ -8,6 +8,7 @@ check_PROGRAMS += tests/sim/sim
 tests_sim_sim_SOURCES = \
 	daemon/store/quorum/quorum.c \
 	daemon/store/quorum/quorum.h \
+	daemon/store/message.c \
 	daemon/store/quorum/advice.c \
 	daemon/store/quorum/decide.c \
 	daemon/store/quorum/footprint.c \

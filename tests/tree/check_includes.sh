@@ -109,7 +109,7 @@ order_of()
 		echo upgrade/{saved_fields,table_save,table_presave,mutex_load,table_load}
 		;;
 	store)
-		echo env backoff redis/counters settings redis/{server_error,resp} slots url
+		echo env backoff message redis/counters settings redis/{server_error,resp} slots url
 		# one connection and its commands
 		echo redis/{log_throttle,tls,resolve,login,conn,script,script_reply,handshake,warnings}
 		echo redis/link+redis/link_private+redis/link_command

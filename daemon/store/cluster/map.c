@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/message.h"
+
 /* CRC16 with polynomial 0x1021, start value 0, most significant bit first; four bits at a time. */
 static uint16_t crc16(const char *bytes, size_t len)
 {
@@ -169,9 +171,9 @@ static void cluster_not_told(struct cluster *cluster, const char *error, bool la
 	char reason[LINK_TEXT_SIZE];
 
 	server_error_with_hint(error, reason, sizeof(reason));
-	snprintf(cluster->failure, sizeof(cluster->failure),
-		 "cannot get the hash slot map from node %.100s:%d: %.120s", cluster->asked.host,
-		 cluster->asked.port, reason);
+	message_format(cluster->failure, sizeof(cluster->failure),
+		       "cannot get the hash slot map from node %s:%d: %s", cluster->asked.host,
+		       cluster->asked.port, reason);
 	cluster->lasting = lasting;
 	if (cluster_choose(cluster))
 		conn_wake_in(&cluster->scout, 0);

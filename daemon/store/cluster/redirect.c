@@ -16,6 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/message.h"
+
 /* ------------------------------------------------------------------ hash slots */
 
 static struct redirect *hash_slot_redirect(struct hash_slot *hash_slot)
@@ -130,7 +132,7 @@ static void cluster_refuse(struct cluster *cluster, struct store_op *op, const c
 	char text[LINK_TEXT_SIZE];
 	struct hash_slot *hash_slot = cluster_hash_slot_of_op(cluster, op);
 
-	snprintf(text, sizeof(text), "%.*s: %s", NAME_SHOWN, cluster->store.name, why);
+	message_format(text, sizeof(text), "%s: %s", cluster->store.name, why);
 	link_fail_op(op, STORE_REFUSED, lasting, text);
 	op->settled = hash_slot_is_settled(cluster, hash_slot, NULL);
 	op->done(op);

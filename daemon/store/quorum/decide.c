@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/message.h"
 #include "store/quorum/internal.h"
 #include "util/histogram.h"
 
@@ -285,12 +286,10 @@ static void round_answer(struct round *round, enum store_status status)
 
 void round_fail(struct round *round, enum store_status status)
 {
-	char why[sizeof(round->text)];
-
-	strcpy(why, round->text);
-	snprintf(round->text, sizeof(round->text),
-		 "only %u of %u servers replied (quorum is %u)%s%.120s", n_definite(round),
-		 round->quorum->n, majority(round->quorum), *why ? "; " : "", why);
+	message_format(round->text, sizeof(round->text),
+		       "only %u of %u servers replied (quorum is %u)%s%s", n_definite(round),
+		       round->quorum->n, majority(round->quorum), *round->text ? "; " : "",
+		       round->text);
 	round_answer(round, status);
 }
 

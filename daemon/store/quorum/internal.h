@@ -64,7 +64,7 @@ struct round {
 	int64_t contenders, receivers;
 	int64_t fence;
 	uint32_t origin; /* quorum->origin when the round began */
-	char text[200];
+	char text[256];
 	TAILQ_ENTRY(round) entry;
 	struct part parts[];
 };

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/message.h"
 #include "store/slots.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
@@ -34,7 +35,7 @@ void link_fail_op(struct store_op *op, enum store_status status, bool lasting, c
 static void link_answer_failure(struct link *link, struct store_op *op, enum store_status status,
 				bool lasting, const char *why)
 {
-	snprintf(link->text, sizeof(link->text), "%s: %s", link->setup->name, why);
+	message_format(link->text, sizeof(link->text), "%s: %s", link->setup->name, why);
 	link_fail_op(op, status, lasting, link->text);
 	link_answer(link, op);
 }

@@ -17,6 +17,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "store/message.h"
 #include "store/url.h"
 #include "util/alloc.h"
 #include "util/thread.h"
@@ -120,9 +121,10 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_tick(lookup->env);
-	snprintf(error, sizeof(error), "cannot resolve the host '%s': %s" HOSTS_NOTE, lookup->host,
-		 lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
-					     : gai_strerror(lookup->error));
+	message_format(error, sizeof(error), "cannot resolve the host '%s': %s" HOSTS_NOTE,
+		       lookup->host,
+		       lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
+						   : gai_strerror(lookup->error));
 	lookup_end(lookup);
 	while ((resolver = LIST_FIRST(&lookup->resolvers))) {
 		resolver_cancel(resolver);

@@ -22,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/message.h"
 #include "store/redis/log_throttle.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -142,9 +143,9 @@ static void peer_log_failure(struct sentinel_peer *peer, const char *text)
 	struct sentinel *sentinel = peer->sentinel;
 
 	peer->tried = true;
-	snprintf(sentinel->why, sizeof(sentinel->why),
-		 "cannot get the address of master %.64s from any sentinel (%.64s:%d: %.100s)",
-		 sentinel->name, peer->address.host, peer->address.port, text);
+	message_format(sentinel->why, sizeof(sentinel->why),
+		       "cannot get the address of master %s from any sentinel; %s:%d: %s",
+		       sentinel->name, peer->address.host, peer->address.port, text);
 	if (log_throttle_note(&peer->log_throttle, text, sentinel_now_us(sentinel)))
 		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
 }

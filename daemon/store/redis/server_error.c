@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/message.h"
+
 /* The kinds of errors that are recognised by their first word. */
 static const struct {
 	const char *word;
@@ -122,9 +124,9 @@ void server_error_with_hint(const char *reason, char *text, size_t size)
 	if (server_error_classify(reason) != SERVER_ERROR_LOGIN || strstr(reason, "; hint: "))
 		snprintf(text, size, "%s", reason);
 	else
-		snprintf(text, size,
-			 "%.*s; hint: check the password in the URL or in password_file",
-			 (int)len - (reason[len - 1] == '.'), reason);
+		message_format(text, size,
+			       "%.*s; hint: check the password in the URL or in password_file",
+			       (int)len - (reason[len - 1] == '.'), reason);
 }
 
 bool server_error_is_delay(const char *text)

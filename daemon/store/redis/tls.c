@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "store/message.h"
 #include "store/settings.h"
 #include "store/url.h"
 #include "util/alloc.h"
@@ -201,7 +202,7 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 	ERR_clear_error();
 	ctx = SSL_CTX_new(TLS_client_method());
 	if (!ctx) {
-		snprintf(why, size, "cannot set up TLS: %s", last_reason());
+		message_format(why, size, "cannot set up TLS: %s", last_reason());
 		return NULL;
 	}
 	if (SSL_CTX_get_min_proto_version(ctx) < TLS1_2_VERSION) /* openssl.cnf may demand more */
@@ -230,10 +231,10 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 		what = "tls_key", path = key;
 	if (!what)
 		return ctx;
-	snprintf(why, size, "cannot use %s '%s': %s", what, path,
-		 tls->key_has_passphrase
-			 ? "the key has a passphrase; hint: remove it with 'openssl pkey'"
-			 : last_reason());
+	message_format(why, size, "cannot use %s '%s': %s", what, path,
+		       tls->key_has_passphrase
+			       ? "the key has a passphrase; hint: remove it with 'openssl pkey'"
+			       : last_reason());
 	SSL_CTX_free(ctx);
 	ERR_clear_error();
 	return NULL;
@@ -355,8 +356,8 @@ struct tls_session *tls_begin(struct tls *tls, int fd, const char *host, char *w
 	if (!session->ssl || !SSL_set_fd(session->ssl, fd) ||
 	    !SSL_set_app_data(session->ssl, tls) || !tls_indicate(session) ||
 	    (tls->checks_name && !tls_expect(session->ssl, session->name))) {
-		snprintf(why, size, "cannot set up TLS with '%s': %s", session->name,
-			 last_reason());
+		message_format(why, size, "cannot set up TLS with '%s': %s", session->name,
+			       last_reason());
 		tls_end(session);
 		return NULL;
 	}
@@ -453,8 +454,8 @@ static void explain_rejection(const struct tls_session *session, long result, ch
 	const char *hint = "set tls_ca, or as a last resort tls_verify=no";
 
 	if (!is_unknown_issuer(result)) {
-		snprintf(why, size, "cannot verify the certificate of '%s': %s", session->name,
-			 X509_verify_cert_error_string(result));
+		message_format(why, size, "cannot verify the certificate of '%s': %s",
+			       session->name, X509_verify_cert_error_string(result));
 		return;
 	}
 	if (session->tls->ca && result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT) {
@@ -471,7 +472,7 @@ static void explain_rejection(const struct tls_session *session, long result, ch
 		reason = "no CA bundle found";
 		hint = "set tls_ca, or install ca-certificates";
 	}
-	snprintf(why, size, "cannot verify the certificate: %s; hint: %s", reason, hint);
+	message_format(why, size, "cannot verify the certificate: %s; hint: %s", reason, hint);
 }
 
 bool tls_failure(const struct tls_session *session, char *why, size_t size, bool *lasting)
@@ -489,13 +490,13 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 
 		/* Numbers above SSL_AD_REASON_OFFSET are alerts: a refusal by the server. */
 		*lasting = reason > SSL_AD_REASON_OFFSET;
-		snprintf(why, size, "TLS connection to '%s' failed: %s", session->name,
-			 last_reason());
+		message_format(why, size, "TLS connection to '%s' failed: %s", session->name,
+			       last_reason());
 		return true;
 	}
 	if (SSL_is_init_finished(session->ssl))
 		return false;
-	snprintf(why, size, "TLS connection to '%s' failed: %s", session->name,
-		 system_error ? strerror(system_error) : "the server closed the connection");
+	message_format(why, size, "TLS connection to '%s' failed: %s", session->name,
+		       system_error ? strerror(system_error) : "the server closed the connection");
 	return true;
 }
