@@ -9,10 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-FILE *getent_open(const char *database, unsigned id)
+FILE *getent_open_key(const char *database, const char *key)
 {
 	const int fd = memfd_create("getent", MFD_CLOEXEC); /* fgetpwent(3) refuses a pipe */
-	char number[16], *argv[] = {"getent", (char *)database, number, NULL};
+	char *argv[] = {"getent", (char *)database, (char *)key, NULL};
 	char *no_variables[] = {NULL}; /* every caller must get the same answer */
 	posix_spawn_file_actions_t actions;
 	posix_spawnattr_t attributes;
@@ -21,9 +21,9 @@ FILE *getent_open(const char *database, unsigned id)
 
 	if (fd < 0)
 		return NULL;
-	snprintf(number, sizeof(number), "%u", id);
 	posix_spawn_file_actions_init(&actions);
 	posix_spawn_file_actions_adddup2(&actions, fd, STDOUT_FILENO);
+	posix_spawn_file_actions_addclose(&actions, STDIN_FILENO); /* it may be a daemon's socket */
 	posix_spawnattr_init(&attributes);
 	/* getent gets its own process group, so Ctrl-Z can't stop it while this process waits. */
 	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);
@@ -37,4 +37,12 @@ FILE *getent_open(const char *database, unsigned id)
 	if (output == NULL)
 		close(fd);
 	return output;
+}
+
+FILE *getent_open(const char *database, unsigned id)
+{
+	char number[16];
+
+	snprintf(number, sizeof(number), "%u", id);
+	return getent_open_key(database, number);
 }

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_COMMON_GETENT_H
 #define REDMUTEX_COMMON_GETENT_H
-/* Users and groups of LDAP and the like, for programs that cannot load nsswitch.conf(5) plugins. */
+/* Users, groups and hosts as the system's C library finds them, for static programs. */
 #include <stdio.h>
 
-/* Runs getent(1) for one id. Return: its output, to be closed; NULL: out of descriptors. */
+/* Runs getent(1) for one key. Return: its output, to be closed; NULL: out of descriptors. */
+FILE *getent_open_key(const char *database, const char *key);
+/* The same for the id of a user or group. */
 FILE *getent_open(const char *database, unsigned id);
 
 #endif

@@ -110,6 +110,7 @@ test_empty()
 	"$top/tests/machines/check_single.py" "${file[0]}"
 	# shellcheck disable=SC2016 # it is the inner shell's
 	isolated with_file "${file[0]}" "$PWD" sh -c 'ip link set lo up && exec "$0"' "$top/tests/serve/check_tls.py"
+	srcdir=$top isolated with_file "${file[0]}" "$PWD" "$top/tests/url/check_names.py"
 
 	mkdir -p "$root/etc"
 	install -d -m 1777 "$root"/{tmp,var/tmp}

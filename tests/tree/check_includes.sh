@@ -49,7 +49,7 @@ own_allowed()
 	common) echo 'common/*|proto/*' ;;
 	util) echo 'util/*|proto/name.h|proto/span.h' ;;
 	core) echo 'core/*|util/*|proto/name.h|proto/lock_options.h' ;;
-	store) echo 'store/*|core/*|util/*|proto/name.h|proto/error_texts.h' ;;
+	store) echo 'store/*|core/*|util/*|common/getent.h|proto/name.h|proto/error_texts.h' ;;
 	conf) echo "conf/*|core/*|$stores|store/url.h|store/redis/login.h|util/*|common/*|proto/*" ;;
 	journal) echo "journal/*|core/*|util/*|common/process.h|proto/*" ;;
 	history) echo 'history/*|util/*|proto/*' ;;

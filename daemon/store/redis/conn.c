@@ -349,6 +349,7 @@ static void conn_resolved(struct resolver *resolver, struct addresses *all, cons
 	conn->next_address = i < all->n ? i : 0;
 	conn->n_untried = all->n;
 	conn->connect_error = 0;
+	timer_in_us(&conn->timer, conn->timeout_ms * MS_US); /* the look-up may have used it up */
 	conn_connect_next(conn);
 }
 

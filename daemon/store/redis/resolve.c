@@ -17,16 +17,26 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "common/getent.h"
 #include "store/message.h"
 #include "store/url.h"
 #include "util/alloc.h"
 #include "util/thread.h"
 
 #ifdef __GLIBC__
+#define HAS_SYSTEM_RESOLVER true
 #define HOSTS_NOTE ""
 #else
-#define HOSTS_NOTE " (this build uses /etc/hosts and DNS, but no NSS plugins)"
+#define HAS_SYSTEM_RESOLVER false
+#define HOSTS_NOTE "; hint: try the full name; without getent(1), this build has no NSS plugins"
 #endif
+
+enum {
+	ADDRESSES_MAX = 64,
+	/* How long an answer that has come between two attempts to connect waits for the next one.
+	 */
+	KEEP_S = 3,
+};
 
 /* A look-up, shared by the loop and the thread. The last of them to finish frees it. */
 struct lookup {
@@ -34,16 +44,15 @@ struct lookup {
 	int done_fd; /* an eventfd, readable when the look-up has ended */
 	char *host;
 	/* Belongs to the thread until done_fd is readable, then to the loop. */
-	struct addrinfo *list;
+	struct addresses *found;
 	int error, system_errno;
 	/* Used only by the loop. */
 	LIST_ENTRY(lookup) entry;
 	LIST_HEAD(, resolver) resolvers; /* the resolvers that wait for the answer */
 	const struct store_env *env;
 	struct event event;
+	bool is_kept; /* the answer has come, and `event` is a timer of KEEP_S */
 };
-
-static const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
 
 /* The running look-ups. They are abandoned when the last resolver is deinitialised. */
 static LIST_HEAD(, lookup) lookups = LIST_HEAD_INITIALIZER(lookups);
@@ -51,25 +60,62 @@ static unsigned n_lookups, n_resolvers;
 
 /* ------------------------------------------------------------------ addresses */
 
-/* Return: the addresses of the list, each with this port; to be freed. */
-static struct addresses *addresses_of(const struct addrinfo *list, int port)
+static struct addresses *addresses_new(size_t n)
 {
-	struct addresses *all;
-	size_t n = 0;
+	return xcalloc(1, sizeof(struct addresses) + n * sizeof(struct sockaddr_storage));
+}
 
-	for (const struct addrinfo *info = list; info; info = info->ai_next)
-		n++;
-	all = xcalloc(1, sizeof(*all) + n * sizeof(*all->at));
-	for (; list; list = list->ai_next) {
-		struct sockaddr_storage *address = &all->at[all->n++];
+/* Appends the host's addresses. @flags, and the result: as for getaddrinfo(3) */
+static int addresses_add(struct addresses *all, size_t n_max, const char *host, int flags)
+{
+	const struct addrinfo hints = {.ai_flags = flags, .ai_socktype = SOCK_STREAM};
+	struct addrinfo *list;
+	const int error = getaddrinfo(host, NULL, &hints, &list);
 
-		memcpy(address, list->ai_addr, list->ai_addrlen);
-		if (list->ai_family == AF_INET6)
+	if (error)
+		return error;
+	for (const struct addrinfo *info = list; info && all->n < n_max; info = info->ai_next)
+		memcpy(&all->at[all->n++], info->ai_addr, info->ai_addrlen);
+	freeaddrinfo(list);
+	return 0;
+}
+
+/* Return: a copy in which each address has this port; to be freed. */
+static struct addresses *addresses_with_port(const struct addresses *found, int port)
+{
+	struct addresses *all = addresses_new(found->n);
+
+	for (; all->n < found->n; all->n++) {
+		struct sockaddr_storage *address = &all->at[all->n];
+
+		*address = found->at[all->n];
+		if (address->ss_family == AF_INET6)
 			((struct sockaddr_in6 *)address)->sin6_port = htons((uint16_t)port);
 		else
 			((struct sockaddr_in *)address)->sin_port = htons((uint16_t)port);
 	}
 	return all;
+}
+
+/*
+ * musl misses some names that the application finds with glibc. It uses no search domain for a name
+ * with enough dots, ends the search at a domain that answers without an address, and believes the
+ * fastest name server. So ask the system, and if it has no getent(1), try without search domains.
+ */
+static void addresses_add_missed(struct addresses *all, const char *host)
+{
+	FILE *output = *host != '-' ? getent_open_key("ahosts", host) : NULL;
+	char *absolute = xasprintf("%s.", host), number[64], type[8];
+
+	while (output && fscanf(output, "%63s %7s%*[^\n]", number, type) == 2) {
+		if (strcmp(type, "STREAM") == 0)
+			addresses_add(all, ADDRESSES_MAX, number, AI_NUMERICHOST);
+	}
+	if (output)
+		fclose(output);
+	if (all->n == 0)
+		addresses_add(all, ADDRESSES_MAX, absolute, 0);
+	free(absolute);
 }
 
 /* ------------------------------------------------------------------ threads */
@@ -78,8 +124,7 @@ static void lookup_unref(struct lookup *lookup)
 {
 	if (atomic_fetch_sub(&lookup->n_refs, 1) > 1)
 		return;
-	if (lookup->list)
-		freeaddrinfo(lookup->list);
+	free(lookup->found);
 	close(lookup->done_fd);
 	free(lookup->host);
 	free(lookup);
@@ -89,10 +134,10 @@ static void *lookup_run(void *arg)
 {
 	struct lookup *lookup = arg;
 
-	lookup->error = getaddrinfo(lookup->host, NULL, &hints, &lookup->list);
+	lookup->error = addresses_add(lookup->found, ADDRESSES_MAX, lookup->host, 0);
 	lookup->system_errno = errno;
-	if (lookup->error)
-		lookup->list = NULL;
+	if (lookup->error && !HAS_SYSTEM_RESOLVER)
+		addresses_add_missed(lookup->found, lookup->host);
 	/*
 	 * eventfd_write() can't fail: the counter is far from its maximum, and this thread's
 	 * reference keeps the descriptor open.
@@ -121,6 +166,12 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_tick(lookup->env);
+	if (LIST_EMPTY(&lookup->resolvers) && lookup->found->n > 0 && !lookup->is_kept) {
+		lookup->is_kept = true;
+		evtimer_assign(&lookup->event, lookup->env->base, lookup_cb, lookup);
+		evtimer_add(&lookup->event, &(struct timeval){.tv_sec = KEEP_S});
+		return;
+	}
 	message_format(error, sizeof(error), "cannot resolve the host '%s': %s" HOSTS_NOTE,
 		       lookup->host,
 		       lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
@@ -128,8 +179,9 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 	lookup_end(lookup);
 	while ((resolver = LIST_FIRST(&lookup->resolvers))) {
 		resolver_cancel(resolver);
-		if (lookup->list)
-			resolver->done(resolver, addresses_of(lookup->list, resolver->port), NULL);
+		if (lookup->found->n > 0)
+			resolver->done(resolver, addresses_with_port(lookup->found, resolver->port),
+				       NULL);
 		else
 			resolver->done(resolver, NULL, error);
 	}
@@ -160,6 +212,7 @@ static struct lookup *lookup_new(const struct store_env *env, const char *host)
 	lookup = xcalloc(1, sizeof(*lookup));
 	lookup->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	lookup->host = xstrdup(host);
+	lookup->found = addresses_new(ADDRESSES_MAX);
 	atomic_init(&lookup->n_refs, 2);
 	error = lookup->done_fd < 0 ? errno : thread_start(lookup_run, lookup);
 	if (error) {
@@ -205,9 +258,20 @@ void resolver_cancel(struct resolver *resolver)
 	resolver->lookup = NULL;
 }
 
+/* Return: false: the host is no numeric address. Otherwise done() was called. */
+static bool resolve_number(struct resolver *resolver, const char *host, int port)
+{
+	struct addresses *found = addresses_new(1);
+	const bool is_number = addresses_add(found, 1, host, AI_NUMERICHOST) == 0;
+
+	if (is_number)
+		resolver->done(resolver, addresses_with_port(found, port), NULL);
+	free(found);
+	return is_number;
+}
+
 void resolver_start(struct resolver *resolver, const char *host, int port)
 {
-	struct addrinfo numeric = hints, *list;
 	struct lookup *lookup;
 
 	assert(!resolver->lookup);
@@ -216,12 +280,8 @@ void resolver_start(struct resolver *resolver, const char *host, int port)
 		resolver->done(resolver, NULL, "invalid character in the url's host");
 		return;
 	}
-	numeric.ai_flags |= AI_NUMERICHOST;
-	if (getaddrinfo(host, NULL, &numeric, &list) == 0) {
-		resolver->done(resolver, addresses_of(list, port), NULL);
-		freeaddrinfo(list);
+	if (resolve_number(resolver, host, port))
 		return;
-	}
 	lookup = lookup_find(host);
 	if (!lookup)
 		lookup = lookup_new(resolver->env, host);
@@ -236,4 +296,6 @@ void resolver_start(struct resolver *resolver, const char *host, int port)
 	resolver->port = port;
 	resolver->lookup = lookup;
 	LIST_INSERT_HEAD(&lookup->resolvers, resolver, entry);
+	if (lookup->is_kept)
+		event_active(&lookup->event, EV_TIMEOUT, 0);
 }
