@@ -35,7 +35,8 @@ void lock_cut_lease(struct lock *lock)
 	lock->slot->n_renewed += !lock->renew;
 	lock->renew = true;
 	lock_set_lease(lock, &lease);
-	slot_trim_claim(lock->slot);
+	if (!CORE_MISTAKE(cut_lease_not_stored))
+		slot_trim_claim(lock->slot);
 	mutex_report(lock->mutex, (struct mutex_event){.kind = EVENT_CHANGED});
 }
 

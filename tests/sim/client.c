@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/leave.h"
 #include "fleet.h"
 #include "restart.h"
 #include "util/alloc.h"
@@ -657,6 +658,7 @@ static void act_holding(struct client *client)
 		else if (extends && !world->traits.n_nodes)
 			/* Short enough for the drift of all clocks. */
 			request->request.options.ttl_ms = 100000;
+		held->was_extended = true;
 		hand_over(request, REQUEST_EXTEND);
 	} else if (lot < 82) {
 		client_hang_up(client);
@@ -666,6 +668,9 @@ static void act_holding(struct client *client)
 		simple(client, REQUEST_INFO, held->mutex);
 	} else if (lot < 90 && world->traits.breaks) {
 		simple(client, REQUEST_BREAK, held->mutex);
+	} else if (lot >= 97 && held->lock && held->kind == HOLDER_CONNECTION) {
+		lock_cut_lease((struct lock *)held->lock);
+		oracle_lease_cut(held);
 	}
 }
 

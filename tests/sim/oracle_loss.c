@@ -45,7 +45,8 @@ void oracle_check_listening(struct daemon *daemon)
 		if (!has_client(held) || !held->renew ||
 		    !daemon->settings[held->mutex].listen_for_loss)
 			continue;
-		if (world->now_us - held->granted_us > OLD_US && !is_subscribed(daemon, held->key))
+		if (world->now_us - max_us(held->granted_us, held->renewed_from_us) > OLD_US &&
+		    !is_subscribed(daemon, held->key))
 			world_fail(world, "d%d does not listen for the loss of %.6s", daemon->index,
 				   held->token);
 		if (held->loss_told_us > daemon->trouble_us &&

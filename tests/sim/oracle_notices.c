@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/leave.h"
 #include "nodes.h"
 #include "restart.h"
 
@@ -95,6 +96,38 @@ static void note_end(struct sim_lock *held, int64_t end_us)
 	held->end_us = end_us;
 	held->notice_us = notice_us;
 	held->changed_us = held->daemon->world->now_us;
+}
+
+/* Once a goodbye is confirmed, the key expires with the short lease, or with the hold. */
+static void check_cut_lease(const struct sim_lock *held)
+{
+	struct world *world = held->daemon->world;
+	const struct sim_key *key = &world->server.keys[held->at_key];
+	const struct lock *lock = held->lock;
+	const int64_t needed_us =
+		max_us(LEAVE_TTL_MS * MS, lock->hold_until_us - local_now(held->daemon));
+	int64_t left_us;
+
+	if (!held->is_cut || held->was_extended || lock_claim(lock)->internal ||
+	    world->traits.n_nodes || !key_is(key, held->value))
+		return;
+	if (mutex_doubts_value(lock->mutex, held->value) || lock_claim(lock)->late_ttl_ms)
+		return;
+	left_us = key_expire_ms(key, held->value) * MS - server_us(&world->server, world->now_us);
+	if (left_us > 2 * needed_us)
+		world_fail(world, "d%d: %.6s stays for %lld ms after its goodbye",
+			   held->daemon->index, held->token, (long long)(left_us / MS));
+}
+
+void oracle_lease_cut(struct sim_lock *held)
+{
+	TRACE(held->daemon->world, "d%d: goodbye of %t", held->daemon->index,
+	      trace_tag(held->token));
+	held->is_cut = true;
+	if (held->lock->renew && !held->renew)
+		held->renewed_from_us = held->daemon->world->now_us;
+	held->renew = held->lock->renew;
+	note_end(held, local_now(held->daemon) + lock_left_us(held->lock));
 }
 
 /* Asserts that EXPIRING is not late: when it comes, and while it has not come. */
@@ -188,6 +221,7 @@ void oracle_leases(struct daemon *daemon, bool end_of_turn)
 			if (left > 0) {
 				note_end(held, now + left);
 				oracle_check_promised(held);
+				check_cut_lease(held);
 				oracle_check_journal(held);
 			}
 		}

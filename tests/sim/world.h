@@ -132,6 +132,9 @@ struct sim_lock {
 	bool renew;
 	int64_t end_us; /* the end of its lease by the daemon's clock, as last seen */
 	int64_t fence;
+	bool is_cut;		    /* by a goodbye */
+	int64_t renewed_from_us;    /* true time of the goodbye that turned renewal on; or 0 */
+	bool was_extended;	    /* a client has sent EXTEND */
 	bool may_be_notified_again; /* it was extended after the last EXPIRING */
 	int64_t notified_end_us;    /* the end of the lease that EXPIRING announced */
 	int64_t notice_us;	    /* how long before its end EXPIRING is due */
@@ -672,6 +675,8 @@ void oracle_requested(struct sim_request *request);
 /* A RELEASE of this daemon has removed the value from a server, perhaps late. */
 void oracle_found(struct world *world, int daemon, const char *value);
 /* The holder has released the lock or was notified of its loss. Frees it if no daemon knows it. */
+/* Notes a call of lock_cut_lease(). */
+void oracle_lease_cut(struct sim_lock *held);
 void oracle_end(struct sim_lock *held);
 /* The daemon has freed its struct lock. */
 void oracle_forget(struct sim_lock *held);
