@@ -387,7 +387,10 @@ static struct text explain_refusal(const struct lock_wait *wait)
 	    redmutex_info(wait->conn->rm, wait->name, &info) < 0 || info.slots >= take)
 		return text;
 	text_add(&text, PROTO_TEXT_HINT);
-	if (info.key[0] != '\0')
+	if (wait->conn->url != NULL)
+		text_add(&text,
+			 "only a local lock, as with --user, can give several slots to one job");
+	else if (info.key[0] != '\0')
 		text_add(&text,
 			 "only a lock with 'url = local:' can give several slots to one job");
 	else if (wait->conn->user)

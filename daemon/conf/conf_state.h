@@ -104,6 +104,8 @@ static inline const struct conf_given *conf_given_find(const struct conf_section
  */
 char *conf_value(struct conf_load *load, const struct conf_row *row,
 		 const struct conf_given *given);
+/* Removes a pair of quotes around the text. */
+void conf_cut_quotes(char *text);
 
 /* Reads the main file and those that it includes. */
 void conf_read(struct conf_load *load, const char *path);

@@ -159,12 +159,94 @@ static char *copy_url(struct url_reader *r, char *url, char *out)
 	return out;
 }
 
+/* ------------------------------------------------------------------ mistakes */
+
+/* Return: "?NAME=VALUE" for the parameter at @text, to be freed; NULL: it may be a secret. */
+static char *harmless_parameter(const char *text)
+{
+	char *name = xstrndup(text, strcspn(text, "=&?"));
+	char *whole = xasprintf("?%.*s", (int)strcspn(text, "&?"), text);
+	const bool is_harmless =
+		strchr(whole, '=') && (is_for_daemon(name) || !url_has_password(whole));
+
+	free(name);
+	if (is_harmless)
+		return whole;
+	secret_free(whole);
+	return NULL;
+}
+
+/*
+ * People append ?key=... to a URL that has parameters already, which makes it a part of the last
+ * value. That URL may still be valid, and other hosts may rely on its key.
+ */
+static void check_second_query(struct conf_load *load, const char *url)
+{
+	const char *query = url + url_query_offset(url);
+	char *server = xstrndup(url, (size_t)(query - url)), *meant = url_mask(server);
+	bool has_mistake = false;
+
+	for (const char *at = query; *at; at += 1 + strcspn(at + 1, "&?")) {
+		char *parameter = harmless_parameter(at + 1), *before = meant;
+
+		has_mistake |= parameter && *at == '?' && at > query;
+		meant = xasprintf("%s%c%s", before, at > query ? '&' : '?',
+				  parameter ? parameter + 1 : "***");
+		free(before);
+		free(parameter);
+	}
+	secret_free(server);
+	if (has_mistake)
+		conf_warn(load, load->now,
+			  "the parameter after the URL's second '?' is not applied; hint: use '&': "
+			  "%s",
+			  meant);
+	free(meant);
+}
+
+/* Removes quotes, as of `docker --env-file`, and the line end of a secret that came from a file. */
+static void clean_up(char *text)
+{
+	const char *at = text + strspn(text, SPACES);
+	char *out = text;
+
+	for (; *at; at++) {
+		const char *next = at + strspn(at, "\r\n");
+
+		if (next == at || !strchr("@&?", *next))
+			*out++ = *at;
+	}
+	while (out > text && strchr(SPACES, out[-1]))
+		out--;
+	*out = '\0';
+	conf_cut_quotes(text);
+}
+
+/* Explains a text that is not the URL of any server. The client gets only the first error. */
+static void check_kind(struct conf_load *load, const char *text)
+{
+	if (*text == '$')
+		conf_error(load, load->now,
+			   "the variable in '%.*s' was not expanded; hint: give the URL itself, or "
+			   "set it in a shell with double quotes",
+			   (int)strspn(text, "${}()_ABCDEFGHIJKLMNOPQRSTUVWXYZ"), text);
+	else if (*text == '?')
+		conf_error(load, load->now,
+			   "there is no server before the parameters; hint: check for an unset "
+			   "variable");
+}
+
+/* ------------------------------------------------------------------ the whole URL */
+
 /* Collects the daemon's parameters. Return: the URLs without them, for secret_free(). */
 static char *split_urls(struct url_reader *r, const char *urls)
 {
 	char *words = xstrdup(urls), *copy = xcalloc(strlen(urls) + 1, 1), *out = copy, *rest;
 
+	clean_up(words);
+	check_kind(r->load, words);
 	for (char *url = strtok_r(words, SPACES, &rest); url; url = strtok_r(NULL, SPACES, &rest)) {
+		check_second_query(r->load, url);
 		if (out > copy)
 			*out++ = ' ';
 		out = copy_url(r, url, out);
@@ -212,7 +294,7 @@ static void refuse_local(struct conf_load *load)
 {
 	const char *url = load->defaults->mutex.store.url;
 
-	if (url && strcasecmp(url, "local:") == 0)
+	if (url && url_means_local(url))
 		conf_error(load, load->now,
 			   "'local:' cannot be used, since each daemon would have its own locks; "
 			   "hint: "

@@ -57,7 +57,7 @@ static void cut_comments(char *text)
 	}
 }
 
-static void cut_quotes(char *text)
+void conf_cut_quotes(char *text)
 {
 	const size_t len = strlen(text);
 
@@ -298,7 +298,7 @@ char *conf_value(struct conf_load *load, const struct conf_row *row, const struc
 
 	if (writing <= CONF_NAME) {
 		if (writing == CONF_NAME && conf_is_quoted(value))
-			cut_quotes(value);
+			conf_cut_quotes(value);
 		else
 			check_literal(&v, value);
 		check_characters(&v, value);
@@ -306,7 +306,7 @@ char *conf_value(struct conf_load *load, const struct conf_row *row, const struc
 		cut_comments(value);
 		plain_spaces(value, writing < CONF_PATH);
 		if (row->type != &conf_type_include)
-			cut_quotes(value);
+			conf_cut_quotes(value);
 	}
 	url = row->type == &conf_type_url ? url_from_environment(value) : NULL;
 	if (url) {

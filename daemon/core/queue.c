@@ -34,7 +34,7 @@ bool queue_refuse_take(struct lock_request *request)
 	else if (n > 1 && !mutex->section->store->in_process)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
 				    "cannot take %u slots at once on a lock stored in Redis; this "
-				    "requires 'url = local:'",
+				    "requires a local lock",
 				    n);
 	else
 		return false;

@@ -24,6 +24,7 @@
 #include "process/clock.h"
 #include "process/random.h"
 #include "process/signals.h"
+#include "proto/error_texts.h"
 #include "serve/state.h"
 #include "server.h"
 #include "store/open.h"
@@ -196,7 +197,8 @@ static void logged_in(struct first_login *login, const char *failure)
 	control_decide(control, PRIVATE_READY, control->files.clients, warnings.lines);
 }
 
-/* Answers the starter with the first error of the URL. @arg: the control socket */
+/* Answers the starter with the first error of the URL. An earlier warning with a remedy is the
+ * likely cause, and takes its place. @arg: the control socket */
 static void report_invalid(void *arg, const char *file, int line, const char *text)
 {
 	struct control *control = arg;
@@ -204,8 +206,13 @@ static void report_invalid(void *arg, const char *file, int line, const char *te
 
 	(void)file;
 	(void)line;
-	if (control->first_fd < 0 || strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) == 0)
+	if (control->first_fd < 0)
 		return;
+	if (strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) == 0) {
+		if (!strstr(text, PROTO_TEXT_HINT))
+			return;
+		text += strlen(CONF_WARNING);
+	}
 	if (strncmp(text, "url: ", strlen("url: ")) == 0)
 		text += strlen("url: ");
 	message = xasprintf("invalid URL: %s", text);

@@ -16,7 +16,7 @@
 #include "util/text.h"
 
 static const char url_forms[] =
-	"local:, redis://[user:password@]host[:port][/db], unix:///path[?db=n], "
+	"redis://[user:password@]host[:port][/db], unix:///path[?db=n], "
 	"redis-sentinel://host:port,.../master-name or redis-cluster://host:port,... (rediss "
 	"instead of redis for TLS)";
 
@@ -466,12 +466,13 @@ static bool parse_hosts(struct parser *p, int default_port)
 	return true;
 }
 
-/* Parses the rest of the path, the number of the database: /db or /db/. It may be missing. */
+/* Parses the rest of the path, the number of the database: /db or /db/. Celery writes // for none.
+ */
 static bool parse_path_db(struct parser *p, const char *rest)
 {
 	const char *end = p->parts.path_end;
 
-	if (end - rest > 2 && end[-1] == '/')
+	if (end - rest > 1 && end[-1] == '/')
 		end--;
 	return end - rest < 2 || parse_db(p, rest + 1, end);
 }
@@ -556,7 +557,8 @@ static bool refuse_scheme(struct parser *p)
 	const int len = (int)(end - host);
 
 	if (strstr(text, "://") || !is_host_and_port(host, end))
-		return invalid(p, "unknown url scheme; expected %s", url_forms);
+		return invalid(p, "unknown url scheme; expected %s",
+			       url_means_local(text) ? "local:" : url_forms);
 	if (strcasestr(end, ",ssl=true"))
 		return invalid(p, "expected a url, not a connection string; write rediss://%s%.*s",
 			       login, len, host);
@@ -655,6 +657,11 @@ bool url_parse(struct url *url, const char *text, char *why, size_t size)
 size_t url_query_offset(const char *url)
 {
 	return (size_t)(url_split(url, url + strlen(url)).path_end - url);
+}
+
+bool url_means_local(const char *url)
+{
+	return strcasecmp(url, "local") == 0 || strncasecmp(url, "local:", strlen("local:")) == 0;
 }
 
 bool url_is_cluster(const char *url)

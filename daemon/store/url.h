@@ -105,5 +105,7 @@ bool urls_have_invalid_host(const char *urls);
 /* True if so many hosts are invalid that no lock can ever be granted. */
 bool urls_are_unusable(const char *urls);
 bool url_is_cluster(const char *url);
+/* True for local:, also if it is mistyped. */
+bool url_means_local(const char *url);
 
 #endif

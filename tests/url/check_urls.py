@@ -31,6 +31,13 @@ class Parameters(UrlCase):
         for url, word in (
             ("local:", "--user"),
             ('"local:"', "--user"),
+            ("local", "--user"),
+            ("localhost", "expected redis://"),
+            ("$REDIS_URL?key={name}", "'$REDIS_URL' was not expanded"),
+            ("$(REDIS_URL)", "not expanded"),
+            ("${{ secrets.URL }}", "not expanded"),
+            ("?key={name}", "unset variable"),
+            (f"{URL}?ssl=true?key={{name}}", "?ssl=true&key={name}"),
             (f"127.0.0.1:{PORT}", "redis://"),
             (f"{URL}?allow_users=root", "allow_users"),
             (f"{URL}?key=fixed", "{name}"),
@@ -46,6 +53,29 @@ class Parameters(UrlCase):
                 errors = self.command("ping", url=url, status=64).stderr
                 self.assertIn(word, errors)
                 self.assertNotIn(PASSWORD, errors)
+
+    def test_urls_as_other_tools_write_them(self) -> None:
+        key = "key={name}"
+        for number, url in enumerate((
+            f'"{URL}?{key}"', f"'{URL}?{key}'\n", f"{URL}?{key}".replace("@", "\n@"), f"{URL}\r\n?{key}",
+            f"{SERVER}?password={PASSWORD}\n&{key}", f"{URL}//?{key}",
+        )):  # fmt: skip
+            with self.subTest(url=url):
+                self.assertEqual(self.command("acquire", "--detach", str(number), url=url).stderr, "")
+                self.assertEqual(self.redis.ask("EXISTS", number), 1)
+
+    def test_second_question_mark_is_a_warning_with_the_corrected_url(self) -> None:
+        for url, meant in (
+            (f"{URL}?family=0?key={{name}}", f"redis://app:***@127.0.0.1:{PORT}?family=0&key={{name}}\n"),
+            (f"{SERVER}?pass={PASSWORD}&key={{name}}?db=1", f"{SERVER}?***&key={{name}}&db=1\n"),
+        ):
+            self.assertIn(meant, self.command("run", "a", "--", "true", url=url).stderr)
+            self.assertIn(meant, self.command("status", url=url).stdout)
+        self.assertEqual(self.command("ping", url=f"{URL}?key=why?not={{name}}").stderr, "")
+
+    def test_local_is_not_offered(self) -> None:
+        for url in (URL, f"{URL}?slots=2"):
+            self.assertNotIn("local:", self.command("run", "--take", "2", "a", "true", url=url, status=70).stderr)
 
     def test_several_servers_are_a_quorum(self) -> None:
         servers = [self.redis, self.server(0), self.server(0)]
