@@ -104,6 +104,12 @@ class FirstCall(UrlCase):
     def test_empty_url_never_gives_a_local_lock(self) -> None:
         self.assertEqual(self.holder("", REDMUTEX_SOCKET=world.Daemon(LOCAL).path).ask("lock a 0"), "error 64")
 
+    def test_forgotten_url_is_the_first_hint(self) -> None:
+        hide = "for directory in /run /etc/systemd; do mount -t tmpfs none $directory 2>/dev/null; done"
+        holder = self.holder(None, before=["unshare", "--mount", "sh", "-c", f'{hide}; exec "$@"', "-"])
+        self.assertEqual(holder.ask("lock a 0"), "error 69")
+        self.assertIn("hint: set REDMUTEX_URL", holder.errors())
+
     def test_redis_url_is_not_read(self) -> None:
         self.holder(None, REDMUTEX_SOCKET=world.Daemon(LOCAL).path, REDIS_URL=URL).lock("a")
         self.assertFalse(self.is_held("a"))

@@ -11,6 +11,8 @@ url_scripts = \
 	tests/url/check_on_call.py \
 	tests/url/check_hosted.py \
 	tests/url/check_loss.py \
+	tests/url/check_login.py \
+	tests/url/check_names.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py

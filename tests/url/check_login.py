@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""How long the first login may take. A call without a wait serves as the clock: it fails after the usual time."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+
+from mocks import NameServer, Proxy, configure_resolver
+from url_case import HOLDERS, PORT, TOOLS, WAIT_MS, Holder, UrlCase, daemons, main, world
+
+CLIENTS = [client for client in HOLDERS if client != "node" or shutil.which("node")]
+LOADING = "LOADING Redis is loading the dataset in memory"
+CLOSED_URL = f"redis://127.0.0.1:{PORT + 1}"
+
+
+class FirstLogin(UrlCase):
+    def waiter(self, url: str, wait_ms: int, client: str = "c", **variables: str) -> Holder:
+        holder = self.holder(url, client=client, **variables)
+        holder.send(f"lock lock-{len(self.holders)} {wait_ms}")
+        return holder
+
+    def test_each_client_waits_for_a_loading_server_as_long_as_for_its_lock(self) -> None:
+        proxy = Proxy(self.redis, LOADING)
+        url = f"redis://127.0.0.1:{proxy.port}"
+        patient = [self.waiter(url, WAIT_MS, client) for client in CLIENTS]
+        for holder in [self.waiter(url, wait_ms, client) for client in CLIENTS for wait_ms in (0, 5500)]:
+            holder.expect("error 69")
+            self.assertIn("LOADING", holder.errors())
+        proxy.error = ""
+        for holder in patient:
+            holder.expect("ok")
+        self.assertEqual(len(daemons()), 1)
+
+    def test_waiter_outlasts_a_name_server_that_never_answers(self) -> None:
+        dead, alive = NameServer({}, delay_s=None), NameServer({"cache.test": ["127.0.0.1"]}, "127.0.0.54")
+        configure_resolver(dead.line, alive.line, "options timeout:5")
+        self.command("run", "-w", "60", "a", "--", "true", url=f"redis://cache.test:{PORT}")
+
+    def test_closed_port_and_unknown_name_are_waited_for_only_on_request(self) -> None:
+        configure_resolver(NameServer({"cache.test": ["127.0.0.1"]}).line)
+        by_url = self.waiter(f"{CLOSED_URL}?connect_timeout_ms={WAIT_MS}", 0)
+        ping = subprocess.Popen(["redmutex", "--url", CLOSED_URL, "ping", "-w", "60"], stdout=subprocess.DEVNULL)
+        world.until("both daemons", lambda: len(daemons()) == 2)
+        for holder in [self.waiter(f"redis://{host}.test:{PORT + 1}", 10 * WAIT_MS) for host in ("cache", "unknown")]:
+            holder.expect("error 69")
+            self.assertRegex(holder.errors(), "hint: .*connect_timeout_ms.*ping --wait")
+        self.server(PORT + 1)
+        by_url.expect("ok")
+        self.assertEqual(ping.wait(world.WAIT_S), 0)
+
+    def test_daemon_ends_with_its_last_starter(self) -> None:
+        proxy = Proxy(self.redis, LOADING)
+        holder = self.waiter(f"redis://127.0.0.1:{proxy.port}", 10 * WAIT_MS)
+        world.until("the login", lambda: proxy.n_refused)
+        holder.process.kill()
+        world.until("the end of the daemon", lambda: not daemons())
+
+    def test_starter_and_daemon_may_be_of_different_releases(self) -> None:
+        old = os.environ.get("REDMUTEX_0_6")
+        if not old:
+            self.skipTest("REDMUTEX_0_6 is not set")
+        pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd"),
+                 (f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd")]  # fmt: skip
+        failing = []
+        for number, programs in enumerate(pairs):
+            directory = f"{self.redis.directory}/{number}"
+            os.mkdir(directory)
+            for program in programs:
+                shutil.copy(program, directory)
+            path = f"{directory}:{os.environ['PATH']}"
+            self.waiter(self.redis.url, WAIT_MS, "command", PATH=path).expect("ok")
+            self.assertIn(f"{directory}/redmutexd", [os.readlink(f"/proc/{pid}/exe") for pid in daemons()])
+            failing.append(self.waiter(CLOSED_URL, WAIT_MS, "command", PATH=path))
+        for holder in failing:
+            holder.expect("error 69")
+            self.assertIn("refused", holder.errors())
+
+
+if __name__ == "__main__":
+    main()
