@@ -8,6 +8,7 @@ url_scripts = \
 	tests/url/check_fate.py \
 	tests/url/check_goodbye.py \
 	tests/url/check_limits.py \
+	tests/url/check_log.py \
 	tests/url/check_on_call.py \
 	tests/url/check_hosted.py \
 	tests/url/check_loss.py \

@@ -1,0 +1,352 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The history that hosts share through Redis."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import time
+from typing import Any
+
+from url_case import CONTAINER, PORT, URL, UrlCase, daemons, environment, for_clients, key_of, main, world
+import releases
+
+READER = f"{URL}/0"  # the same locks through another daemon
+SHORT = f"{URL}?host_timeout_seconds=1"
+JOBS, LOCKS = "{red_mutex_lock:\x1f}:jobs", "{red_mutex_lock:\x1f}:locks"
+# The rule in redmutexd(8) of 0.6.0.
+ACL = """on >secret ~orders:* ~{orders:*}:* resetchannels &orders:* &{orders:*}:* +auth +select +client|setname
+    +client|id +client|kill +info +script|load +evalsha +eval +multi +exec +get +set +incr +del +pttl +pexpire +time
+    +type +wait +zadd +zrem +zremrangebyscore +zrevrange +zscore +publish +pubsub|numsub +subscribe
+    +unsubscribe +ping""".split()
+ACL_URL = f"redis://locker:secret@127.0.0.1:{PORT}?key=orders:{{name}}"
+
+
+def container(host: str) -> list[str]:
+    return [*CONTAINER, "--uts", "sh", "-c", f'hostname {host} && exec "$@"', "-"]
+
+
+def kill_containers(*jobs: Any) -> None:
+    """Their daemons are stopped first. One that outlives its job by a moment still records the end."""
+    for pid in daemons():
+        if not os.path.samefile(f"/proc/{pid}/ns/pid", "/proc/self/ns/pid"):
+            os.kill(pid, signal.SIGSTOP)
+    for job in jobs:
+        job.kill()
+
+
+class Client:
+    """A connection that speaks the protocol."""
+
+    def __init__(self, path: str) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(world.WAIT_S)
+        self.socket.connect(path)
+        self.lines = self.socket.makefile()
+
+    def ask(self, *requests: str) -> list[str]:
+        """Return as many lines as there are requests."""
+        self.socket.sendall("".join(f"{request}\n" for request in requests).encode())
+        return [self.lines.readline().strip() for _ in requests]
+
+    def cycle(self, names: list[str], options: str) -> None:
+        grants = [line.split() for line in self.ask(*(f"@{name} ACQUIRE {name} {options}" for name in names))]
+        replies = self.ask(*(f"{tag} RELEASE {tag[1:]} {token}" for tag, _, token, *_ in grants))
+        assert all(reply.endswith(" OK") for reply in replies), replies
+
+
+class LogCase(UrlCase):
+    def log(self, *words: str, url: str = READER) -> list[dict[str, Any]]:
+        return list(json.loads(self.command("log", "--json", *words, url=url).stdout))
+
+    def results(self, name: str, url: str = READER) -> list[str]:
+        return [entry["result"] for entry in self.log(name, url=url)]
+
+    def until_results(self, name: str, *results: str) -> None:
+        world.until(f"the entries of {name}", lambda: len(self.results(name)) >= len(results))
+        self.assertEqual(self.results(name), list(results))
+
+    def connect(self, url: str = URL) -> Client:
+        return Client(json.loads(self.command("status", "--json", url=url).stdout)["sockets"][0])
+
+    def start_job(self, *words: str, url: str = URL, host: str = "cron") -> Any:
+        """Start a job in a container. It runs until the end of its input."""
+        before = self.redis.ask("ZCARD", JOBS)
+        argv = [*container(host), "redmutex", "run", *words, "--", "cat"]
+        job = subprocess.Popen(argv, env=environment(url), stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        world.until("the entry of the grant", lambda: self.redis.ask("ZCARD", JOBS) > before)
+        return job
+
+
+class Jobs(LogCase):
+    def test_entry_is_complete_when_the_container_has_ended(self) -> None:
+        self.command("run", "nightly", "--", "true", before=container("one"))
+        self.command("run", "nightly", "--", "false", before=container("two"), status=1)
+        self.assertEqual([(entry["host"], entry["result"], entry["status"], entry["note"]) for entry in self.log()],
+                         [("one", "released", 0, "true"), ("two", "released", 1, "false")])  # fmt: skip
+        self.assertRegex(self.command("log", "-n", "1", "--since", "1h").stdout,
+                         r"^START +NAME +HOST +USER +WAITED +HELD +RESULT +COMMAND\n"
+                         r".* nightly +two +me .* exit 1 +false\n$")
+        self.assertEqual(self.log("--since", "2999-01-01"), [])
+
+    def test_entry_is_complete_after_a_burst_of_jobs(self) -> None:
+        script = "for n in $(seq 30); do redmutex run job$n -- true; done"
+        self.command("run", "outer", "-c", script, before=container("cron"))
+        self.assertEqual([entry["result"] for entry in self.log()], ["released"] * 31)
+
+    def test_entry_is_complete_if_redis_is_away_when_the_job_ends(self) -> None:
+        job = self.start_job("a")
+        self.redis.ask("CLIENT", "PAUSE", 1500)
+        job.communicate()
+        self.assertEqual((job.returncode, self.results("a")), (0, ["released"]))
+
+    def test_killed_container_is_unknown_once_its_lease_is_over(self) -> None:
+        kinds = {"plain": [], "hold": ["--hold", "10m"], "shared": ["--shared"], "slot": []}
+        url = f"{URL}?host_timeout_seconds=3&slots.slot=2"
+        self.holder(url, client="c").lock("slot")
+        jobs = [self.start_job(*options, name, url=url) for name, options in kinds.items()]
+        self.assertEqual(self.log(), [])
+        kill_containers(*jobs)
+        for name in kinds:
+            self.until_results(name, "unknown")
+        self.assertTrue(self.is_held("hold"))
+
+    def test_later_holder_is_not_taken_for_a_killed_job(self) -> None:
+        kill_containers(self.start_job("a", url=SHORT))
+        holder = self.holder(client="c")
+        holder.lock("a")
+        self.assertEqual(self.results("a"), ["unknown"])
+        holder.release()
+        self.start_job("a")  # with the host name and pid of the first job
+        self.assertEqual(self.results("a"), ["unknown"])
+
+    def test_info_names_the_last_job_unless_the_lock_is_held(self) -> None:
+        for name, options in ("free", []), ("cooling", ["--hold", "10m"]):
+            self.command("run", *options, name, "--", "false", before=container("cron"), status=1)
+            self.assertRegex(self.command("info", name).stdout,
+                             r"(?s)Last job: me on cron, started .*Result: exit 1 after")
+            self.assertEqual([json.loads(self.command("info", "--json", name).stdout)["last_job"]], self.log(name))
+        self.start_job("free")
+        self.assertNotIn("Last job", self.command("info", "free").stdout)
+
+    def test_entry_has_no_command_line_and_no_token(self) -> None:
+        held = self.command("run", "a", "--", "sh", "-c", 'echo "$REDMUTEX_HELD"', "private").stdout
+        (line,) = self.redis.ask("ZRANGE", JOBS, 0, -1)
+        self.assertNotIn(b"private", line)
+        self.assertNotIn(held[-30:-10].encode(), line)
+
+    def test_any_name_is_found_and_a_nested_job_adds_nothing(self) -> None:
+        name = "a=b %é result=unknown"
+        self.command("run", name, "--", "redmutex", "run", name, "--", "true")
+        self.command("run", "other", "--", "true")
+        self.assertEqual([entry["name"] for entry in self.log(name)], [name])
+
+    def test_loss_that_only_the_release_finds_is_recorded(self) -> None:
+        job = self.start_job("a")
+        self.redis.ask("DEL", key_of("a"))
+        self.assertIn("lock 'a' was lost", job.communicate()[1])
+        self.assertEqual((job.returncode, self.results("a")), (76, ["replaced"]))
+
+    def test_loss_is_shown_with_its_reason_and_cause(self) -> None:
+        job = self.start_job("a", url=f"{URL}?host_timeout_seconds=3")
+        self.redis.ask("DEL", key_of("a"))
+        self.assertIn("was lost (replaced): its key has disappeared", job.stderr.read())
+        self.assertRegex(self.command("log").stdout, r"lost \(replaced\) +cat +its key has disappeared")
+
+
+@for_clients(["c", "python"])
+class Libraries(LogCase):
+    def test_loss_in_an_outage_is_recorded_when_redis_returns(self) -> None:
+        holder = self.holder(f"{SHORT}&expiration_in_seconds=1")
+        holder.lock("a")
+        self.redis.kill()
+        self.assertEqual(holder.ask("lost"), "lost")
+        self.redis.start()
+        self.until_results("a", "unavailable")
+        self.assertIn(f":{PORT}: ", self.log()[0]["cause"])
+
+    def test_other_hosts_see_the_name_of_the_program(self) -> None:
+        holder = self.holder()
+        holder.lock("a")
+        with open(f"/proc/{holder.process.pid}/comm", encoding="utf-8") as file:
+            program = file.read().strip()
+        self.assertEqual(self.command("list", url=READER).stdout.split()[-1], program)
+        self.command("break", "a")
+        self.assertEqual(self.command("log").stdout.split()[-3:], ["lost", "(broken)", program])
+
+
+class Size(LogCase):
+    def test_ordinary_lock_costs_no_command(self) -> None:
+        client = self.connect()
+        self.redis.ask("CONFIG", "RESETSTAT")
+        client.cycle(["a"], "")
+        self.assertEqual(client.ask("EXISTS a"), ["OK false"])
+        self.assertNotRegex(self.redis.ask("INFO", "commandstats"), b"cmdstat_(eval|zadd):")
+
+    def test_frequent_job_and_many_names_do_not_displace_the_nightly_job(self) -> None:
+        self.command("run", "nightly", "--", "true")
+        client = self.connect()
+        self.redis.ask("CONFIG", "RESETSTAT")
+        begun = time.monotonic()
+        for minute in range(24 * 60):
+            client.cycle(["minutely"], f"job=yes note={minute}")
+        for first in range(0, 10_000, 500):  # 25 times what the key has room for
+            client.cycle([f"event-{n}" for n in range(first, first + 500)], "hold=1")
+        self.assertEqual(self.results("event-9999", url=URL), ["released"])
+        self.assertEqual(self.results("nightly"), ["released"])
+        self.assertEqual(sorted(int(entry["note"]) for entry in self.log("minutely")), list(range(1430, 1440)))
+        # Each write has one ZSCORE. After a burst, each of the two keys is written once a second.
+        writes = int(self.redis.ask("INFO", "commandstats").split(b"cmdstat_zscore:calls=")[1].split(b",")[0])
+        self.assertLess(writes, 2 * (25 + time.monotonic() - begun))
+
+    def test_full_history_is_small_expires_and_is_listed_in_pages(self) -> None:
+        client = self.connect()
+        for batch in range(6):
+            for options in "job=yes", f"hold=1 note={'x' * 250}":
+                client.cycle([f"{options[0]}{batch}-{n}" for n in range(100)], options)
+                names = [entry["name"] for entry in self.log(url=URL)]
+        self.assertEqual(len(names), len(set(names)))
+        self.assertEqual(len(names), self.redis.ask("ZCARD", JOBS) + self.redis.ask("ZCARD", LOCKS))
+        for key in JOBS, LOCKS:
+            self.assertIn(self.redis.ask("MEMORY", "USAGE", key, "SAMPLES", 0), range(64_000, 128_000))
+            self.assertEqual(round(self.redis.ask("TTL", key) / 86400), 30)
+
+    def test_url_turns_it_off(self) -> None:
+        for parameter in "announce=no", "shared_history=no":
+            self.command("run", "a", "--", "true", url=f"{URL}?{parameter}")
+            self.assertIn(parameter, self.command("log", url=f"{URL}?{parameter}", status=70).stderr)
+        self.assertEqual(self.log(), [])
+
+
+class Stores(LogCase):
+    def check_works(self, url: str, name: str = "a") -> None:
+        running = self.command("run", name, "--", "redmutex", "log", "--json", name, url=url, before=CONTAINER)
+        self.assertEqual(json.loads(running.stdout), [])
+        self.assertEqual(self.results(name, url), ["released"])
+        self.assertNotIn("history", self.command("status", url=url).stdout)
+
+    def test_documented_acl(self) -> None:
+        self.redis.ask("ACL", "SETUSER", "locker", *ACL)
+        self.check_works(ACL_URL)
+
+    def test_cluster(self) -> None:
+        nodes = [self.server(port, "--cluster-enabled", "yes") for port in (7002, 7003)]
+        for i, node in enumerate(nodes):
+            node.ask("CLUSTER", "ADDSLOTS", *range(8192 * i, 8192 * (i + 1)))
+        nodes[0].ask("CLUSTER", "MEET", "127.0.0.1", 7003)
+        world.until("the cluster", lambda: all(b"cluster_state:ok" in node.ask("CLUSTER", "INFO") for node in nodes))
+        for name in "abc":
+            self.check_works("redis://127.0.0.1:7002", name)
+
+    def test_quorum_with_changing_majorities(self) -> None:
+        third = [self.server(port) for port in (7002, 7003)][1]
+        url = " ".join(f"redis://127.0.0.1:{port}" for port in (PORT, 7002, 7003))
+        third.kill()
+        self.check_works(url)
+        third.start()
+        self.redis.signal(signal.SIGSTOP)
+        self.assertEqual(self.results("a", f"{url}/0"), ["released"])
+
+    def test_only_log_and_status_report_that_writing_fails(self) -> None:
+        self.redis.ask("ACL", "SETUSER", "locker", *ACL, "-zadd")
+        job = self.command("run", "a", "--", "true", url=f"{ACL_URL}&log_file=/proc/1/fd/2", before=CONTAINER)
+        self.assertNotRegex(job.stderr, "history|error|redmutex:")
+        self.assertIn("cannot write the shared history", self.command("log", url=ACL_URL, before=CONTAINER).stderr)
+        self.assertIn("cannot write the shared history", self.command("status", url=ACL_URL, before=CONTAINER).stdout)
+
+    def test_log_fails_in_an_outage_and_can_be_cancelled(self) -> None:
+        client = self.connect()
+        self.redis.signal(signal.SIGSTOP)
+        self.assertRegex("\n".join(client.ask("@1 LOG", "@2 CANCEL 1")), "@1 ERR cancelled .*\n@2 OK")
+        codes = [line.split()[2] for line in client.ask(*(f"@{n} LOG" for n in range(20)))]
+        self.assertEqual(set(codes), {"limit", "unavailable"})
+
+    def test_0_6_0_does_not_list_it_as_a_lock(self) -> None:
+        url, old = f"{URL}?key={{name}}", releases.prefix("0.6.0")
+        self.command("run", "a", "--", "true", url=url)
+        self.assertEqual(self.results("a", url), ["released"])
+        self.assertEqual(self.command("list", "--names", url=url, PATH=f"{old}/bin").stdout, "")
+        self.assertEqual(self.command("list", "--names", url=url).stdout, "")
+
+    def test_control_characters_are_shown_as_text_and_rubbish_is_skipped(self) -> None:
+        good = "00000000000000a1 ITEM a start=1000 held=0 host=%1b[2J user=%07 result=%0d cause=%ff%9b note=x%0ay"
+        for line in "", "\x00", "a1 ITEM a \x00", "a3 ITEM a \nOK", "00000000000000a5 ITEM a start=x", "x" * 500_000:
+            self.redis.ask("ZADD", JOBS, len(line), line)
+        self.redis.ask("ZADD", JOBS, -1, good)
+        self.redis.ask("SET", LOCKS, "rubbish")
+        self.assertEqual([entry["note"] for entry in self.log()], ["x\ny"])
+        self.assertEqual([line.isprintable() for line in self.command("log").stdout.split("\n")], [True] * 3)
+        self.assertTrue(self.command("info", "a").stdout.replace("\n", "").isprintable())
+        self.command("run", "b", "--", "true")
+        self.connect().cycle(["b"], "hold=1")
+        self.until_results("b", "released", "released")
+        self.assertLess(self.redis.ask("MEMORY", "USAGE", JOBS, "SAMPLES", 0), 10_000)
+
+
+class Service(LogCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.daemon = world.Daemon(
+            f"[defaults]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\nshared_history = yes\n"
+            "command_timeout_ms = 60000\n[mutex *]\n[mutex closed]\nallow_users = 0\n"
+            "[mutex own]\nkey = own\n[mutex off]\nshared_history = no\n",
+            "socket_mode = 0666",
+        )
+
+    def names(self, *words: str, **options: Any) -> list[str]:
+        done = self.command("-s", self.daemon.path, "log", "--json", *words, **options)
+        return [entry["name"] for entry in json.loads(done.stdout)]
+
+    def test_service_and_url_share_one_history(self) -> None:
+        self.command("run", "remote", "--", "true")
+        for name in "closed", "own", "off":
+            self.command("-s", self.daemon.path, "run", name, "--", "true")
+        self.assertEqual(self.names(), ["closed", "own", "off"])
+        self.assertEqual(self.names("--all-hosts"), ["remote", "closed", "own"])
+        self.assertEqual([entry["name"] for entry in self.log()], ["remote", "closed"])
+
+    def test_loss_that_only_the_release_finds_is_counted_and_kept(self) -> None:
+        client = Client(self.daemon.path)
+        token = client.ask("JOB command=report", "ACQUIRE off")[1].split()[1]
+        self.redis.ask("DEL", key_of("off"))
+        self.assertRegex(client.ask(f"RELEASE off {token}")[0], "^ERR unlock_fail")
+        self.assertIn('lost_total{reason="replaced"} 1', self.command("-s", self.daemon.path, "stats").stdout)
+        self.daemon.stop()
+        self.daemon.start()
+        entries = json.loads(self.command("-s", self.daemon.path, "log", "--json").stdout)
+        self.assertEqual([(entry["result"], entry["command"]) for entry in entries], [("replaced", "report")])
+
+    def test_user_sees_only_the_locks_that_are_allowed(self) -> None:
+        self.require_root()
+        subprocess.run(["chmod", "a+x", self.daemon.directory], check=True)
+        for name in "closed", "open":
+            self.command("run", name, "--", "true")
+        self.assertEqual(self.names("--all-hosts", before=["setpriv", "--reuid=4711"]), ["open"])
+
+    def test_job_has_one_entry_across_a_crash(self) -> None:
+        holder = self.holder(None, client="command", REDMUTEX_SOCKET=self.daemon.path)
+        holder.lock("a")
+        world.until("the entry of the grant", lambda: self.redis.ask("EXISTS", JOBS))
+        self.daemon.kill()
+        self.daemon.start()
+        self.assertEqual(self.names("--all-hosts"), [])
+        holder.release()
+        self.until_results("a", "released")
+
+    def test_open_request_prevents_neither_an_upgrade_nor_a_stop(self) -> None:
+        client = Client(self.daemon.path)
+        self.names("--all-hosts")
+        self.redis.signal(signal.SIGSTOP)
+        self.assertEqual(client.ask("@1 LOG * hosts=all\n@2 PING"), ["@2 OK"])
+        self.daemon.signal(signal.SIGUSR2)
+        self.assertRegex(client.lines.readline(), "@1 ERR unavailable .*upgraded")
+        self.assertEqual(client.ask("@1 LOG * hosts=all\n@2 PING"), ["@2 OK"])
+        self.assertEqual(self.daemon.stop(), 0)
+
+
+if __name__ == "__main__":
+    main()
