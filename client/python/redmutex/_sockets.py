@@ -127,11 +127,13 @@ def connect(path: str) -> SocketTransport:
     A blocking connect(2) would wait for room, but Python reports success if a signal interrupts it.
     """
     try:
-        with contextlib.ExitStack() as on_failure:
-            sock = on_failure.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))  # close-on-exec
+        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # close-on-exec
+        try:
             sock.setblocking(False)
             sock.connect(path)
-            on_failure.pop_all()
+        except BaseException:
+            sock.close()
+            raise
         return SocketTransport(sock)
     except OSError as error:
         raise connect_error(path, error) from None
