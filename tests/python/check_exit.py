@@ -12,6 +12,7 @@ from url_case import CONTAINER, URL, UrlCase, environment, key_of, main, world
 import releases
 
 LOOP = "import asyncio, threading, redmutex.aio; loop = asyncio.new_event_loop()\n"
+UNTIL_ALONE = "\nimport sys, time\nwhile len(sys._current_frames()) > 1: time.sleep(0.001)"  # a thread has connected
 
 
 class Exit(UrlCase):
@@ -28,7 +29,7 @@ class Exit(UrlCase):
             LOOP + "loop.run_until_complete(redmutex.aio.acquire('a'))",
             LOOP + "loop.run_until_complete(redmutex.aio.acquire('a')); loop.close()",
         ):
-            self.assertEqual((self.contained(program), self.is_held("a")), ("", False), program)
+            self.assertEqual((self.contained(program + UNTIL_ALONE), self.is_held("a")), ("", False), program)
 
     def test_lock_of_a_running_thread_gets_a_short_lease(self) -> None:
         program = LOOP + """
