@@ -100,6 +100,7 @@ meson              cmd meson
 valgrind           cmd valgrind
 strace             cmd strace
 bubblewrap         cmd bwrap
+fakeroot           cmd fakeroot
 shellcheck         cmd shellcheck
 systemd            cmd systemd-analyze
 systemd-container  cmd systemd-nspawn
