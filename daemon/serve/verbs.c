@@ -281,40 +281,26 @@ static void take_options(struct lock_request *lock_request, const struct request
 }
 
 /*
- * True if hold= may have any length, because host_timeout_seconds would limit the lease of this
- * ACQUIRE if its holder could be stopped.
+ * Lengthens the default lease to cover hold=. Under a host timeout the lease stays short, and the
+ * core covers the hold in the store.
  */
-static bool hold_is_unlimited(const struct mutex *mutex, const struct request *request)
+static void cover_hold(const struct mutex *mutex, struct lock_request *request)
 {
-	struct lock_request probe = {0};
+	struct lock_options *options = &request->options;
 
-	if (!request_has(request, OPTION_HOLD))
-		return false;
-	take_options(&probe, request, &mutex_section(mutex)->settings);
-	probe.options.stoppable = request->owner != REQUEST_OWNER_NONE;
-	return request_has_host_timeout(mutex, &probe);
-}
-
-/* A holder that cannot be stopped gets no host timeout, so its lease has to cover its hold. */
-static void cover_hold(struct lock_options *options, const struct mutex_settings *settings)
-{
-	if (options->hold_ms > settings->ttl_ms && !options->ttl_ms && !options->stoppable)
+	if (options->hold_ms > mutex_section(mutex)->settings.ttl_ms && !options->ttl_ms &&
+	    !request_has_host_timeout(mutex, request))
 		options->ttl_ms = options->hold_ms;
 }
 
-/* Is hold= at most the lock's ttl? Return: false when the request was refused. */
+/* Does ttl= cover hold_seconds? The parser compares it with hold=. Return: false: refused */
 static bool check_hold(struct session *session, const struct request *request,
 		       const struct mutex_settings *settings)
 {
-	const long long ttl_ms =
-		request_has(request, OPTION_TTL) ? request->options.ttl_ms : settings->ttl_ms;
+	const int64_t ttl_ms = request->options.ttl_ms;
 
-	if (request_has(request, OPTION_HOLD))
-		return request->options.hold_ms <= ttl_ms ||
-		       refuse(session, request, PROTO_E_SYNTAX,
-			      "the hold time (%s) exceeds the lease (%s); hint: increase the ttl",
-			      duration_format(request->options.hold_ms).s,
-			      duration_format(ttl_ms).s);
+	if (request_has(request, OPTION_HOLD) || !request_has(request, OPTION_TTL))
+		return true;
 	return request->options.shared || ttl_ms >= settings->hold_ms ||
 	       refuse(session, request, PROTO_E_SYNTAX,
 		      "the ttl (%s) is shorter than this lock's hold_seconds (%s); hint: reduce "
@@ -467,7 +453,7 @@ static void verb_acquire(struct session *session, const struct request *request)
 	settings = &mutex_section(mutex)->settings;
 	if (!check_mode(session, request, settings))
 		return;
-	if (!hold_is_unlimited(mutex, request) && !check_hold(session, request, settings))
+	if (!check_hold(session, request, settings))
 		return;
 	if (session->gone) {
 		/* The client is gone. Without the token nobody could release the lock. */
@@ -492,7 +478,7 @@ static void verb_acquire(struct session *session, const struct request *request)
 	}
 	call->request.wait_us = wait_us(request);
 	take_options(&call->request, request, settings);
-	cover_hold(&call->request.options, settings);
+	cover_hold(mutex, &call->request);
 	if (session->goodbye.was_said && request->owner == REQUEST_OWNER_CONNECTION)
 		request_cut_lease(mutex, &call->request);
 	call->request.may_overtake = request->options.priority > 0 &&

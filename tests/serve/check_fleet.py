@@ -144,6 +144,7 @@ class HostTimeout(Fleet):
             ("renew=yes stoppable=no hold=7200000", 7200),
             (f"renew=yes {pid}", 3600),
             ("renew=no", 3600),
+            ("renew=no hold=7200000", 7200),
             ("renew=no mode=shared", 3600),
         ):
             with self.subTest(options):
@@ -152,6 +153,7 @@ class HostTimeout(Fleet):
     def test_other_settings(self) -> None:
         for settings, options, ttl_s in (
             ("", "renew=yes", 3600),
+            ("", "renew=yes hold=7200000", 7200),
             ("host_timeout_seconds = 600\nexpiration_in_seconds = 100", "renew=yes", 100),
             ("host_timeout_seconds = 60\nhold_seconds = 600", "renew=yes", 600),
             ("host_timeout_seconds = 60\nrenew = yes", "owner=none stoppable=yes", 3600),
