@@ -128,7 +128,7 @@ static const struct {
 	{"$R run -w -1 m true 2>/dev/null", 64},
 	{"$R -s '' ping 2>/dev/null", 64},
 	{"$R run -t 0.001 m true 2>/dev/null", 64},
-	{"$R run --hold 2h m true && ! $R run -n m true && $R break m >/dev/null", 0},
+	{"$X run --hold 2h m true && ! $X run -n m true && $X break m >/dev/null", 0},
 	{"$R run -t 1h --hold 2h m true 2>/dev/null", 64},
 	{"$R run -E 256 m true 2>/dev/null", 64},
 	{"$R run --on-lost=panic m true 2>/dev/null", 64},
