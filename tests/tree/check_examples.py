@@ -467,11 +467,24 @@ def build(source, compiler):
     return program
 
 
-def run_c(example, _machine):
+def run_c(example, machine):
+    """Runs a program twice. During its work, the daemon restarts, or its lock is broken."""
     source = os.path.join(tmp, "example.c")
     with open(source, "w", encoding="utf-8") as file:
-        file.write(example.text)
-    run_text([build(source, CC)], "")
+        work = 'puts("working"); fflush(stdout); getchar();'
+        file.write("#include <stdio.h>\n" + re.sub(r"/\* Do the work.*", work, example.text))
+    program = build(source, CC)
+
+    def restart():
+        machine.process.send_signal(signal.SIGUSR1)
+        machine.process.wait(WAIT_S)
+        machine.configure(DEFAULT_INI)
+
+    for disturb, status in (restart, 0), (lambda: run_text(["redmutex", "break", "deploy"], ""), 76):
+        with subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+            assert process.stdout.readline() == "working\n"
+            disturb()
+        assert process.returncode == status, f"status {process.returncode} instead of {status}"
 
 
 def run_order(machine):
