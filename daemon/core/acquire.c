@@ -389,6 +389,9 @@ void mutex_attempt_done(struct slot *slot)
 	/* A server of a quorum may have stored the value just now: count its expiry from now. */
 	if (op->leftover)
 		claim->lease = lease_make(now_us, op->ttl_ms * MS_US);
+	/* A local holder may have announced the number from before a reload. */
+	if (op->acquire.rival_n_slots && mutex->n_locks == 0 && mutex->pending->queue.first)
+		mutex->pending->queue.first->rival_n_slots = op->acquire.rival_n_slots;
 	mutex_pending(mutex)->queue.answered_round = mutex->pending->queue.round;
 	switch (op->status) {
 	case STORE_OK:
@@ -683,6 +686,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 	request->text[0] = '\0';
 	request->ttl_left_ms = request->cooldown_ms = -1;
 	request->is_shared = request->is_data = false;
+	request->rival_n_slots = 0;
 	request->n_taken = request->n_slot_infos = 0;
 	request->slots = NULL;
 	timer_init(&request->timer, wait_over);

@@ -127,9 +127,10 @@ struct lock_request {
 	char *found;
 	/* EXISTS, INFO, ALREADY_LOCKED: the time left in the cooldown; -1: there is none. */
 	int64_t cooldown_ms;
-	bool is_shared;	  /* INFO: held in shared mode */
-	bool is_data;	  /* INFO: the keys that are taken hold data, and no lock */
-	unsigned n_taken; /* INFO: number of slots that are held or cooling down */
+	bool is_shared;	       /* INFO: held in shared mode */
+	bool is_data;	       /* INFO: the keys that are taken hold data, and no lock */
+	uint8_t rival_n_slots; /* ACQUIRE: see struct store_acquire */
+	unsigned n_taken;      /* INFO: number of slots that are held or cooling down */
 	/* INFO: the slots that are held or cooling down, ordered by number; freed after done() */
 	struct slot_info *slots;
 	unsigned n_slot_infos;

@@ -242,9 +242,10 @@ struct store_acquire {
 	bool seeks_listener;
 
 	/* The answer. */
-	bool has_listener; /* seeks_listener has found one */
-	bool contested;	   /* HELD: daemons may have blocked each other; retry at a random time */
-	unsigned slot_no;  /* OK: number of the acquired slot, from 1 on; 0: no slots */
+	bool has_listener;     /* seeks_listener has found one */
+	uint8_t rival_n_slots; /* a holder has announced this other number of slots; 0: none seen */
+	bool contested;	  /* HELD: daemons may have blocked each other; retry at a random time */
+	unsigned slot_no; /* OK: number of the acquired slot, from 1 on; 0: no slots */
 	uint64_t extra_slots; /* OK: the other slots that were taken; bit 0 is slot 1 */
 	/*
 	 * HELD: store_other() of the value that the key has; 0: not known. With slots, it is set

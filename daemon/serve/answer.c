@@ -12,6 +12,7 @@
 #include "serve/holders/owner.h"
 #include "serve/report/describe.h"
 #include "serve/report/lock_log.h"
+#include "serve/report/slots_warning.h"
 #include "serve/report/stats.h"
 #include "serve/session_output.h"
 #include "util/alloc.h"
@@ -113,6 +114,7 @@ void answer_request(struct lock_request *request)
 	if (request->outcome != OUTCOME_OK && call_may_leave_stray(call))
 		doubts_note_strays(session, call->mutex);
 	if (call->open) {
+		slots_warning_send(call, call->mutex, request);
 		/* Without the store, INFO answers `locked=unknown`, and QUEUE lists this host. */
 		if (request->outcome == OUTCOME_OK ||
 		    ((call->verb == VERB_INFO || call->verb == VERB_QUEUE) &&

@@ -52,6 +52,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/metrics.h \
 	daemon/serve/report/shared_log.c \
 	daemon/serve/report/shared_log.h \
+	daemon/serve/report/slots_warning.c \
+	daemon/serve/report/slots_warning.h \
 	daemon/serve/report/stats.c \
 	daemon/serve/report/stats.h \
 	daemon/serve/report/status.c \

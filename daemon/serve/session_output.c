@@ -271,6 +271,17 @@ void session_log_stop(const struct session *session, const struct lock *lock,
 }
 
 /* Writes an EVENT line about a lock. @detail: its last word, which is encoded */
+void session_warn(struct session *session, const struct mutex *mutex, const char *text)
+{
+	struct reply_writer w;
+
+	session_line_begin(session, &w, NO_TAG, "EVENT");
+	reply_word(&w, "WARNING");
+	reply_name(&w, span_of(mutex_name(mutex)));
+	reply_name(&w, span_of(text));
+	session_line_end(session, &w);
+}
+
 static void write_event(struct session *session, const char *event, const struct lock *lock,
 			const char *detail)
 {

@@ -52,5 +52,7 @@ struct loss_cause {
 
 /* lock_loss_cause() without the hint of a store's error. */
 struct loss_cause lost_cause(const struct lock *lock, enum lost_reason reason);
+/* Sends EVENT WARNING. @text: for people, not encoded */
+void session_warn(struct session *session, const struct mutex *mutex, const char *text);
 
 #endif

@@ -104,6 +104,7 @@ struct session {
 	int fd;
 	char comm[64]; /* the command name of the client's process, as of comm_us */
 	int64_t comm_us;
+	uint64_t slots_warned; /* for slots_warning.c: a bit for the hash of each name */
 	uint64_t last_batch;   /* of the shared history, for which its exit waits */
 	bool has_shared_lines; /* its locks have added lines since that batch */
 	enum session_state state;

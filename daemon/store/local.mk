@@ -93,6 +93,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/keep_fence.lua \
 	daemon/store/redis/lua/blocks/list_waiters.lua \
 	daemon/store/redis/lua/blocks/next_fence.lua \
+	daemon/store/redis/lua/blocks/note_rival.lua \
 	daemon/store/redis/lua/blocks/notify.lua \
 	daemon/store/redis/lua/blocks/pass_on.lua \
 	daemon/store/redis/lua/blocks/publish.lua \
@@ -102,6 +103,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/read_rival.lua \
 	daemon/store/redis/lua/blocks/read_slots.lua \
 	daemon/store/redis/lua/blocks/renew_holder.lua \
+	daemon/store/redis/lua/blocks/rival_slots.lua \
 	daemon/store/redis/lua/blocks/set_turn.lua \
 	daemon/store/redis/lua/blocks/shared_expiry.lua \
 	daemon/store/redis/lua/blocks/stamp.lua \

@@ -123,8 +123,8 @@ const struct record_row session_rows[] = {
 	 */
 	/*
 	 * No row: server, entry, ready_entry, dirty_entry, run_queue, held, dirty,
-	 * account, read_event, write_event, used_us, used_from_us, slice_end_us, comm, comm_us.
-	 * They are made anew.
+	 * account, read_event, write_event, used_us, used_from_us, slice_end_us, comm, comm_us,
+	 * slots_warned. They are made anew.
 	 */
 	RECORD_ROWS_END,
 };
@@ -155,7 +155,8 @@ static const struct record_row request_rows[] = {
 	 */
 	/*
 	 * No row: outcome, text, lock, locked, ttl_left_ms, holder, cooldown_ms, is_shared,
-	 * is_data, n_taken, slots, n_slot_infos. They are the answer, which does not exist yet.
+	 * is_data, rival_n_slots, n_taken, slots, n_slot_infos. They are the answer, which does not
+	 * exist yet.
 	 */
 	RECORD_ROWS_END,
 };

@@ -134,7 +134,7 @@ order_of()
 		echo env state scheduler report/shared_log server_sections holders/owner call doubts holders/{lineage,enclosure}
 		# replies
 		echo session_output holders/detached_warning
-		echo report/{log_query,lock_log,elsewhere,key_walk,describe,gauges,status,stats,metrics,list} answer
+		echo report/{log_query,lock_log,elsewhere,key_walk,slots_warning,describe,gauges,status,stats,metrics,list} answer
 		# requests and connections
 		echo holders/unread_proofs session_end goodbye resume user_daemon verbs session listener
 		;;

@@ -3,10 +3,7 @@
 
 #include "serve/holders/detached_warning.h"
 
-#include <string.h>
-
 #include "proto/error_texts.h"
-#include "proto/name.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
 #include "util/alloc.h"
@@ -18,8 +15,7 @@ static void send_warning(evutil_socket_t fd, short what, void *arg)
 {
 	struct call *call = arg;
 	struct session *session = call->session;
-	char who[PEER_TEXT_SIZE], text[PROTO_REPLY_MAX / 2];
-	struct reply_writer w;
+	char who[PEER_TEXT_SIZE];
 
 	(void)fd;
 	(void)what;
@@ -28,12 +24,7 @@ static void send_warning(evutil_socket_t fd, short what, void *arg)
 		return;
 	log_info("%s: %s: %s", mutex_name(call->mutex), peer_text(&session->peer, who),
 		 call->warning);
-	session_line_begin(session, &w, NO_TAG, "EVENT");
-	reply_word(&w, "WARNING");
-	reply_name(&w, span_of(mutex_name(call->mutex)));
-	reply_span(&w, (struct span){text, percent_encode(call->warning, strlen(call->warning),
-							  text, sizeof(text))});
-	session_line_end(session, &w);
+	session_warn(session, call->mutex, call->warning);
 }
 
 void detached_warning_start(struct call *call, const struct lock *job)

@@ -13,6 +13,7 @@
 #include "serve/report/describe.h"
 #include "serve/report/gauges.h"
 #include "serve/report/key_walk.h"
+#include "serve/report/slots_warning.h"
 #include "serve/report/stats.h"
 #include "serve/scheduler.h"
 #include "serve/server_sections.h"
@@ -293,6 +294,7 @@ static void look_done(struct lock_request *request)
 	if (request->scans) {
 		list_scanned(list, request);
 	} else if (!look->only_if_taken || may_be_in_use(request)) {
+		slots_warning_send(list->call, mutex, request);
 		item_begin(list, &w, mutex_name(mutex));
 		describe_answer(session, &w, mutex, request);
 		session_line_end(session, &w);

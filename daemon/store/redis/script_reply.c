@@ -366,13 +366,15 @@ static const redisReply *script_read_queued(struct store_op *op, const redisRepl
 /* Reads what an ACQUIRE has noted. Return: the script's usual answer; NULL: malformed */
 static const redisReply *script_read_noted(struct store_op *op, const redisReply *reply)
 {
-	int64_t outcome;
+	int64_t outcome, n_slots;
 
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome) ||
 	    outcome != SCRIPT_NOTED)
 		return reply;
 	if (!reply_flag(reply, 2, &op->acquire.has_listener))
 		return NULL;
+	if (reply_integer(reply, 3, &n_slots) && n_slots > 0 && n_slots <= STORE_SLOTS_MAX)
+		op->acquire.rival_n_slots = (uint8_t)n_slots;
 	return reply->element[1];
 }
 

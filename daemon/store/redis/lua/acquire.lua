@@ -11,7 +11,8 @@ if not redis.call('SET', lock, value, 'NX', 'PX', ttl) then
     --include tell
     local answer = {1, redis.call('PTTL', lock), got, string.sub(there, 1, 8), fence,
       last and 0 or 1}
-    return listens and {5, answer, 1} or answer
+    --include note_rival
+    return answer
   end
   redis.call('SET', lock, value, 'PX', ttl)
 end

@@ -25,6 +25,10 @@ end
 for i = n, 1, -1 do
   if values[i] == value then at = i end
 end
+-- Every host can use the first slot, so its holder is the likeliest to have fewer slots.
+--include rival_slots
+local slots = (at > 1 or at == 0 and not channel) and rival_slots(KEYS[n + 2], values[1])
+local function finish(answer) return with_queue(slots and {5, answer, 0, slots} or answer) end
 if at == 0 then
   -- The answer has the form that acquire.lua gives it, with the shortest remaining time. It reports
   -- a cooldown ('~'), or a key of another type, only if all taken slots are of that kind. It
@@ -44,7 +48,7 @@ if at == 0 then
   --include wait
   serve(free_slots())
   if taken > 0 and others == taken then return with_queue({3, '', shortest}) end
-  return with_queue({1, shortest, got, taken > 0 and cooldowns == taken and '~' or kind, fence,
+  return finish({1, shortest, got, taken > 0 and cooldowns == taken and '~' or kind, fence,
     last and 0 or 1})
 end
 redis.call('SET', KEYS[at], value, 'PX', ttl)
@@ -55,4 +59,4 @@ if not values[at] then taken = taken + 1 end
 values[at] = value
 leave('first')
 serve(free_slots())
-return with_queue({0, fence, at, last and 0 or 1})
+return finish({0, fence, at, last and 0 or 1})

@@ -31,7 +31,8 @@ if there ~= value and not may_take(there) then
   if not there then serve({lock}) end
   local answer = {1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, 8), fence,
     last and 0 or 1}
-  return with_queue(listens and {5, answer, 1} or answer)
+  --include note_rival
+  return with_queue(answer)
 end
 --include take_alone
 if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
