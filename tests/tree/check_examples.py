@@ -361,7 +361,9 @@ def run_console(example, machine):
         if shown:
             with open(os.path.join(tmp, "work", shown.group(1)), "w", encoding="utf-8") as file:
                 file.write(put_in_place("\n".join(output) + "\n"))
-        script += [f"echo '=== {number}'", put_in_place(command)]
+        # The path of the default configuration is compiled in.
+        command = put_in_place(command).replace("redmutexd -t &&", f"redmutexd -t -c {machine.path} &&")
+        script += [f"echo '=== {number}'", command]
         expected += [f"=== {number}"] + [plain(put_in_place(line)) for line in output]
     printed = run_text(["bash"], "\n".join(script) + "\n")
     got = [plain(line) for line in printed.rstrip("\n").split("\n")]
