@@ -42,8 +42,8 @@ bool process_read(pid_t pid, struct process *process);
  * process_is_detached - true if an orphan has detached itself from the job of a guard
  * @guard: the process's parent, which has adopted it
  *
- * A service has a session of its own, or was started by nohup(1). A job's lock does not cover
- * services. The job's command is never one, which the caller has to check.
+ * A detached process has a session of its own, or was started by nohup(1). A job's lock does not
+ * cover such processes. The job's command is never one, which the caller has to check.
  */
 bool process_is_detached(const struct process *process, const struct process *guard);
 

@@ -865,11 +865,11 @@ REDMUTEX_EXPORT int redmutex_set_job(redmutex_t *rm, const char *command, const 
 				     int status);
 
 /*
- * redmutex_set_job_pid - exempt the services of a job from the connection's locks
+ * redmutex_set_job_pid - exempt a job's detached processes from the connection's locks
  * @pid: the job's command, which is a child of this process; 0: it is about to be started
  *
  * For a program that holds locks with the option `job`, and adopts the job's orphans without
- * waiting for those that have a session of their own or run under nohup(1). Such services then
+ * waiting for those that have a session of their own or run under nohup(1). Such processes then
  * queue for the locks instead of nesting in them. Call it with 0 before acquiring, and with the pid
  * as soon as that is known. It does not block; redmutex_flush() sends it.
  * Daemons before 0.6.0 ignore it.

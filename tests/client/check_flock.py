@@ -138,10 +138,10 @@ PRIVILEGED = {
     "sudo as its command": (f"LOCK {AS_ROOT} 'exit 9'", 9),
     "process 1 of a pid namespace": ("unshare -pf --mount-proc LOCK sh -c 'sleep 0.1 & exit 7'", 7),
     "without /proc": ("unshare -m sh -c 'mount -t tmpfs none /proc; LOCK true 2>/dev/null'", None),
-    "a service started in it, the leader of the session outside of the pid namespace": (
-        """unshare -pf --mount-proc sh -c 'LOCK sh -c "setsid sh -c \\"\\$SERVICE\\" &
-        until test -s $D/service; do sleep 0.01; done"
-        kill -0 $(cat $D/service) && echo works on; rm $D/service'""", 0),
+    "a detached process started in it, the leader of the session outside of the pid namespace": (
+        """unshare -pf --mount-proc sh -c 'LOCK sh -c "setsid sh -c \\"\\$DETACHED\\" &
+        until test -s $D/detached; do sleep 0.01; done"
+        kill -0 $(cat $D/detached) && echo works on; rm $D/detached'""", 0),
 }
 # The reasons of different results.
 DIFFERENT = {
@@ -212,7 +212,7 @@ def run(lock, text):
 terminal.start_daemon("[defaults]\nurl = local:\n[mutex m]\nkey = m\n")
 os.environ["D"] = terminal.directory
 os.environ["PS1"] = PROMPT
-os.environ["SERVICE"] = "echo $$ >$D/service; exec sleep 9"
+os.environ["DETACHED"] = "echo $$ >$D/detached; exec sleep 9"
 for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
     signal.signal(number, signal.SIG_DFL)
 for shell in ("bash", "dash"):

@@ -259,7 +259,7 @@ START_TEST(killing_by_the_name_of_run_spares_the_guard)
 	}
 END_TEST
 
-START_TEST(a_service_outlives_the_command_but_not_a_lost_lease)
+START_TEST(a_detached_process_outlives_the_command_but_not_a_lost_lease)
 	{
 		int status = -1;
 		pid_t left;
@@ -560,7 +560,7 @@ int main(void)
 	tcase_add_test(run, a_daemon_that_stops_has_the_group_dead_in_half_a_second);
 	tcase_add_test(run, a_command_is_never_started_without_its_lock);
 	tcase_add_test(run, killing_by_the_name_of_run_spares_the_guard);
-	tcase_add_test(run, a_service_outlives_the_command_but_not_a_lost_lease);
+	tcase_add_test(run, a_detached_process_outlives_the_command_but_not_a_lost_lease);
 	tcase_add_test(run, a_reader_that_has_stopped_keeps_no_command_alive);
 	tcase_add_test(run, nothing_is_left_to_reap);
 	tcase_add_test(run, background_processes_live_on_if_asked_to);

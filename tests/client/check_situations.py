@@ -176,8 +176,8 @@ class Cell:
 
         self.guard = int(status_line(self.pids["command"], "PPid"))
         until("the witness", has_witness)
-        if self.event.target and any(step.group == "own" and not step.service for step in self.work.steps):
-            time.sleep(0.6)  # after that, the guard's next look tells the worker from a service
+        if self.event.target and any(step.group == "own" and not step.detached for step in self.work.steps):
+            time.sleep(0.6)  # after that, the guard's next look tells the worker from a detached process
             before = wakeups()
             until("a look of the guard", lambda: wakeups() > before)
 
@@ -249,7 +249,7 @@ class Cell:
     def messages(self) -> List[str]:
         said = re.findall(r"^redmutex: (.*)", Path("said").read_text(), re.MULTILINE)
         optional = ["no reply from redmutexd or its store.*"] if self.event_name in LEASES else []
-        if any(step.service for step in self.work.steps):
+        if any(step.detached for step in self.work.steps):
             optional.append(RELEASED)
         if any(not step.is_command for step in self.ended_steps()):  # on a busy machine, that may take a while
             optional += [pattern for pattern in (STAYS_LOCKED, MAY_NOT_END) if pattern not in self.expected.says]
@@ -261,8 +261,8 @@ class Cell:
             return
         until("the free lock", lambda: not self.is_locked())
         if self.holder.kind == "guarded" and self.event.kind == "KILL" and self.event.target != "command":
-            # If its parent dies first, what nohup(1) has started is a service, and nobody waits for its end.
-            work = [step for step in self.ended_steps() if not (step.service and self.event.target == "group")]
+            # If its parent dies first, what nohup(1) has started is detached, and nobody waits for its end.
+            work = [step for step in self.ended_steps() if not (step.detached and self.event.target == "group")]
             assert not any(self.lives(step.name) for step in work), "work outlives its lock"
 
     def play(self) -> None:

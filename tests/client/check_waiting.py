@@ -176,9 +176,9 @@ def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
     job.end(0, "goes on\n")
 
 
-def a_service_that_is_left_behind_is_reported(daemon: Daemon) -> None:
-    service = """sh -c 'exec 9<&0; mkfifo up; setsid sh -c "echo >up; read line" <&9 & read line <up; rm up'"""
-    job = Job(daemon, f"redmutex run m {service}; redmutex run -o m {service}; redmutex run --quiet m {service}; "
+def a_detached_process_that_is_left_behind_is_reported(daemon: Daemon) -> None:
+    starter = """sh -c 'exec 9<&0; mkfifo up; setsid sh -c "echo >up; read line" <&9 & read line <up; rm up'"""
+    job = Job(daemon, f"redmutex run m {starter}; redmutex run -o m {starter}; redmutex run --quiet m {starter}; "
                       "redmutex exists m; echo status $?", fed=True)
     job.says(r"redmutex: released 'm', but sh \(pid \d+\) is still running; use --children .*\n")
     job.says("status 1\n")
@@ -186,8 +186,8 @@ def a_service_that_is_left_behind_is_reported(daemon: Daemon) -> None:
 
 
 def an_interrupt_ends_the_sessions_that_children_waits_for(daemon: Daemon) -> None:
-    service = "setsid sh -c 'while kill -0 $0 2>/dev/null; do sleep 0.01; done; echo alone; exec sleep 600' $$ &"
-    job = Job(daemon, f"exec env --default-signal=INT redmutex run --children m sh -c {shlex.quote(service)}")
+    starter = "setsid sh -c 'while kill -0 $0 2>/dev/null; do sleep 0.01; done; echo alone; exec sleep 600' $$ &"
+    job = Job(daemon, f"exec env --default-signal=INT redmutex run --children m sh -c {shlex.quote(starter)}")
     job.says("alone\n")
     job.process.send_signal(signal.SIGINT)
     job.end()
@@ -244,7 +244,7 @@ CASES = (
     its_own_new_lock_is_no_outer_one,
     a_loss_that_is_ignored_is_told,
     work_in_the_background_outlives_a_loss,
-    a_service_that_is_left_behind_is_reported,
+    a_detached_process_that_is_left_behind_is_reported,
     an_interrupt_ends_the_sessions_that_children_waits_for,
     a_pause_of_the_daemon_is_waited_for,
     a_daemon_that_hangs_is_given_up_and_releases_later,

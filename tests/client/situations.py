@@ -17,7 +17,7 @@ class Step:
     is_relayed: bool = False  # the command passes SIGTERM on to it, and waits for it
     group: str = "job"  # "job", that of the "command", or its "own"
     outlasts: bool = False  # it was started with &, and the command does not wait for it
-    service: str = ""  # it is a service "now", or "later", when its parent has ended
+    detached: str = ""  # it is detached "now", or "later", when its parent has ended
     catches: bool = False  # SIGTERM
     is_foreign: bool = False  # of another user, and hidden by hidepid=2
 
@@ -46,12 +46,12 @@ WORKS = {
         "ln -s /bin/sh 's\n) Z'; './s\n) Z' step rest later & exec sh step main",
         (MAIN, Step("rest", outlasts=True)),
     ),
-    "a service": Work(
-        "(setsid sh step service later &); exec sh step main",
-        (MAIN, Step("service", group="own", outlasts=True, service="now")),
+    "a detached process": Work(
+        "(setsid sh step detached later &); exec sh step main",
+        (MAIN, Step("detached", group="own", outlasts=True, detached="now")),
     ),
     "nohup": Work(
-        "nohup sh step app later & exec sh step main", (MAIN, Step("app", outlasts=True, service="later"))
+        "nohup sh step app later & exec sh step main", (MAIN, Step("app", outlasts=True, detached="later"))
     ),
     "sudo": Work("$BECOME sh step other" + THEN, (Step("other", is_foreign=True),), has_next=True),
     "a program that catches SIGTERM": Work(
@@ -159,7 +159,7 @@ def is_ended(step: Step, event: Event, work: Work, holder: Holder) -> bool:
     if event.kind == "KILL" and (in_group or step.is_command and reached):
         return True
     if event.kind == "loss" or event.kind == "KILL" and event.target != "command":
-        return guarded and not step.is_foreign and (step.service != "now" or holder.keeps == "all")
+        return guarded and not step.is_foreign and (step.detached != "now" or holder.keeps == "all")
     if event.kind == "KILL" or step.catches and event.kind == "TERM":
         return False
     if in_group and not (event.kind == "INT" and step.outlasts):  # a shell makes & ignore Ctrl-C
@@ -181,7 +181,7 @@ def outcome(event_name: str, work: Work, holder: Holder) -> Outcome:
     # `run` ends the work, and holds the lock until that is done.
     ends_work = guarded and (event.kind == "loss" or event.kind == "KILL" and event.target != "command")
     keeps = "work" if ends_work and holder.keeps == "nothing" else holder.keeps
-    kept = any(keeps == "all" or keeps == "work" and not step.service for step in living)
+    kept = any(keeps == "all" or keeps == "work" and not step.detached for step in living)
     first_is_killed = event.target in ("first", "group") and (holder.kind == "parent" or event.kind == "KILL")
     if holder.is_script and event.kind == "INT":
         return Outcome(living, command_lives, STATUSES["INT"], command_lives, command_lives)
@@ -214,6 +214,6 @@ def difference(event: Event, work: Work, holder: Holder) -> str:
         return "a signal to the group, and the command has a group of its own"
     if event.kind == "TERM" and any(step.catches for step in work.steps):
         return "the command catches Ctrl-C or SIGTERM"
-    if any(step.service for step in work.steps):
-        return "the command has started a service"
+    if any(step.detached for step in work.steps):
+        return "the command has started a detached process"
     return ""

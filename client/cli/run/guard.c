@@ -37,7 +37,7 @@ enum {
 	SPARE_MS = 100,
 	HUNG_UP_GRACE_MS = 250, /* --grace at most: a stopping daemon keeps the lock only 1 s */
 	LINGER_MS = 100,	/* how long the command's children get to exit right after it */
-	SEARCH_MS = 500,	/* between two searches for services or background work */
+	SEARCH_MS = 500,	/* between two searches for detached or background work */
 	WAITED_MS = 10,	    /* after a longer wait for a lock, check whether the front is stopped */
 	KILL_AGAIN_MS = 20, /* between two SIGKILLs: the tree may have forked since the last one */
 };
@@ -59,7 +59,7 @@ struct guard {
 	char reason[1024]; /* the message about the loss, until it is written */
 	int64_t check_us;  /* when to check the leases again */
 	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
-	int64_t search_us; /* when to search for services or background work */
+	int64_t search_us; /* when to search for detached or background work */
 	int group_signo;   /* the last signal that was sent to the whole group */
 	int64_t group_us;  /* when group_signo came */
 	int64_t lifelines; /* the version of redmutex_lifelines() that the front has */
@@ -107,7 +107,8 @@ static void share_lifelines(struct guard *guard)
 
 /* ---- the end of a lock ---- */
 
-/* Exempts services from the locks, unless --children covers them or the work is being ended. */
+/* Exempts detached processes from the locks, unless --children covers them or the work is being
+ * ended. */
 static void leave_detached(struct guard *guard, enum tree_look look)
 {
 	struct run *run = guard->run;
@@ -483,7 +484,7 @@ static void become_guard(struct guard *guard)
 	redmutex_on_lost(run->conn->rm, on_lost, guard);
 }
 
-/* Lets the daemon tell the command from its services, which the locks don't cover. */
+/* Lets the daemon tell the command from its detached processes, which the locks don't cover. */
 static void name_command(const struct run *run)
 {
 	if (run->background == BACKGROUND_AWAIT)

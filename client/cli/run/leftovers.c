@@ -30,15 +30,15 @@ bool leftovers_report_work(const struct run *run)
 
 void leftovers_report_detached(const struct run *run, bool had_slots)
 {
-	struct process service;
-	const size_t n = run->options.quiet ? 0 : tree_find_detached(&service);
+	struct process first;
+	const size_t n = run->options.quiet ? 0 : tree_find_detached(&first);
 
 	if (n == 0)
 		return;
-	/* The workers of a launcher such as torchrun look like services, and still use GPUs. */
+	/* The workers of a launcher such as torchrun look detached, and still use GPUs. */
 	print_notice("released '%s'%s, but %s %s still running; use --children to hold the lock "
 		     "until %s",
 		     run->locks[0].name, had_slots ? " and its slots for the next job" : "",
-		     name_processes(&service, n).s, n > 1 ? "are" : "is",
+		     name_processes(&first, n).s, n > 1 ? "are" : "is",
 		     n > 1 ? "they exit" : "it exits");
 }

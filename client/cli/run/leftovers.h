@@ -7,7 +7,7 @@
 /* leftovers_report_work - name the work that keeps the locks. Return: false if there is none. */
 bool leftovers_report_work(const struct run *run);
 
-/* leftovers_report_detached - name the services, which continue without the released locks */
+/* leftovers_report_detached - name the processes that continue without the released locks */
 void leftovers_report_detached(const struct run *run, bool had_slots);
 
 #endif

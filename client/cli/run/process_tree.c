@@ -23,7 +23,7 @@
 
 enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
-	DETACH_MS = 500, /* most services have detached themselves after this time */
+	DETACH_MS = 500, /* most processes that detach do so within this time */
 	PAUSE_MAX_MS = 500,
 	LARGE_TREE = 100,    /* from this many processes, finding and killing them takes a while */
 	PID_LIMIT = 1 << 22, /* PID_MAX_LIMIT of Linux */
@@ -212,7 +212,7 @@ static bool is_detached(const struct process *process)
 
 void tree_leave_detached(pid_t command, enum tree_look look)
 {
-	static int64_t settled; /* services that began before this clock tick have been found */
+	static int64_t settled; /* detached processes older than this clock tick are known */
 
 	if (look == TREE_CHILDREN)
 		settled = (redmutex_now_us() / 1000 - DETACH_MS) * sysconf(_SC_CLK_TCK) / 1000;

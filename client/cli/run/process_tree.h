@@ -8,8 +8,8 @@
  * prctl(PR_SET_CHILD_SUBREAPER). So a process can't leave the tree, not even in a process group or
  * a session of its own.
  *
- * A lock does not cover services: see process_is_detached(). Everything else that a command has
- * started is its work.
+ * A lock does not cover detached processes: see process_is_detached(). Everything else that a
+ * command has started is its work.
  */
 #include <stdbool.h>
 #include <sys/types.h>
@@ -19,7 +19,7 @@
 enum tree_look {
 	TREE_ALL,      /* all descendants */
 	TREE_CHILDREN, /* only the children: cheap, and repeated while the command runs */
-	/* All descendants, after a signal has made new orphans. An orphan is a service only if it
+	/* All descendants, after a signal has made new orphans. An orphan is detached only if it
 	 * is too young for the last TREE_CHILDREN search to have found it, or runs under nohup. */
 	TREE_AFTER_SIGNAL,
 };
@@ -28,8 +28,8 @@ enum tree_look {
 void tree_leave(pid_t pid);
 /* tree_leave_children - tree_leave() for all present children: call it before the first fork */
 void tree_leave_children(void);
-/* tree_leave_detached - tree_leave() for all services. @command never counts as a service.
- * Call this before the first signal: the end of a parent makes its children look like services. */
+/* tree_leave_detached - tree_leave() for all detached processes. @command never counts as one.
+ * Call this before the first signal: the end of a parent makes its children look detached. */
 void tree_leave_detached(pid_t command, enum tree_look look);
 /* tree_find_detached - count the living processes that tree_leave_detached() has found
  * @first: out: one of them, if there is any */
@@ -45,7 +45,7 @@ size_t tree_find(const struct process **processes);
  * not be signalled, since it belongs to another user, is named on standard error.
  *
  * SIGKILL spares the guard of an inner `run` while that has children. When its front is killed, it
- * kills its own job, which may include services, and only then lets go of its locks.
+ * kills its own job, which may include detached processes, and only then lets go of its locks.
  */
 size_t tree_signal(int signo);
 /* tree_kill - SIGKILL until no descendant is left. Return: whether there was any. */

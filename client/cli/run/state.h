@@ -36,7 +36,7 @@ enum {
 enum background_policy {
 	BACKGROUND_HOLD,   /* the default: return, but keep the locks until it has ended */
 	BACKGROUND_IGNORE, /* -o: release the locks when the command ends */
-	BACKGROUND_AWAIT,  /* --children: wait for it, and for services, too */
+	BACKGROUND_AWAIT,  /* --children: wait for it, and for detached processes, too */
 };
 
 /* One call of `run`. After the fork, front and guard each have their own copy. */

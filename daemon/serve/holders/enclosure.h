@@ -5,7 +5,7 @@
  * Finds the locks that a client runs inside of: those that its request names in parent=, and those
  * that its ancestors hold. The core decides what follows from them, see core/nest.h.
  *
- * A library call from a service is not inside the lock of the job that started the service.
+ * A library call from a detached process is not inside the lock of the job that started it.
  */
 #include "proto/request.h"
 #include "serve/state.h"
@@ -14,7 +14,7 @@
  * enclosure_find - tell the core's request of an ACQUIRE or WAIT which locks enclose its client
  * @enclosure: room for them, which has to stay valid until the core has the request
  *
- * Return: the lock of a job that has started the client as a service; NULL: there is none.
+ * Return: the lock of a job from which the client has detached itself; NULL: there is none.
  */
 const struct lock *enclosure_find(struct call *call, const struct request *request,
 				  struct enclosure *enclosure);

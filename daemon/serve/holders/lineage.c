@@ -65,9 +65,9 @@ bool lineage_holds(const struct lineage *lineage, const struct lock *lock)
 	return at > 0 || (at == 0 && (lock->job || lock->credentials.pid != holder_pid(lock)));
 }
 
-/* ------------------------------------------------------------------ services */
+/* ------------------------------------------------------------------ detached processes */
 
-/* The session that acquired the lock, if it exempts services; otherwise NULL. */
+/* The session that acquired the lock, if it exempts detached processes; otherwise NULL. */
 static const struct session *exempting_session(const struct lock *lock)
 {
 	const struct session *session =
@@ -119,7 +119,7 @@ static const struct lock *find_lock_of(const struct server *server, const struct
 	return NULL;
 }
 
-/* True if the guard of an inner job has adopted the process as a service. */
+/* True if the guard of an inner job has adopted the process, and exempts it. */
 static bool is_inner_detached(const struct server *server, const struct process *process,
 			      const struct process *parent)
 {
@@ -130,11 +130,11 @@ static bool is_inner_detached(const struct server *server, const struct process 
 	lock = find_lock_of(server, parent);
 	if (lock)
 		return exempts_detached(lock) && !is_command(process, lock);
-	/* After a restart, the service may have reconnected before that guard. */
+	/* After a restart, the detached process may have reconnected before that guard. */
 	return table_has_absent(server->table) && !is_oldest_child(process);
 }
 
-/* True if the process is below the job's guard, at @guard_at, through a service. */
+/* True if the process is below the job's guard, at @guard_at, through a detached process. */
 static bool descends_from_detached(const struct lineage *lineage, int guard_at,
 				   const struct server *server, const struct lock *lock)
 {

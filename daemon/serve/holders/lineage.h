@@ -5,8 +5,8 @@
  * A client's process and its ancestors, and how they are related to the holder of a lock.
  *
  * The holder of a job's lock, its guard, adopts the job's orphans. It does not wait for those that
- * are services: see process_is_detached(). The job's command may look like a service too, as under
- * nohup(1), so a guard that exempts services names its command with JOB child=.
+ * are detached: see process_is_detached(). The job's command may look detached too, as under
+ * nohup(1), so a guard that exempts detached processes names its command with JOB child=.
  */
 #include "common/process.h"
 #include "serve/state.h"
@@ -25,8 +25,9 @@ void lineage_read(struct lineage *lineage, pid_t pid);
 bool lineage_holds(const struct lineage *lineage, const struct lock *lock);
 
 /*
- * True if the job that holds the lock does not wait for the process: it is a service or part of
- * one, or it does not descend from the job at all. False if the daemon can't be sure of that.
+ * True if the job that holds the lock does not wait for the process: it is a detached process or
+ * part of one, or it does not descend from the job at all. False if the daemon can't be sure of
+ * that.
  */
 bool lineage_is_outside_job(const struct lineage *lineage, const struct server *server,
 			    const struct lock *lock);
