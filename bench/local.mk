@@ -35,11 +35,14 @@ EXTRA_DIST += \
 	bench/distant-hosts \
 	bench/earlier-release \
 	bench/first-lock \
+	bench/forgetting \
 	bench/host-fairness \
 	bench/load/application.js \
 	bench/load/application.py \
 	bench/load/bench_redis_py \
 	bench/load/bench_redlock.js \
+	bench/load/forgetting.js \
+	bench/load/forgetting.py \
 	bench/load/peers_host.js \
 	bench/lock-cost \
 	bench/other-services \
