@@ -62,6 +62,7 @@ nobase_dist_doc_DATA = \
 	doc/node.md \
 	doc/performance.md \
 	doc/python.md \
+	doc/safety.md \
 	doc/testing.md \
 	doc/troubleshooting.md \
 	doc/url.md \
