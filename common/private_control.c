@@ -6,12 +6,22 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 enum { LOCK_PATIENCE_MS = 1000 };
+
+socklen_t private_doorbell_address(const char *clients_path, struct sockaddr_un *address)
+{
+	const size_t len = strnlen(clients_path, sizeof(address->sun_path) - 1);
+
+	*address = (struct sockaddr_un){.sun_family = AF_UNIX};
+	memcpy(address->sun_path + 1, clients_path, len);
+	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + len);
+}
 
 int private_directory_lock(const char *path)
 {

@@ -18,6 +18,8 @@
  * A running program may start a redmutexd that was upgraded since, so the structs must not change.
  */
 #include <stdint.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 
 #define PRIVATE_OPTION "private"
 /* The socket for clients is CONTROL.RANDOM.sock, so that a path never leads to another URL. */
@@ -60,6 +62,17 @@ struct private_reply {
 	char text[1000];     /* READY: the socket for clients; otherwise the reason */
 	char warnings[2048]; /* lines, only for the starter of this daemon */
 };
+
+/*
+ * private_doorbell_address - the abstract socket of the daemon whose clients use @clients_path
+ *
+ * A job can nest only through its own daemon. So if that daemon's files were removed, as by a
+ * cleanup of /tmp, the starter connects here. The daemon creates its sockets again, and hangs up;
+ * no data is sent. Another daemon may have the name CONTROL by then, so the new control socket is
+ * CONTROL.RANDOM.
+ * Return: the size of the address
+ */
+socklen_t private_doorbell_address(const char *clients_path, struct sockaddr_un *address);
 
 /*
  * private_directory_lock - keep other processes from creating or removing sockets in a directory

@@ -21,6 +21,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/main.c \
 	daemon/private/control.c \
 	daemon/private/control.h \
+	daemon/private/doorbell.c \
+	daemon/private/doorbell.h \
 	daemon/private/first_login.c \
 	daemon/private/first_login.h \
 	daemon/private/outer_job.c \

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,7 @@
 #define HASH_START UINT64_C(0xcbf29ce484222325)
 
 enum {
+	DOORBELL_MS = 1000,
 	DIRECTORY_SIZE = 68, /* leaves room for /HASH-NUMBER.RANDOM.sock */
 	PARENT_MAX = DIRECTORY_SIZE - sizeof("/redmutex-url-4294967295.XXXXXX"),
 };
@@ -154,6 +156,19 @@ bool rm_private_prefix(const struct private_request *request, char prefix[PRIVAT
 	return false;
 }
 
+static void ring_doorbell(const char *clients_path)
+{
+	struct sockaddr_un address;
+	const socklen_t size = private_doorbell_address(clients_path, &address);
+	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd < 0)
+		return;
+	if (connect(fd, (const struct sockaddr *)&address, size) == 0)
+		poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, DOORBELL_MS);
+	close(fd);
+}
+
 bool rm_private_of_job(char path[PRIVATE_PATH_SIZE])
 {
 	const size_t tail_len = 1 + PRIVATE_RANDOM_LEN + strlen(PRIVATE_SOCKET_SUFFIX);
@@ -164,7 +179,12 @@ bool rm_private_of_job(char path[PRIVATE_PATH_SIZE])
 	if (secure_getenv("REDMUTEX_HELD") == NULL || len <= tail_len || len >= PRIVATE_PATH_SIZE ||
 	    socket[0] != '/' || strstr(socket, "/redmutex-url-") == NULL)
 		return false;
-	snprintf(path, PRIVATE_PATH_SIZE, "%.*s", (int)(len - tail_len), socket);
+	if (access(socket, F_OK) < 0)
+		ring_doorbell(socket);
+	snprintf(path, PRIVATE_PATH_SIZE, "%.*s", (int)(len - strlen(PRIVATE_SOCKET_SUFFIX)),
+		 socket);
+	if (access(path, F_OK) < 0)
+		path[len - tail_len] = '\0';
 	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
 	return user_directory_is_private(directory);
 }

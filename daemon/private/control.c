@@ -206,15 +206,28 @@ bool control_read_first(struct control *control)
 	return control->first_fd >= 0 && receive_request(control->first_fd, &control->first);
 }
 
+static void watch_socket(struct control *control)
+{
+	event_assign(&control->event, control->server->base, control->fd, EV_READ | EV_PERSIST,
+		     accept_cb, control);
+	event_add(&control->event, NULL);
+}
+
 void control_start(struct control *control, struct server *server, const struct first_login *login)
 {
 	control->server = server;
 	control->login = login;
 	starter_wait(starter_new(control, control->first_fd));
 	control->first_fd = -1;
-	event_assign(&control->event, server->base, control->fd, EV_READ | EV_PERSIST, accept_cb,
-		     control);
-	event_add(&control->event, NULL);
+	watch_socket(control);
+}
+
+void control_replace_socket(struct control *control, int fd)
+{
+	event_del(&control->event);
+	close(control->fd);
+	control->fd = fd;
+	watch_socket(control);
 }
 
 void control_decide(struct control *control, enum private_verdict verdict, const char *text,

@@ -33,6 +33,8 @@ bool control_read_first(struct control *control);
 void control_start(struct control *control, struct server *server, const struct first_login *login);
 /* True if all starters have left before control_decide(). */
 bool control_is_abandoned(const struct control *control);
+/* Accepts starters on another listening socket, and takes that over. */
+void control_replace_socket(struct control *control, int fd);
 /*
  * control_decide - answer the first request, and all like it from now on
  * @text: as in struct private_reply

@@ -18,6 +18,7 @@
 #include "core/leave.h"
 #include "core/view.h"
 #include "private/control.h"
+#include "private/doorbell.h"
 #include "private/first_login.h"
 #include "private/outer_job.h"
 #include "process/background.h"
@@ -35,6 +36,7 @@ enum { IDLE_S = 10 };
 
 struct private_daemon {
 	struct control control;
+	struct doorbell doorbell;
 	struct first_login login;
 	struct outer_jobs outer_jobs;
 	struct server *server;
@@ -265,6 +267,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 	event_add(&daemon->signal_event, NULL);
 	outer_jobs_init(&daemon->outer_jobs, daemon->server);
 	control_start(&daemon->control, daemon->server, &daemon->login);
+	doorbell_open(&daemon->doorbell, &daemon->control);
 	daemon->login.done = logged_in;
 	first_login_start(&daemon->login, daemon->server);
 	if (server_listen(daemon->server) == 0)
@@ -272,6 +275,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 
 	control_close(&daemon->control);
 	first_login_stop(&daemon->login);
+	doorbell_close(&daemon->doorbell);
 	outer_jobs_deinit(&daemon->outer_jobs);
 	server_free(daemon->server);
 	first_login_deinit(&daemon->login);

@@ -13,29 +13,59 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "serve/socket_path.h"
+#include "common/user_socket.h"
+
+static void set_control(struct socket_files *files, const char *path)
+{
+	struct stat st;
+
+	strcpy(files->control, path);
+	if (lstat(path, &st) == 0)
+		files->control_inode = st.st_ino;
+}
 
 bool socket_files_init(struct socket_files *files, int control_fd)
 {
 	struct sockaddr_un address = {0};
 	socklen_t size = sizeof(address) - 1;
-	struct stat st;
 
 	*files = (struct socket_files){0};
 	if (getsockname(control_fd, (struct sockaddr *)&address, &size) < 0 ||
 	    address.sun_family != AF_UNIX || address.sun_path[0] != '/')
 		return false;
-	memcpy(files->control, address.sun_path, sizeof(files->control));
-	if (lstat(files->control, &st) == 0)
-		files->control_inode = st.st_ino;
+	set_control(files, address.sun_path);
 	return true;
+}
+
+int socket_listen_at(const struct sockaddr_un *address, socklen_t size, int type)
+{
+	const int fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int error;
+
+	if (fd < 0)
+		return -errno;
+	if (bind(fd, (const struct sockaddr *)address, size) == 0 && listen(fd, SOMAXCONN) == 0)
+		return fd;
+	error = errno;
+	close(fd);
+	return -error;
+}
+
+/* @path: has this daemon's random part, so no other daemon uses it. Return: as socket_listen_at()
+ */
+static int listen_at_path(const char *path, int type)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+
+	strcpy(address.sun_path, path);
+	unlink(path);
+	return socket_listen_at(&address, sizeof(address), type);
 }
 
 int socket_files_listen(struct socket_files *files, struct entropy *entropy)
 {
 	unsigned char bytes[PRIVATE_RANDOM_LEN / 2];
 	char random[PRIVATE_RANDOM_LEN + 1], path[PRIVATE_PATH_SIZE];
-	int fd, error;
 
 	entropy->fill(entropy, bytes, sizeof(bytes));
 	for (size_t i = 0; i < sizeof(bytes); i++)
@@ -43,15 +73,38 @@ int socket_files_listen(struct socket_files *files, struct entropy *entropy)
 	if (snprintf(path, sizeof(path), "%s.%s" PRIVATE_SOCKET_SUFFIX, files->control, random) >=
 	    PRIVATE_PATH_SIZE)
 		return -ENAMETOOLONG;
-	fd = socket_path_bind(path);
-	if (fd < 0)
-		return fd;
 	strcpy(files->clients, path);
-	if (listen(fd, SOMAXCONN) == 0)
-		return fd;
-	error = errno;
-	close(fd);
-	return -error;
+	return listen_at_path(path, SOCK_STREAM);
+}
+
+static bool restore_directory(const struct socket_files *files)
+{
+	char path[PRIVATE_PATH_SIZE];
+	const char *directory = dirname(strcpy(path, files->clients));
+
+	if (mkdir(directory, 0700) == 0)
+		chmod(directory, 0700); /* without an inherited setgid */
+	return user_directory_is_private(directory);
+}
+
+bool socket_files_restore(struct socket_files *files, int *control_fd, int *clients_fd)
+{
+	char path[PRIVATE_PATH_SIZE];
+
+	if (!restore_directory(files))
+		return false;
+	strcpy(path, files->clients);
+	path[strlen(path) - strlen(PRIVATE_SOCKET_SUFFIX)] = '\0';
+	*control_fd = listen_at_path(path, SOCK_SEQPACKET);
+	if (*control_fd < 0)
+		return false;
+	*clients_fd = listen_at_path(files->clients, SOCK_STREAM);
+	if (*clients_fd < 0) {
+		close(*control_fd);
+		return false;
+	}
+	set_control(files, path);
+	return true;
 }
 
 bool socket_files_exist(const struct socket_files *files)

@@ -25,4 +25,10 @@ void socket_files_sweep(const struct socket_files *files);
 /* Removes both files. May be called again. */
 void socket_files_remove(struct socket_files *files);
 
+/* Creates both sockets again: see private_doorbell_address(). */
+bool socket_files_restore(struct socket_files *files, int *control_fd, int *clients_fd);
+
+/* Return: a listening socket that does not block, or a negative errno. */
+int socket_listen_at(const struct sockaddr_un *address, socklen_t size, int type);
+
 #endif

@@ -395,6 +395,12 @@ bool listener_lacks_file(const struct listener *listener, const struct conf *con
 	return access(conf->socket_path, F_OK) < 0 && errno == ENOENT;
 }
 
+void listener_replace(struct listener *listener, int fd)
+{
+	forget_file(listener);
+	add_socket(listener, fd);
+}
+
 int listener_rebind(struct listener *listener, const struct conf *conf)
 {
 	forget_file(listener);

@@ -26,6 +26,8 @@ bool listener_lacks_file(const struct listener *listener, const struct conf *con
 int listener_rebind(struct listener *listener, const struct conf *conf);
 /* Takes over a socket that listens already. Return: 0; or a negative errno, which was logged. */
 int listener_adopt(struct listener *listener, int fd);
+/* Takes over a listening socket that does not block, in place of the present socket file. */
+void listener_replace(struct listener *listener, int fd);
 
 /*
  * listener_inherit - take over the socket file of the previous process

@@ -146,7 +146,7 @@ order_of()
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
 	private)
-		echo first_login socket_files control outer_job private_daemon
+		echo first_login socket_files control doorbell outer_job private_daemon
 		;;
 	lib)
 		echo internal error system structs
