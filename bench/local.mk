@@ -49,7 +49,8 @@ EXTRA_DIST += \
 	bench/run \
 	bench/throughput \
 	bench/throughput-charts \
-	bench/upgrade-pauses
+	bench/upgrade-pauses \
+	bench/url-memory
 
 bench-programs: $(bench_programs)
 .PHONY: bench-programs
