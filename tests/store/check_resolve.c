@@ -133,6 +133,38 @@ START_TEST(a_look_up_ends_at_the_connect_timeout_and_is_used_when_it_comes)
 	}
 END_TEST
 
+static unsigned n_answers;
+
+static void count_answer(struct resolver *resolver, struct addresses *all, const char *error)
+{
+	(void)resolver;
+	ck_assert_ptr_null(error);
+	n_answers++;
+	free(all);
+}
+
+START_TEST(an_answer_that_comes_between_two_attempts_is_used_once)
+	{
+		const unsigned n_threads = count_threads();
+		struct resolver resolver;
+
+		bench_open(&bench, server.unix_url, NULL); /* bench_turn() needs a store */
+		resolver_init(&resolver, &bench.env, count_answer);
+		resolver_start(&resolver, "host.hang", 1);
+		resolver_cancel(&resolver);
+		set_gate(true);
+		while (count_threads() > n_threads)
+			bench_turn(&bench, 1);
+		bench_turn(&bench, 1);
+		for (unsigned n = 1; n <= 2; n++) {
+			resolver_start(&resolver, "host.hang", 1);
+			bench_await_count(&bench, &n_answers, n);
+			ck_assert_uint_eq(n_lookups, n);
+		}
+		resolver_deinit(&resolver);
+	}
+END_TEST
+
 START_TEST(connections_to_one_host_share_a_thread)
 	{
 		bench_open(&bench, hanging_url, tune_many);
@@ -262,6 +294,7 @@ int main(void)
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, a_look_up_ends_at_the_connect_timeout_and_is_used_when_it_comes);
+	tcase_add_test(tcase, an_answer_that_comes_between_two_attempts_is_used_once);
 	tcase_add_test(tcase, connections_to_one_host_share_a_thread);
 	tcase_add_test(tcase, many_hosts_that_hang_leave_the_service_threads);
 	tcase_add_test(tcase, the_hosts_of_a_cluster_that_hang_are_waited_for_by_few_threads);
