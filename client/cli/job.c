@@ -147,10 +147,13 @@ static void join_words(const struct job *job, const char *first, char *out, size
 	FILE *to = check_allocation(open_memstream(&line, &len));
 
 	for (const char *at = first; at < job->end; previous = at, at = next_word(at)) {
+		const bool is_script = is_shell_option(previous);
+		char script[JOB_ARGUMENTS_SIZE];
+
+		if (is_script)
+			secrets_mask_text(at, script, sizeof(script));
 		fputs(at == first ? "" : " ", to);
-		if (is_shell_option(previous))
-			secrets_mask_text(at, out, size); /* @out is not in use yet */
-		put_quoted(to, is_shell_option(previous) ? out : at);
+		put_quoted(to, is_script ? script : at);
 	}
 	fclose(to);
 	secrets_mask_text(check_allocation(line), out, size);
