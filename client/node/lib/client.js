@@ -7,7 +7,7 @@ const { acquireAll, runBlock } = require("./block.js");
 const { chooseEndpoint, memoryEndpoint } = require("./endpoint.js");
 const { Holder } = require("./holder.js");
 const { mergeWaiters, toInfo, toInfos } = require("./info.js");
-const { RedmutexError, formatRequest } = require("./protocol.js");
+const { RedmutexError, encode, formatRequest } = require("./protocol.js");
 const { Session } = require("./session.js");
 const { shared } = require("./shared.js");
 
@@ -136,7 +136,8 @@ class Client {
 
     /** @type {PublicClient["request"]} */
     async request(verb, words = [], options = {}) {
-        const line = formatRequest(verb, words, options);
+        const encoded = Object.fromEntries(Object.entries(options).map(([key, value]) => [encode(key), value]));
+        const line = formatRequest(verb, words, encoded);
         const wait = options.wait === "forever" ? Infinity : Number(options.wait) || 0;
         // An unknown request may not be safe to repeat.
         const reply = await this.#call(() => line, (answer) => answer, { wait, patience: 0 });

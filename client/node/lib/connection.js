@@ -58,8 +58,6 @@ class Connection {
     #output = "";
     #lastTag = 0;
     #hasSentJob = false;
-    /** True after a failure, a loss or a hold: the daemon finishes the cleanup or the history after it has replied. */
-    #hasLeftWork = false;
     /** The requests up to this tag have reached the daemon's socket. */
     #lastWritten = 0;
     /** @type {Map<string, Request>} */
@@ -68,6 +66,8 @@ class Connection {
     #error;
     /** @type {Map<string, Listener>} By token. */
     locks = new Map();
+    /** True after a failure, a loss or a hold: the daemon finishes the cleanup or the history after it has replied. */
+    hasLeftWork = false;
     onClose = () => {};
 
     /**
@@ -118,7 +118,7 @@ class Connection {
 
     /** True if the daemon has nothing left to do for this connection. */
     get isSettled() {
-        return !this.#hasLeftWork && this.locks.size === 0 && this.#requests.size === 0;
+        return !this.hasLeftWork && this.locks.size === 0 && this.#requests.size === 0;
     }
 
     /** @returns {Remains} */
@@ -245,7 +245,6 @@ class Connection {
         const request = this.#requests.get(first);
         if (first === "EVENT" && kind === "LOST") {
             const [, token = "", reason = "unknown"] = rest;
-            this.#hasLeftWork = true;
             this.locks.get(token)?.onLost(reason);
         } else if (first === "EVENT" && kind === "CAUSE") {
             const [, token = "", text = ""] = rest;
@@ -268,10 +267,10 @@ class Connection {
             request.items.push(parseLine(rest));
         } else if (request) {
             this.#requests.delete(first);
-            this.#hasLeftWork ||= kind !== "OK" || / (hold|lost)=/.test(request.line);
             if (kind === "OK") {
                 request.resolve(parseLine(rest));
             } else {
+                this.hasLeftWork = true;
                 request.reject(parseError(rest));
             }
         }

@@ -7,7 +7,7 @@ const { Call } = require("./call.js");
 const { RESOLUTION_MS, now } = require("./clock.js");
 const { channel } = require("./events.js");
 const { expectDelivery, isDelivered, markDelivered } = require("./losses.js");
-const { RedmutexError, formatRequest, hasCode } = require("./protocol.js");
+const { RedmutexError, encodeName, formatOptions, hasCode } = require("./protocol.js");
 const { TICK_MS, alarm, keepAlive, sleep } = require("./time.js");
 
 /** @import { Lock as PublicLock, LockOptions } from "../index.js" */
@@ -115,6 +115,7 @@ class HeldLock {
         this.#renewed = isRenewed(options) && !("depth" in grant.options); // a nested lock expires with its parent
         this.#lease = Number(grant.options.ttl) || 0;
         this.#connection = grant.connection;
+        grant.connection.hasLeftWork ||= Boolean(options.hold);
         this.#listen(grant.connection);
         this.#setLease(grant);
     }
@@ -166,6 +167,7 @@ class HeldLock {
         }
         const message = `lock '${this.handle.name}' was lost (${reason})${this.#detail ? `: ${this.#detail}` : ""}`;
         this.#loss = new RedmutexError("lost", message, { reason });
+        this.#connection.hasLeftWork = true;
         // A detached lock is meant to end elsewhere, and a program that closes its client knows what it does.
         const isHeard = this.#controller && events.getEventListeners(this.#controller.signal, "abort").length > 0;
         if (!isHeard && !this.detached && reason !== "closed") {
@@ -402,7 +404,7 @@ class HeldLock {
      */
     async #sendRelease(options, withinLease) {
         const patience = this.#survivesDisconnect ? Infinity : 0;
-        const line = this.#format("RELEASE", { ...options, lost: this.#loss && "yes" });
+        const line = this.#format("RELEASE", { rest: options?.rest, lost: this.#loss && "yes" });
         const request = { call: new Call(), patience, background: this.#loss !== undefined, optional: OPTIONAL };
         for (;;) {
             try {
@@ -424,8 +426,8 @@ class HeldLock {
      * @param {string} verb
      * @param {import("./protocol.js").Options} [options]
      */
-    #format(verb, options) {
-        return formatRequest(verb, [this.handle.name, this.#token], options);
+    #format(verb, options = {}) {
+        return `${verb} ${encodeName(this.handle.name)} ${this.#token}${formatOptions(options)}`;
     }
 }
 

@@ -93,15 +93,15 @@ function encodeName(name) {
 }
 
 /**
- * Formats options for the end of a request, leaving out undefined ones.
+ * Formats options for the end of a request, leaving out undefined ones. The keys must need no encoding.
  * @param {Options} options
  */
 function formatOptions(options) {
     let text = "";
-    for (const key of Object.keys(options)) {
+    for (const key in options) { // much faster than Object.keys()
         const value = options[key];
-        if (value !== undefined) {
-            text += ` ${encode(key)}=${encode(String(value))}`;
+        if (value !== undefined && Object.hasOwn(options, key)) {
+            text += ` ${key}=${typeof value === "number" ? value : encode(String(value))}`;
         }
     }
     return text;
@@ -128,7 +128,7 @@ function parseLine(parts) {
     /** @type {Line} */
     const line = { words: [], options: {} };
     for (const part of parts) {
-        if (KEY.test(part) && !TOKEN.test(part)) {
+        if (KEY.test(part) && !(part.length === TOKEN_LENGTH && TOKEN.test(part))) {
             const equals = part.indexOf("=");
             line.options[part.slice(0, equals)] = decode(part.slice(equals + 1));
         } else {
