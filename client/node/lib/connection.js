@@ -77,8 +77,8 @@ class Connection {
     static async open(path, attemptsLeft = 200) {
         // With `onread`, Node.js bypasses its streams, which is faster. A runtime without it emits "data" by itself.
         const buffer = Buffer.allocUnsafe(READ_BYTES);
-        /** @type {(size: number) => boolean} */
-        const callback = (size) => socket.emit("data", buffer.toString("latin1", 0, size));
+        /** @type {(size: number, data: Uint8Array) => boolean} Bun passes a buffer of its own. */
+        const callback = (size, data) => socket.emit("data", /** @type {Buffer} */ (data).toString("latin1", 0, size));
         const socket = net.connect({ path, onread: { buffer, callback } });
         try {
             await events.once(socket, "connect");
