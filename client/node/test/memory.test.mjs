@@ -38,6 +38,8 @@ test("the URL sets the lease and the fences, and its mistakes are reported", () 
     sleepFor(600_000);
     assert.deepEqual([await client.exists("a"), await client.exists("b"), renewed.fence], [true, false, undefined]);
     assert.equal((await aborted(detached.signal)).reason, "expired");
+    await client.acquire("day", { detached: true, hold: 86_400_000 });
+    assert.ok((await client.info("day")).ttl > 86_000_000);
     await assert.rejects(connect({ url: "memory://?slots.a=0" }).exists("a"), { code: "invalid", message: /slots.a/ });
     await assert.rejects(client.acquire("c", { priority: 1 }), { code: "unsupported", message: /priority/ });
 }));

@@ -221,10 +221,11 @@ class Peer {
     #acquire(mutex, request) {
         const { renew, mode, owner, note } = request.options;
         const ttl = number(request, "ttl", MIN_TTL_MS);
+        const hold = number(request, "hold") ?? 0;
         const terms = {
             peer: this,
-            ttl: ttl ?? this.#settings.ttl,
-            hold: number(request, "hold") ?? 0,
+            ttl: ttl ?? Math.max(this.#settings.ttl, hold),
+            hold,
             renew: renew === "yes",
             shared: mode === "shared",
             detached: owner === "none",
@@ -236,11 +237,10 @@ class Peer {
         if (formatOptions({ note }).length > " note=".length + MAX_NOTE_BYTES) {
             throw new RedmutexError("syntax", `note= takes up to ${MAX_NOTE_BYTES} bytes`);
         }
-        // As with the URL of a server, a renewed lock without a ttl may have any hold.
-        if (terms.hold > terms.ttl && (ttl !== undefined || !terms.renew)) {
+        if (hold > terms.ttl) {
             throw new RedmutexError("syntax", "the hold time exceeds the lease; hint: increase the ttl");
         }
-        if (terms.shared && (terms.hold > 0 || mutex.slots.length > 1)) {
+        if (terms.shared && (hold > 0 || mutex.slots.length > 1)) {
             throw new RedmutexError("unsupported", "a shared lock cannot have slots or a hold time");
         }
         this.#wait(mutex, request, terms);
