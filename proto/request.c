@@ -327,6 +327,7 @@ static const struct option_rule {
 	[OPTION_HOLD] = {"milliseconds from 0 to 315360000000, at most the ttl",
 			 FIELD(options.hold_ms), .max = PROTO_TTL_MAX_MS},
 	[OPTION_REST] = {"only 'no'", FIELD(no_cooldown), {NULL, "no"}},
+	[OPTION_LOST] = {"only 'yes'", FIELD(is_lost), {NULL, "yes"}},
 	[OPTION_RELEASE] = {"yes or no", FIELD(keeps_locks), {"yes", "no"}},
 	[OPTION_SLOT] = {"a slot number from 1 to 64", FIELD(slot), .min = 1,
 			 .max = PROTO_SLOTS_MAX},

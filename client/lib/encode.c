@@ -154,6 +154,7 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.options.ticket = options->ticket,
 		.options.take = options->take == 1 ? 0 : options->take, /* older daemons lack it */
 		.no_cooldown = ask->no_rest,
+		.is_lost = ask->is_lost,
 		.slot = ask->slot,
 		.place = ask->place,
 		.pid = ask->pid,
@@ -174,7 +175,7 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 GIVEN(SLOT, ask->slot != 0) | GIVEN(PLACE, ask->place != 0) |
 			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			 GIVEN(BEFORE, ask->before != 0) | GIVEN(PID, ask->pid != 0) |
-			 GIVEN(SLOTS, ask->verb == VERB_SLOTS);
+			 GIVEN(LOST, ask->is_lost) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 }
 

@@ -8,6 +8,7 @@
 
 #include "core/cleanup.h"
 #include "core/host_queue.h"
+#include "core/job.h"
 #include "core/nest.h"
 #include "core/queue.h"
 #include "core/slot.h"
@@ -518,7 +519,10 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 	struct slot *slot = lock->slot;
 
 	slot->mutex->table->stats.releases++;
-	lock_report_end(lock, NULL);
+	if (request && request->is_lost)
+		lock_notify_lost(lock, lock_expiry_reason(lock));
+	else
+		lock_report_end(lock, NULL);
 	if (request && request->no_cooldown && !lock->parent)
 		slot->claim.hold_until_us = 0;
 	if (CORE_MISTAKE(nest_children_abandoned))
@@ -537,7 +541,7 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 static void notify_released(struct lock *lock, const struct lock_request *request)
 {
 	if (request->from && lock->acquirer && request->from != lock->acquirer &&
-	    !CORE_MISTAKE(release_not_reported))
+	    !request->is_lost && !CORE_MISTAKE(release_not_reported))
 		lock_notify_lost(lock, LOST_RELEASED);
 }
 

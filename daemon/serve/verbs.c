@@ -551,6 +551,7 @@ static void verb_release(struct session *session, const struct request *request)
 	call->request.reacquires = is_acquired_again(session, request, call);
 	call->request.from = &session->holder;
 	call->request.no_cooldown = request->no_cooldown;
+	call->request.is_lost = request->is_lost;
 	mutex_request(call->mutex, &call->request, REQUEST_RELEASE);
 }
 

@@ -137,8 +137,10 @@ static void acquire_and_oversleep(redmutex_t *rm)
 START_TEST(a_lease_whose_daemon_is_silent_ends_by_its_own_clock)
 	{
 		struct seen lost = {.n = 0};
-		redmutex_t *rm = start(STEPS(SHORT_GRANT, "< INFO a " LOCK_A, "< RELEASE a " LOCK_A,
-					     "> $1 OK", "> $2 OK ttl=40000 fence=7", "|"));
+		redmutex_t *rm = start(
+			STEPS(SHORT_GRANT, "< INFO a " LOCK_A, "< RELEASE a " LOCK_A " lost=yes",
+			      "< RELEASE a " LOCK_A, "> $2 OK", "> $1 ERR unlock_fail not held",
+			      "> $3 OK ttl=40000 fence=7", "|"));
 		int64_t left_ms = 1, began_us;
 
 		redmutex_on_lost(rm, on_event, &lost);

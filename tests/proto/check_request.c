@@ -433,7 +433,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[OPTION_REST] = "no",	       [OPTION_SLOT] = "1",
 			[OPTION_NEWEST] = "1",	       [OPTION_RESUME] = "yes",
 			[OPTION_RECLAIM] = "no",       [OPTION_STOPPED] = "yes",
-			[OPTION_RELEASE] = "no",
+			[OPTION_LOST] = "yes",	       [OPTION_RELEASE] = "no",
 		};
 		static const struct {
 			const char *words;
@@ -447,7 +447,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 							GIVEN(PRIORITY) | GIVEN(KEEP) |
 							GIVEN(TICKET) | GIVEN(TAKE) | GIVEN(SINCE) |
 							GIVEN(ID) | GIVEN(RECLAIM)},
-			[VERB_RELEASE] = {" a b", GIVEN(REST)},
+			[VERB_RELEASE] = {" a b", GIVEN(REST) | GIVEN(LOST)},
 			[VERB_EXISTS] = {" a", 0},
 			[VERB_EXTEND] = {" a b", GIVEN(TTL)},
 			[VERB_INFO] = {" a b", 0},
