@@ -281,7 +281,7 @@ static void wait_for_siblings(struct lock *parent, struct lock_request *request)
 	const struct nest *nest = nest_of(parent);
 	struct lock_request *rival = newest_rival(nest, request);
 
-	if (rival && rival->options.newest > request->options.newest) {
+	if (rival && order_is_newer(rival, request)) {
 		request_answer(request, OUTCOME_SUPERSEDED);
 	} else if (!rival && nest->n_waiters >= mutex->section->settings.max_waiters) {
 		request_answer_text(request, OUTCOME_LIMIT,

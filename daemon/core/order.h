@@ -63,6 +63,8 @@ void order_remove_dormant(struct lock_request *request);
 
 /* The waiter with newest= that supersedes this request, or is superseded by it; NULL: none. */
 struct lock_request *order_newest(const struct lock_request *request);
+/* Compares two requests with newest=. */
+bool order_is_newer(const struct lock_request *request, const struct lock_request *other);
 
 /* Updates queue_first(). With turns = users, it also changes when a lock begins or ends. */
 void order_choose_first(struct mutex *mutex);

@@ -49,7 +49,7 @@ bool queue_refuse_new(struct lock_request *request)
 	/* Waiters and tries are counted separately for max_waiters. */
 	const unsigned n = request_is_try(request) ? queue->n_tries : queue_n_waiting(queue);
 
-	if (rival && rival->options.newest > request->options.newest)
+	if (rival && order_is_newer(rival, request))
 		request_answer(request, OUTCOME_SUPERSEDED);
 	else if (n >= mutex->section->settings.max_waiters && !rival && !kept_place_of(request))
 		request_answer_text(request, OUTCOME_LIMIT,

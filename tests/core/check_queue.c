@@ -341,6 +341,31 @@ START_TEST(the_newest_waiter_takes_the_position_of_the_one_before)
 	}
 END_TEST
 
+/* After a day, the daemon's clock is below the time of day. After 100 days it is above. */
+START_TEST(the_later_waiter_wins_whether_it_sends_the_clock_or_the_date)
+	{
+		struct lock_request dated = {.wait_us = CLOCK_NEVER, .newest_is_date = true};
+
+		world_begin();
+		world_pass_ms((_i ? 100 : 1) * INT64_C(86400000));
+		world_hold(&ra, &a);
+		dated.options.newest = INT64_C(1800000000000);
+		world_acquire_as(&rb, &b, dated);
+		world_pass_ms(1);
+		acquire_newest(&rc, &c, world_now_us);
+		OUTCOME(rb, OUTCOME_SUPERSEDED);
+		world_pass_ms(1);
+		world_acquire_as(&rd, &d, dated);
+		OUTCOME(rc, OUTCOME_SUPERSEDED);
+		acquire_newest(&rb, &b, INT64_C(1700000000000)); /* an earlier date */
+		OUTCOME(rb, OUTCOME_SUPERSEDED);
+		world_release(&released, ra.token);
+		world_answer_ok(STORE_REPLACE, 8);
+		world_release_ok(rd.token);
+		world_end();
+	}
+END_TEST
+
 START_TEST(an_older_one_that_comes_late_supersedes_nobody)
 	{
 		world_begin();
@@ -413,6 +438,7 @@ static Suite *suite(void)
 	tc = tcase_create("newest");
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, the_newest_waiter_takes_the_position_of_the_one_before);
+	tcase_add_loop_test(tc, the_later_waiter_wins_whether_it_sends_the_clock_or_the_date, 0, 2);
 	tcase_add_test(tc, an_older_one_that_comes_late_supersedes_nobody);
 	tcase_add_test(tc, the_queue_is_in_the_order_of_positions_not_of_arrival);
 	return suite;

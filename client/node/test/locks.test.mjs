@@ -101,6 +101,26 @@ test("the error for a busy lock names its holder, and escapes the note", async (
     assert.match(await refusal("b"), /^lock 'b' is cooling down for another (49|50)m\d+s$/);
 });
 
+// This must come before withClock(), after which the clock can be off by 10 ms.
+test("with newest, a waiter of release 0.5.0 and one of this release replace each other", async (context) => {
+    if (!process.env.REDMUTEX_0_5) {
+        return context.skip("needs an earlier release");
+    }
+    const { socket } = await startDaemon();
+    const { Client } = createRequire(import.meta.url)(`${process.env.REDMUTEX_0_5}/node`);
+    const [old, client] = [new Client(socket), connect(socket)];
+    const wait = (each) => each.lock("a", { newest: true }, () => "ran").catch((error) => error.code);
+    const holder = await client.acquire("a");
+    const first = wait(old);
+    await waiters(client, "a", 1);
+    const second = wait(client);
+    assert.equal(await first, "superseded");
+    const third = wait(old);
+    assert.equal(await second, "superseded");
+    await holder.release();
+    assert.equal(await third, "ran");
+});
+
 test("a callback that waits for its own lock gets one warning", () => withClock(async (sleepFor) => {
     const { client, other } = await setUp();
     const warnings = [];
