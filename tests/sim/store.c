@@ -416,7 +416,7 @@ static void conn_reconnects(struct world *world, struct event *event)
 	if (changed && store->base.listener)
 		store->base.listener->event(store->base.listener, &store->base,
 					    STORE_EVENT_CHANGED);
-	if (store->was_down && store->base.listener)
+	if ((store->was_down || conn->server->node >= 0) && store->base.listener)
 		store->base.listener->event(store->base.listener, &store->base, STORE_EVENT_UP);
 	store->was_down = false;
 }
