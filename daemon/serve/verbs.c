@@ -434,7 +434,7 @@ static char *announce(const struct call *call, const struct request *request, pi
 
 	if (request->options.job && session->server->env.is_for_url)
 		guard = job_pid > 0 ? job_pid : session->peer.pid;
-	return describe_announce(session, call->note, is_renewed, guard);
+	return describe_announce(session, call->mutex, call->note, is_renewed, guard);
 }
 
 static bool is_recent_date(int64_t epoch_ms)

@@ -527,7 +527,8 @@ void describe_guard(const struct process *guard, char word[DESCRIBE_GUARD_SIZE])
 		 (uintmax_t)pid_namespace.st_ino, guard->start, (int)guard->pid);
 }
 
-char *describe_announce(struct session *session, const char *note, bool is_renewed, pid_t guard)
+char *describe_announce(struct session *session, const struct mutex *mutex, const char *note,
+			bool is_renewed, pid_t guard)
 {
 	struct reply_writer w;
 	char line[PROTO_REPLY_MAX], word[DESCRIBE_GUARD_SIZE];
@@ -546,7 +547,8 @@ char *describe_announce(struct session *session, const char *note, bool is_renew
 		reply_member(&w, MEMBER_NOTE, note);
 	else if (comm_of(session))
 		reply_member(&w, MEMBER_COMM, session->comm);
-	/* The store's scripts expect this member at the end. */
+	/* The store's scripts expect these members at the end. */
+	reply_member_number(&w, MEMBER_SLOTS, mutex_n_slots(mutex));
 	reply_member(&w, MEMBER_RENEW, is_renewed ? "yes" : "no");
 	return xstrndup(line + 1, w.len - 1); /* without the space in front */
 }

@@ -53,7 +53,8 @@ bool describe_has_hosts(const struct mutex *mutex);
  *
  * Return: percent-encoded options as in a reply, to be freed.
  */
-char *describe_announce(struct session *session, const char *note, bool is_renewed, pid_t guard);
+char *describe_announce(struct session *session, const struct mutex *mutex, const char *note,
+			bool is_renewed, pid_t guard);
 
 enum { DESCRIBE_GUARD_SIZE = 128 };
 
