@@ -51,6 +51,7 @@ nobase_dist_doc_DATA = \
 	bench/counts.txt \
 	client/node/test/adapter.mjs \
 	doc/app-testing.md \
+	doc/application.md \
 	doc/architecture.md \
 	doc/coming-from.md \
 	doc/compatibility.md \
@@ -63,6 +64,7 @@ nobase_dist_doc_DATA = \
 	doc/performance.md \
 	doc/python.md \
 	doc/safety.md \
+	doc/service.md \
 	doc/testing.md \
 	doc/troubleshooting.md \
 	doc/url.md \

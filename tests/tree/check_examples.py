@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Runs the examples in README.md, other pages and all manual pages.
+"""Runs the examples in the documentation and in all manual pages.
 
 They use the daemon and the command line of this build. Programs in C use the installed library, with the
 flags of pkg-config. Only names that depend on the machine are replaced: paths below /tmp, /etc and /run,
@@ -33,10 +33,11 @@ SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
 BUILD = os.getcwd()
 WAIT_S = 30
 PAGES = {
-    "README.md": "console",
+    "doc/application.md": "console",
     "doc/coming-from.md": "console",
     "doc/jobs.md": "console",
     "doc/monitoring.md": "console",
+    "doc/service.md": "console",
     "doc/troubleshooting.md": "console",
     "examples/systemd/README.md": "console",
     "client/cli/redmutex.1": "sh",
@@ -48,14 +49,8 @@ PAGES = {
 # Examples for other products, and ours that other tests run: check_python.py, check_monitoring.py and
 # tests/node/check_user.py.
 FOREIGN = ("text", "python", "js", "java", "yaml")
-# How to build and install, which other tests do or which needs root.
-NOT_RUN = (
-    "git clone",
-    "scripts/package",
-    "scripts/quickstart",
-    "scripts/test",
-    "sudo ",
-)
+# Examples that need root.
+NOT_RUN = "sudo "
 DEFAULT_INI = "[defaults]\nurl = local:\n[mutex *]\nrenew = no\n"
 
 tmp = tempfile.mkdtemp(prefix="rmx")
@@ -273,7 +268,7 @@ def furnish():
         executable(os.path.join(tmp, "bin", name), "exit 0\n")
     executable(os.path.join(tmp, "work", "deploy.sh"), 'test -n "$REDMUTEX_FENCE"\n')
     executable(os.path.join(tmp, "work", "import.sh"), 'test -n "$REDMUTEX_SLOT"\n')
-    for name in ("backup.sh", "deploy", "dump", "load", "train"):
+    for name in ("backup.sh", "deploy", "dump", "load", "report", "train"):
         executable(os.path.join(tmp, "work", name), "exit 0\n")
     with open(os.path.join(tmp, "work", "Makefile"), "w", encoding="utf-8") as file:
         file.write("test:\n")
