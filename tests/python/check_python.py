@@ -1109,7 +1109,7 @@ class Examples(Base):
             return re.findall(r"^```python\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL)
 
     def test_pages(self):
-        for page, least in (("README.md", 1), ("doc/python.md", 5)):
+        for page, least in (("README.md", 1), ("doc/application.md", 1), ("doc/python.md", 5)):
             blocks = [block for block in self.blocks(page) if "prometheus" not in block]
             self.assertGreaterEqual(len(blocks), least, page)
             for block in blocks:
