@@ -158,7 +158,7 @@ class Jobs(LogCase):
         self.assertRegex(self.command("log").stdout, r"lost \(replaced\) +cat +its key has disappeared")
 
 
-@for_clients(["c", "python"])
+@for_clients(["c", "python", "node"])
 class Libraries(LogCase):
     def test_loss_in_an_outage_is_recorded_when_redis_returns(self) -> None:
         holder = self.holder(f"{SHORT}&expiration_in_seconds=1")
