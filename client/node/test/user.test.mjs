@@ -126,7 +126,8 @@ test("a program in another pid namespace gets a lock that ends with it", async (
 
 test("the examples in the documentation run", async () => {
     const stubs = "const deploy = () => undefined, rebuildCache = deploy, transfer = deploy;";
-    const examples = ["client/node/README.md", "doc/node.md", "doc/coming-from.md"].flatMap(examplesOf)
+    const examples = ["client/node/README.md", "doc/application.md", "doc/node.md", "doc/coming-from.md"]
+        .flatMap(examplesOf)
         .filter((code) => !/REDIS_URL|prom-client/.test(code)); // tools.test.mjs runs these
     assert.ok(examples.length > 5);
     for (const code of examples) {
