@@ -14,9 +14,10 @@ url_scripts = \
 	tests/url/check_loss.py \
 	tests/url/check_login.py \
 	tests/url/check_names.py \
+	tests/url/check_sandboxes.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py
 TESTS += $(url_scripts)
 EXTRA_DIST += $(url_scripts) tests/url/holder.js tests/url/holder.py tests/url/holder.sh \
-	tests/url/mocks.py tests/url/url_case.py
+	tests/url/mocks.py tests/url/check_gvisor.py tests/url/url_case.py

@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The clients under seccomp filters, as pid 1, and after a cleanup of /tmp."""
+
+import os
+import signal
+import subprocess
+
+from url_case import CONTAINER, PYTHON, TOOLS, URL, UrlCase, daemons, environment, for_clients, main, world
+
+
+class Seccomp(UrlCase):
+    def without(self, call: str) -> list[str]:
+        argv = [PYTHON, f"{TOOLS}/confine.py", call]
+        if subprocess.run([*argv, "true"]).returncode != 0:
+            self.skipTest("seccomp filters are not supported")
+        return argv
+
+    def test_children_says_that_it_needs_prctl(self) -> None:
+        done = self.command("run", "--children", "a", "--", "true", before=self.without("prctl"))
+        self.assertIn("--children cannot follow background processes", done.stderr)
+
+    def test_guard_has_its_name_without_prctl(self) -> None:
+        words = ("run", "a", "--", "sh", "-c", "cat /proc/$PPID/comm")
+        done = self.command(*words, before=self.without("prctl"))
+        self.assertEqual((done.stdout, done.stderr), (self.command(*words).stdout, ""))
+
+    def test_calls_share_a_daemon_without_faccessat2(self) -> None:
+        for _ in range(2):
+            self.command("ping", before=self.without("faccessat2"))
+        self.assertEqual(len(daemons()), 1)
+
+    def test_daemon_leaves_its_process_group_without_setsid(self) -> None:
+        self.command("ping", before=self.without("setsid"))
+        (daemon,) = daemons()
+        self.assertEqual(os.getpgid(daemon), daemon)
+
+
+class Pid1(UrlCase):
+    def test_signal_interrupts_the_login(self) -> None:
+        self.redis.signal(signal.SIGSTOP)
+        for words in (["run", "a", "--", "echo", "ran"], ["ping", "--wait", "1h"]):
+            for number in (signal.SIGTERM, signal.SIGINT):
+                argv = [*CONTAINER, "env", "--default-signal", "redmutex", *words]
+                container = subprocess.Popen(argv, env=environment(URL), stdout=subprocess.PIPE)
+                world.until("the daemon", daemons)
+                with open(f"/proc/{container.pid}/task/{container.pid}/children", encoding="ascii") as children:
+                    os.kill(int(children.read()), number)
+                self.assertEqual(container.communicate(timeout=world.WAIT_S)[0], b"")
+                self.assertEqual(container.returncode, 128 + number)
+
+
+@for_clients()
+class CleanedTmp(UrlCase):
+    def test_job_still_nests(self) -> None:
+        script = """
+            rm -r /tmp/redmutex-url-*; redmutex run a -- true
+            rm /tmp/redmutex-url-*/*; env -u REDMUTEX_HELD redmutex ping >/dev/null  # another daemon takes the name
+            exec "$@"
+        """
+        holder = self.holder(before=["redmutex", "run", "a", "--", "sh", "-ec", script, "-"])
+        holder.lock("a")
+        holder.exit()
+        self.assertEqual(holder.errors(), "")
+        self.assertFalse(self.is_held("a"))
+
+
+if __name__ == "__main__":
+    main()
