@@ -24,7 +24,7 @@ from ._wire import REPLY_MAX, Reply, percent_decode, request_line, version_numbe
 
 JOB_TAG = "job"  # its reply is ignored
 #: Options that a request can do without, if the daemon is too old for them. See section 14 of PROTOCOL.md.
-DISPENSABLE = frozenset({"id", "lost", "nest", "parent", "reclaim", "rest", "since", "stoppable"})
+DISPENSABLE = frozenset({"id", "nest", "parent", "reclaim", "rest", "since", "stoppable"})
 
 
 class Call:
@@ -98,7 +98,7 @@ class Session:
             else:
                 self._poll(lock)
         while self.unreleased:
-            self.send(self.unreleased.pop())
+            self.send(self.unreleased.pop(0))
         self.wake_all()
 
     def ask_for_proof(self) -> None:
@@ -160,8 +160,10 @@ class Session:
     def give_up(self, lock: LockState, error: Error, rest: bool = True) -> None:
         """End a lock in this process now, and release it without waiting for the reply."""
         if lock.gone is None:
-            options = {} if rest else {"rest": "no"}
-            self.release(lock, {**options, "lost": "yes"} if isinstance(error, LockLost) else options)
+            if isinstance(error, LockLost):
+                # An older daemon refuses this one, and nobody may read its reply. So the plain request follows at once.
+                self.release(lock, {"lost": "yes"})
+            self.release(lock, {} if rest else {"rest": "no"})
             self.forget(lock, error)
 
     def abandon(self, call: Call) -> None:
