@@ -147,6 +147,11 @@ class OwnBroker(unittest.TestCase):
                 until(lambda: redmutex.info("nightly").waiters)
             self.assertTrue(waiter.result(WAIT_S).held)
 
+    def test_lease_without_a_ttl_grows_to_the_hold(self) -> None:
+        with redmutex.testing.broker():
+            self.assertGreater(redmutex.acquire("a", hold=86400, renew=False).left, 80000)
+            self.assertRaises(redmutex.Syntax, redmutex.acquire, "b", hold=86400, ttl=60)
+
     def test_other_host_holds_a_slot_or_a_share(self) -> None:
         with redmutex.testing.broker(slots={"a&b *": 2}) as locks:
             locks.hold("a&b 1")

@@ -164,7 +164,7 @@ class Peer:
         note = line.options.get("note", "")
         terms = Terms(
             owner=self,
-            ttl_ms=line.number("ttl", TTL_MIN_MS) or self._settings.ttl_ms,
+            ttl_ms=line.number("ttl", TTL_MIN_MS) or max(self._settings.ttl_ms, line.number("hold")),
             renew=line.options.get("renew") == "yes",
             shared=line.options.get("mode") == "shared",
             hold_ms=line.number("hold"),
@@ -175,8 +175,7 @@ class Peer:
             raise Syntax("renew=yes cannot be used with owner=none")
         if len(note) > NOTE_MAX:
             raise Syntax(f"note= takes up to {NOTE_MAX} bytes")
-        # As with the URL of a server, a renewed lock without a ttl may have any hold.
-        if terms.hold_ms > terms.ttl_ms and ("ttl" in line.options or not terms.renew):
+        if terms.hold_ms > terms.ttl_ms:
             raise Syntax("the hold time exceeds the lease; hint: increase the ttl")
         with self._mutex(line) as mutex:
             if terms.shared and (terms.hold_ms or len(mutex.slots) > 1):
