@@ -362,6 +362,7 @@ static const struct option_rule {
 	[OPTION_PID] = {"a positive number", FIELD(pid), .min = 1, .max = INT32_MAX},
 	[OPTION_STATUS] = {"a number from 0 to 255", FIELD(status), .max = 255},
 	[OPTION_CHILD] = {"a process id, or 0", FIELD(child), .max = PID_MAX},
+	[OPTION_BACKGROUND] = {"yes or no", FIELD(background), {"no", "yes"}},
 	[OPTION_STOPPED] = {"yes or no", FIELD(stopped), {"no", "yes"}},
 	[OPTION_BEFORE] = {"a positive number", FIELD(before), .min = 1, .max = INT64_MAX},
 #undef FIELD

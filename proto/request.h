@@ -51,6 +51,7 @@ struct request {
 	bool omits_brief; /* JOB: brief=no */
 	int64_t pid;	  /* DEQUEUE; 0 when not given */
 	int64_t child;	  /* JOB: the pid of the command; 0: it is about to start */
+	bool background;  /* JOB */
 	bool stopped;	  /* JOB */
 	struct span command, dir; /* JOB: percent-encoded; empty when not given */
 	/* Must be the last members: request_parse() clears only those before them. */

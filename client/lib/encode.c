@@ -59,6 +59,19 @@ int rm_send_job_state(struct redmutex *rm)
 	return request.given != 0 && rm->fd >= 0 ? append(rm, &request) : 0;
 }
 
+/* This is a line of its own too, since daemon 0.6.0 refuses it. */
+int rm_send_job_background(struct redmutex *rm)
+{
+	const struct request request = {
+		.verb = VERB_JOB,
+		.tag = span_of(RM_JOB_TAG),
+		.given = OPTION_BIT(OPTION_BACKGROUND),
+		.background = true,
+	};
+
+	return rm->job_background && rm->fd >= 0 ? append(rm, &request) : 0;
+}
+
 int rm_hello(struct redmutex *rm)
 {
 	const struct request request = {
@@ -71,6 +84,8 @@ int rm_hello(struct redmutex *rm)
 
 	if (error == 0)
 		error = rm_send_job(rm);
+	if (error == 0)
+		error = rm_send_job_background(rm);
 	return error < 0 ? error : rm_send_job_state(rm);
 }
 

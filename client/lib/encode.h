@@ -11,6 +11,8 @@
 
 /* Appends rm->job_line to the output, if there is one and a connection. */
 int rm_send_job(struct redmutex *rm);
+/* The same for rm->job_background. */
+int rm_send_job_background(struct redmutex *rm);
 /* The same for rm->job_pid and rm->job_stopped. */
 int rm_send_job_state(struct redmutex *rm);
 

@@ -105,6 +105,18 @@ int redmutex_set_job_pid(redmutex_t *rm, int64_t pid)
 	return error;
 }
 
+int redmutex_set_job_background(redmutex_t *rm)
+{
+	int error = rm_enter(rm);
+
+	if (error < 0)
+		return error;
+	rm->job_background = true;
+	error = rm_send_job_background(rm);
+	rm_leave(rm);
+	return error;
+}
+
 int redmutex_set_job_stopped(redmutex_t *rm)
 {
 	int error = rm_enter(rm);

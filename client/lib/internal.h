@@ -182,9 +182,9 @@ struct redmutex {
 	int fd;		/* the socket; -1: lost. Only the reading thread closes it */
 	char *path;	/* of the socket, or `user` */
 	char *job_line; /* from redmutex_set_job(); each new connection gets it; or NULL */
-	/* From redmutex_set_job_pid() and redmutex_set_job_stopped(); each new connection gets
+	/* From redmutex_set_job_pid() and its relatives; each new connection gets
 	 * them. */
-	bool has_job_pid, job_stopped;
+	bool has_job_pid, job_stopped, job_background;
 	int64_t job_pid;
 	bool own_daemon;    /* REDMUTEX_SOCKET=user: the daemon that this user runs */
 	bool has_warnings;  /* that daemon has warnings for redmutex_warnings() */

@@ -879,6 +879,16 @@ REDMUTEX_EXPORT int redmutex_set_job(redmutex_t *rm, const char *command, const 
 REDMUTEX_EXPORT int redmutex_set_job_pid(redmutex_t *rm, int64_t pid);
 
 /*
+ * redmutex_set_job_background - declare that the job's locks outlast its background processes
+ *
+ * If such a process waits for one of those locks, it then gets REDMUTEX_EDEADLOCK at once, instead
+ * of when its time is up. This does not block. Daemons before 0.7.0 ignore it.
+ *
+ * Return: 0 or an error. Since: 0.7
+ */
+REDMUTEX_EXPORT int redmutex_set_job_background(redmutex_t *rm);
+
+/*
  * redmutex_set_job_stopped - report that the job is being stopped, because a lease is about to end
  *
  * The daemon then records, logs and counts the connection's locks as lost, even if they are

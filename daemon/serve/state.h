@@ -60,9 +60,10 @@ struct session_job {
 	bool omits_brief;    /* brief=no */
 	bool has_status;
 	uint32_t status;
-	bool exempts_detached; /* JOB has had child=: see lineage.h */
-	pid_t command_pid;     /* in the client's pid namespace; 0: not known yet */
-	bool is_stopped;       /* the client stops the job, because a lease is about to end */
+	bool exempts_detached;	/* JOB has had child=: see lineage.h */
+	pid_t command_pid;	/* in the client's pid namespace; 0: not known yet */
+	bool covers_background; /* the locks last until the background processes have ended */
+	bool is_stopped;	/* the client stops the job, because a lease is about to end */
 };
 
 /* See goodbye.h and doubts.h. */

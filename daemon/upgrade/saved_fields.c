@@ -95,6 +95,7 @@ static const struct record_row job_rows[] = {
 	RECORD_NUMBER(struct session_job, status, "status", 0, 255, 0),
 	RECORD_FLAG(struct session_job, exempts_detached, "exempts_services"),
 	RECORD_NUMBER(struct session_job, command_pid, "command_pid", 0, INT32_MAX, 0),
+	RECORD_FLAG(struct session_job, covers_background, "covers_background"),
 	RECORD_FLAG(struct session_job, is_stopped, "job_stopped"),
 	RECORD_ROWS_END,
 };

@@ -182,9 +182,35 @@ class SystemService(Deployment):
         self.deploy("$R run db -c 'setsid -f ./app; ./migrate'", "after")
         self.deploy("$R run db -c 'setsid -f ./app wait=0.1; touch migrating; await outcome'", "AlreadyLocked")
 
-    def test_a_call_with_a_time_limit_waits_out_its_deadlock(self) -> None:
-        self.deploy("$R run -o db -c './app wait=600 & ./migrate'", "after")
-        self.deploy("touch migrating; $R run db ./app wait=0.1", "Deadlock")
+    def test_a_call_with_a_time_limit_waits_if_the_job_can_end_without_it(self) -> None:
+        for script in (
+            "$R run -o db -c './app wait=600 & ./migrate'",
+            "$R run -F db -c './app wait=600 & ./migrate'",
+            "$R run db -c 'nohup ./app wait=600 & ./migrate'",
+            "$R run db -c 'setsid ./app wait=600 & ./migrate'",
+        ):
+            self.deploy(script, "after")
+        self.deploy("touch migrating; $R run -o db -c './app wait=0.1; true'", "Deadlock")
+        self.deploy("touch migrating migrated; $R run -F -t 1s db ./app wait=600", "after")
+
+    def test_a_call_with_a_time_limit_fails_at_once_if_the_job_awaits_it(self) -> None:
+        for command in (
+            "db ./app wait=600",
+            "-o db ./app wait=600",
+            "-F db ./app wait=600",
+            "-t 1h db ./app wait=600",
+            "db nohup ./app wait=600",
+            "db -c './app wait=600; true'",
+            "db -c './app wait=600 &'",
+            "db $R run other ./app wait=600",
+            "db $R run --nested db ./app wait=600",
+            "--children db setsid -f ./app wait=600",
+        ):
+            self.deploy(f"touch migrating; $R run {command}", "Deadlock")
+
+    def test_the_command_of_an_older_job_fails_at_once(self) -> None:
+        for version in "0.5.0", "0.6.0":
+            self.deploy(f"touch migrating; {releases.prefix(version)}/bin/redmutex run db ./app wait=600", "Deadlock")
 
     def test_a_call_without_a_time_limit_and_the_command_fail_at_once(self) -> None:
         self.deploy("touch migrating; $R run db ./app", "Deadlock")

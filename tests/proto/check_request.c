@@ -433,7 +433,8 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[OPTION_REST] = "no",	       [OPTION_SLOT] = "1",
 			[OPTION_NEWEST] = "1",	       [OPTION_RESUME] = "yes",
 			[OPTION_RECLAIM] = "no",       [OPTION_STOPPED] = "yes",
-			[OPTION_LOST] = "yes",	       [OPTION_RELEASE] = "no",
+			[OPTION_BACKGROUND] = "yes",   [OPTION_LOST] = "yes",
+			[OPTION_RELEASE] = "no",
 		};
 		static const struct {
 			const char *words;
@@ -461,7 +462,8 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_SLOTS] = {" a", GIVEN(SLOTS)},
 			[VERB_RESUME] = {" a b", 0},
 			[VERB_JOB] = {"", GIVEN(COMMAND) | GIVEN(DIR) | GIVEN(STATUS) |
-						  GIVEN(CHILD) | GIVEN(STOPPED)},
+						  GIVEN(CHILD) | GIVEN(BACKGROUND) |
+						  GIVEN(STOPPED)},
 			[VERB_LOG] = {" a", GIVEN(BEFORE)},
 			[VERB_DEQUEUE] = {" a", GIVEN(PLACE)},
 			[VERB_DAEMON] = {" status", 0},

@@ -517,6 +517,8 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 
 	become_guard(&guard);
 	record_job(run, -1);
+	if (run->background != BACKGROUND_IGNORE)
+		redmutex_set_job_background(run->conn->rm);
 	name_command(run);
 	if (!start(&guard)) { /* don't test the status: with -E 0 it is 0 without a lock */
 		locks_undo(run);

@@ -93,6 +93,24 @@ static bool knows_deadlock(const struct session *session, const struct request *
 	       session->holder.proof != 0;
 }
 
+/* True if the request might be granted while its client waits, although these locks enclose it. */
+static bool may_succeed(const struct lock_request *request, const struct enclosure *enclosure,
+			const struct lineage *lineage)
+{
+	for (unsigned i = 0; i < enclosure->n; i++) {
+		const struct lock *lock = enclosure->locks[i].lock;
+
+		/* A shared request waits only for a writer, which may give up. */
+		if (lock->shared && request->options.shared)
+			return true;
+		if (!lock->renew && lock_left_us(lock) < request->wait_us)
+			return true;
+		if (!lock->ended && !lineage_is_awaited(lineage, lock))
+			return true;
+	}
+	return false;
+}
+
 const struct lock *enclosure_find(struct call *call, const struct request *request,
 				  struct enclosure *enclosure)
 {
@@ -114,9 +132,10 @@ const struct lock *enclosure_find(struct call *call, const struct request *reque
 	add_inherited(enclosure, mutex, &lineage);
 	if (policy != NEST_ALWAYS && !is_command(request, &lineage)) {
 		starter = remove_outside(enclosure, session->server, &lineage);
-		call->request.defers_deadlock = enclosure->n > 0;
 		call->request.lacks_deadlock =
 			enclosure->n > 0 && !knows_deadlock(session, request);
+		call->request.defers_deadlock = call->request.lacks_deadlock ||
+						may_succeed(&call->request, enclosure, &lineage);
 	}
 	if (enclosure->n == 0)
 		return starter;

@@ -67,11 +67,16 @@ bool lineage_holds(const struct lineage *lineage, const struct lock *lock)
 
 /* ------------------------------------------------------------------ detached processes */
 
+/* The session that acquired the lock; NULL: it has ended. */
+static const struct session *acquiring_session(const struct lock *lock)
+{
+	return lock->acquirer ? container_of(lock->acquirer, struct session, holder) : NULL;
+}
+
 /* The session that acquired the lock, if it exempts detached processes; otherwise NULL. */
 static const struct session *exempting_session(const struct lock *lock)
 {
-	const struct session *session =
-		lock->acquirer ? container_of(lock->acquirer, struct session, holder) : NULL;
+	const struct session *session = acquiring_session(lock);
 
 	return session && session->job.exempts_detached ? session : NULL;
 }
@@ -187,4 +192,34 @@ bool lineage_is_outside_job(const struct lineage *lineage, const struct server *
 	/* A container has a session of its own, although the job may be waiting for it. */
 	return is_outside &&
 	       shares_pid_namespace(lineage->processes[0].pid, holder_pid(lock), guard_at >= 0);
+}
+
+/* ------------------------------------------------------------------ awaited processes */
+
+/* True if the process or an ancestor below the guard would count as detached once orphaned. */
+static bool may_detach(const struct lineage *lineage, const struct process *guard)
+{
+	for (const struct process *process = lineage->processes; process < guard; process++)
+		if (process_is_detached(process, guard))
+			return true;
+	return false;
+}
+
+bool lineage_is_awaited(const struct lineage *lineage, const struct lock *lock)
+{
+	const struct session *session = acquiring_session(lock);
+	const int guard_at = lock->job ? find_holder(lineage, lock) : -1;
+	const struct process *guard;
+
+	if (guard_at < 0)
+		return false;
+	if (guard_at == 0) /* as with `run -F`, where the command itself owns the lock */
+		return lock->owner->kind == HOLDER_PID;
+	guard = &lineage->processes[guard_at];
+	if (guard_at == 1 && (guard->is_guard || exempts_detached(lock)) &&
+	    is_command(lineage->processes, lock))
+		return true;
+	if (!session || !session->job.covers_background)
+		return false;
+	return !exempts_detached(lock) || !may_detach(lineage, guard);
 }

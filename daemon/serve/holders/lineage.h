@@ -32,4 +32,10 @@ bool lineage_holds(const struct lineage *lineage, const struct lock *lock);
 bool lineage_is_outside_job(const struct lineage *lineage, const struct server *server,
 			    const struct lock *lock);
 
+/*
+ * True if the job that holds the lock cannot end before the process does. False if the daemon can't
+ * be sure of that.
+ */
+bool lineage_is_awaited(const struct lineage *lineage, const struct lock *lock);
+
 #endif

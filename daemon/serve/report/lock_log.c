@@ -303,8 +303,9 @@ static void mask_secrets(char **command)
 
 void command_job(struct session *session, const struct request *request)
 {
-	const bool keeps_status =
-		request_has(request, OPTION_CHILD) || request_has(request, OPTION_STOPPED);
+	const bool keeps_status = request_has(request, OPTION_CHILD) ||
+				  request_has(request, OPTION_BACKGROUND) ||
+				  request_has(request, OPTION_STOPPED);
 	struct session_job *job = &session->job;
 
 	set_text(&job->command, request->command);
@@ -317,6 +318,8 @@ void command_job(struct session *session, const struct request *request)
 		job->has_status = request_has(request, OPTION_STATUS);
 		job->status = (uint32_t)request->status;
 	}
+	if (request_has(request, OPTION_BACKGROUND))
+		job->covers_background = request->background;
 	if (request_has(request, OPTION_STOPPED))
 		job->is_stopped = request->stopped;
 	if (request_has(request, OPTION_CHILD)) {
