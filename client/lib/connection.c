@@ -311,6 +311,7 @@ void redmutex_close(redmutex_t *rm)
 		rm->on_release_failed = NULL;
 	rm->closing = true;
 	rm->on_lost = rm->on_expiring = NULL;
+	rm->on_warning = NULL;
 	/* Only the reading thread may close the socket. No other thread is inside a call now, so
 	 * this one can read. */
 	rm_reader_enter(rm);
@@ -353,6 +354,15 @@ void redmutex_on_expiring(redmutex_t *rm, redmutex_event_fn *fn, void *arg)
 		return;
 	rm->on_expiring = fn;
 	rm->on_expiring_arg = arg;
+	rm_leave(rm);
+}
+
+void redmutex_on_warning(redmutex_t *rm, redmutex_warning_fn *fn, void *arg)
+{
+	if (rm_enter(rm) < 0)
+		return;
+	rm->on_warning = fn;
+	rm->on_warning_arg = arg;
 	rm_leave(rm);
 }
 

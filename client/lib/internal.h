@@ -231,6 +231,8 @@ struct redmutex {
 
 	redmutex_event_fn *on_lost, *on_expiring;
 	void *on_lost_arg, *on_expiring_arg;
+	redmutex_warning_fn *on_warning;
+	void *on_warning_arg;
 	redmutex_release_failed_fn *on_release_failed;
 	void *on_release_failed_arg;
 

@@ -464,6 +464,22 @@ static void note_cause(struct redmutex *rm, const struct reply *reply)
 		lease->cause[0] = '\0';
 }
 
+/* Handles EVENT WARNING. Calls back. */
+static void tell_warning(struct redmutex *rm, const struct reply *reply)
+{
+	char name[REDMUTEX_NAME_SIZE], text[RM_TEXT_SIZE], message[sizeof(name) + sizeof(text) + 4];
+	redmutex_warning_fn *fn = rm->on_warning;
+	void *arg = rm->on_warning_arg;
+
+	if (fn == NULL || percent_decode(reply->words[1], name, sizeof(name)) < 0 ||
+	    percent_decode(reply->words[2], text, sizeof(text)) < 0)
+		return;
+	snprintf(message, sizeof(message), "'%s': %s", name, text);
+	pthread_mutex_unlock(&rm->mutex);
+	fn(message, arg);
+	pthread_mutex_lock(&rm->mutex);
+}
+
 int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 {
 	struct rm_lease *lease;
@@ -475,6 +491,8 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 
 	if (span_equals(reply->words[0], "CAUSE") && reply->n_words >= 4)
 		note_cause(rm, reply);
+	if (span_equals(reply->words[0], "WARNING") && reply->n_words >= 3)
+		tell_warning(rm, reply);
 	if (!is_loss && !is_expiring)
 		return 0; /* also for an event that only later versions know */
 	if (reply->n_words < 4 || reply->words[2].len >= sizeof(token) ||

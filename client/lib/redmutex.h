@@ -670,6 +670,15 @@ REDMUTEX_EXPORT void redmutex_on_release_failed(redmutex_t *rm, redmutex_release
 typedef void redmutex_warning_fn(const char *text, void *arg);
 
 /*
+ * redmutex_on_warning - set the callback for the daemon's warnings about a lock
+ * @fn: NULL removes the callback
+ *
+ * For example, if a detached process has waited 10 s for the lock of the job that started it, the
+ * daemon warns that process and the holder. Since: 0.7
+ */
+REDMUTEX_EXPORT void redmutex_on_warning(redmutex_t *rm, redmutex_warning_fn *fn, void *arg);
+
+/*
  * redmutex_warnings - fetch new warnings from a daemon that clients start
  * @fn: called for each warning that no client has fetched yet, such as a configuration problem
  *

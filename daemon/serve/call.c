@@ -105,7 +105,7 @@ void call_free(struct call *call)
 		owner_remove_call(call->owner, call);
 	if (call->warning_timer)
 		event_free(call->warning_timer);
-	free(call->warning);
+	free(call->job_token);
 	free(call->note);
 	free(call->announce);
 	free(call->released);

@@ -63,6 +63,7 @@ struct session_job {
 	bool exempts_detached;	/* JOB has had child=: see lineage.h */
 	pid_t command_pid;	/* in the client's pid namespace; 0: not known yet */
 	bool covers_background; /* the locks last until the background processes have ended */
+	bool is_warned;		/* see detached_warning.h */
 	bool is_stopped;	/* the client stops the job, because a lease is about to end */
 };
 
@@ -145,7 +146,7 @@ struct call {
 	struct released_lock *released; /* owned; see lock_log_release_failed(). May be NULL */
 	char *note, *announce;		/* owned; only an ACQUIRE has them */
 	char *command, *dir; /* owned; the session's job when an ACQUIRE with keep= arrived */
-	char *warning;	     /* owned, like its timer: see detached_warning.h; NULL: none */
+	char *job_token;     /* owned, like the timer: see detached_warning.h; NULL: none */
 	struct event *warning_timer;
 	enum verb verb;
 	bool open;	  /* not answered yet */

@@ -96,6 +96,7 @@ static const struct record_row job_rows[] = {
 	RECORD_FLAG(struct session_job, exempts_detached, "exempts_services"),
 	RECORD_NUMBER(struct session_job, command_pid, "command_pid", 0, INT32_MAX, 0),
 	RECORD_FLAG(struct session_job, covers_background, "covers_background"),
+	RECORD_FLAG(struct session_job, is_warned, "job_warned"),
 	RECORD_FLAG(struct session_job, is_stopped, "job_stopped"),
 	RECORD_ROWS_END,
 };
@@ -172,7 +173,7 @@ const struct record_row call_rows[] = {
 	RECORD_PART(struct call, request, request_rows),
 	/* No row: verb, open, tag, tag_len. save_call() writes them without rows. */
 	/* No row: owner, owner_entry. They follow from the owner of the request. */
-	/* No row: warning, warning_timer. An upgrade drops a warning that is not due yet. */
+	/* No row: job_token, warning_timer. An upgrade drops a warning that is not due yet. */
 	/* No row: query. An open LOG is refused. */
 	/* No row: released. A RELEASE that is repeated cannot tell whether its key was lost. */
 	/* No row: list, listing_entry. A LIST has a record of its own. */

@@ -119,9 +119,10 @@ class Services(Deployment):
         self.check("""
             touch migrating python node
             $R run --note deploy db -c 'setsid -f ./app 2>python; setsid -f node app.js 2>node
-                until grep -q nested python && grep -q nested node; do sleep 0.1; done'
+                until grep -q nested python && grep -q nested node && grep -q nested run; do sleep 0.1; done' 2>run
             grep -A 1 -h 'waiting for' python node | grep -v '^--'
-            """, warning * 2)
+            grep -A 1 warning run
+            """, warning * 2 + r"redmutex: warning: 'db': a detached process of this job \(pid \d+\).*\nhint: .*\n")
 
 
 class Work(Deployment):

@@ -3,6 +3,8 @@
 
 #include "serve/holders/detached_warning.h"
 
+#include <stdlib.h>
+
 #include "proto/error_texts.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
@@ -11,31 +13,60 @@
 
 enum { WARN_AFTER_S = 10 };
 
-static void send_warning(evutil_socket_t fd, short what, void *arg)
+static void warn_waiter(struct session *waiter, const struct lock *job)
+{
+	char who[PEER_TEXT_SIZE];
+	char *text = xasprintf(
+		"waiting for the job that started this process (%s, pid %d)" PROTO_TEXT_HINT
+		"if that job needs this process to finish, use the option 'nested'",
+		job->note ? job->note : "redmutex run", (int)job->credentials.pid);
+
+	log_info("%s: %s: %s", mutex_name(job->mutex), peer_text(&waiter->peer, who), text);
+	session_warn(waiter, job->mutex, text);
+	free(text);
+}
+
+static void warn_guard(const struct session *waiter, const struct lock *job)
+{
+	struct session *guard = container_of(job->acquirer, struct session, holder);
+	char *text;
+
+	if (guard->state != SESSION_LIVE || guard->job.is_warned)
+		return;
+	guard->job.is_warned = true;
+	text = xasprintf(
+		"a detached process of this job (pid %d) is waiting for the lock" PROTO_TEXT_HINT
+		"if the job needs that process to finish, have it use the option 'nested'",
+		(int)waiter->peer.pid);
+	session_warn(guard, job->mutex, text);
+	free(text);
+}
+
+static void on_due(evutil_socket_t fd, short what, void *arg)
 {
 	struct call *call = arg;
 	struct session *session = call->session;
-	char who[PEER_TEXT_SIZE];
+	const struct lock *job;
 
 	(void)fd;
 	(void)what;
 	server_tick(session->server);
 	if (!call->open || call->request.state != REQUEST_WAITING || session->state != SESSION_LIVE)
 		return;
-	log_info("%s: %s: %s", mutex_name(call->mutex), peer_text(&session->peer, who),
-		 call->warning);
-	session_warn(session, call->mutex, call->warning);
+	job = mutex_lock_of(call->mutex, call->job_token);
+	if (!job)
+		return;
+	warn_waiter(session, job);
+	if (job->acquirer)
+		warn_guard(session, job);
 }
 
 void detached_warning_start(struct call *call, const struct lock *job)
 {
 	const struct timeval delay = {.tv_sec = WARN_AFTER_S};
 
-	call->warning = xasprintf(
-		"waiting for the job that started this process (%s, pid %d)" PROTO_TEXT_HINT
-		"if that job needs this process to finish, use the option 'nested'",
-		job->note ? job->note : "redmutex run", (int)job->credentials.pid);
-	call->warning_timer = evtimer_new(call->session->server->base, send_warning, call);
+	call->job_token = xstrdup(job->token);
+	call->warning_timer = evtimer_new(call->session->server->base, on_due, call);
 	if (call->warning_timer)
 		evtimer_add(call->warning_timer, &delay);
 }

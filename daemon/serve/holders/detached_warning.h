@@ -2,8 +2,9 @@
 #ifndef REDMUTEXD_SERVE_HOLDERS_DETACHED_WARNING_H
 #define REDMUTEXD_SERVE_HOLDERS_DETACHED_WARNING_H
 /*
- * Warns a service that waits long for the lock of the job that started it. If that job in turn
- * waits for the service, as for a detached build server, the warning is the only sign of it.
+ * Warns a detached process that waits long for the lock of the job that started it. If that job in
+ * turn waits for the process, as for a build server, the warning is the only sign of it. The output
+ * of such a process is often discarded, so the job's guard gets a warning too, but only one.
  */
 #include "serve/state.h"
 
