@@ -107,7 +107,7 @@ client_scripts = \
 	tests/client/check_situations.py \
 	tests/client/check_golden.py \
 	tests/client/check_jobs.py \
-	tests/client/check_job_services.py \
+	tests/client/check_detached.py \
 	tests/client/check_log.py \
 	tests/client/check_large_tree.py \
 	tests/client/check_queue.py \

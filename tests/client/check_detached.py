@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Which library calls are inside the lock of a job: its own work is, and the services that it starts are not."""
+"""Which library calls are inside the lock of a job: its own work is, and its detached processes are not."""
 
 import os
 import signal
@@ -66,8 +66,8 @@ class Deployment(Base):
                        f"{outcome}\n")
 
 
-class Services(Deployment):
-    def test_a_service_gets_the_lock_after_the_job(self) -> None:
+class Detached(Deployment):
+    def test_a_detached_process_gets_the_lock_after_the_job(self) -> None:
         for script in (
             f"{MANAGER}\n$R run db -c '{ASK_MANAGER}; ./migrate'",
             "$R run db -c 'setsid -f ./app; ./migrate'",
@@ -82,24 +82,24 @@ class Services(Deployment):
         ):
             self.deploy(script, "after")
 
-    def test_a_program_in_tmux_is_a_service(self) -> None:
+    def test_a_program_in_tmux_is_detached(self) -> None:
         self.need("tmux")
         self.deploy("$R run db -c 'tmux -S tmux new-session -d ./app; ./migrate'", "after")
 
-    def test_a_service_in_node_gets_the_lock_after_the_job(self) -> None:
+    def test_a_detached_process_in_node_gets_the_lock_after_the_job(self) -> None:
         self.need("node")
         self.deploy("$R run db -c 'setsid -f node app.js; ./migrate'", "after")
 
-    def test_a_service_of_a_job_in_a_sandbox_gets_the_lock_after_the_job(self) -> None:
+    def test_a_detached_process_of_a_job_in_a_sandbox_gets_the_lock_after_the_job(self) -> None:
         self.need_sandbox()
         self.deploy(f"{BWRAP} bash -c \"$R run db -c 'setsid -f ./app; ./migrate'; await outcome\"", "after")
 
-    def test_a_service_takes_another_slot(self) -> None:
+    def test_a_detached_process_takes_another_slot(self) -> None:
         self.deploy("$R slots db 2 >/dev/null; $R run db -c 'setsid -f ./app; ./migrate'", "inside")
         self.assertEqual(self.read("slot"), "2\n")
 
-    def test_a_service_stays_outside_when_the_daemon_is_replaced(self) -> None:
-        """The guard is stopped, so that the service reaches the next daemon first."""
+    def test_a_detached_process_stays_outside_when_the_daemon_is_replaced(self) -> None:
+        """The guard is stopped, so that the application reaches the next daemon first."""
         upgraded = "until $R stats | grep -q 'upgrades_total  *1'; do sleep 0.02; done"
         for number, wait in (signal.SIGKILL, ""), (signal.SIGUSR2, upgraded):
             with self.subTest(signal=number):
@@ -113,7 +113,7 @@ class Services(Deployment):
                     """)
                 self.expect(process, "after\n")
 
-    def test_a_service_that_waits_long_is_warned(self) -> None:
+    def test_a_detached_process_that_waits_long_is_warned(self) -> None:
         self.need("node")
         warning = r".*waiting for the job that started this process \(deploy, pid \d+\)(.|\n)*?'nested'.*\n"
         self.check("""
@@ -121,8 +121,8 @@ class Services(Deployment):
             $R run --note deploy db -c 'setsid -f ./app 2>python; setsid -f node app.js 2>node
                 until grep -q nested python && grep -q nested node && grep -q nested run; do sleep 0.1; done' 2>run
             grep -A 1 -h 'waiting for' python node | grep -v '^--'
-            grep -A 1 warning run
-            """, warning * 2 + r"redmutex: warning: 'db': a detached process of this job \(pid \d+\).*\nhint: .*\n")
+            grep warning run
+            """, warning * 2 + r"redmutex: warning: 'db': a detached process of this job \(pid \d+\).*hint: .*\n")
 
 
 class Work(Deployment):
@@ -148,7 +148,7 @@ class Work(Deployment):
         self.need("script")
         self.deploy("touch migrating; $R run db -- script -qec ./app /dev/null >/dev/null", "inside")
 
-    def test_the_token_decides_if_the_job_does_not_exempt_services(self) -> None:
+    def test_the_token_decides_if_the_job_does_not_exempt_detached_processes(self) -> None:
         self.deploy("$R run --children db -c 'setsid -f ./app; ./migrate'", "inside")
         self.deploy("$R run -F db -c 'setsid -f ./app; ./migrate'", "inside")
 
@@ -161,13 +161,13 @@ class Work(Deployment):
             self.skipTest("pid namespaces are not allowed here")
         self.deploy("$R run db -c 'setsid -f unshare --pid --fork --mount-proc ./app; ./migrate'", "inside")
 
-    def test_a_service_nests_on_request(self) -> None:
+    def test_a_detached_process_nests_on_request(self) -> None:
         self.deploy("$R run db -c 'setsid -f ./app nested=True; ./migrate'", "inside")
 
     def test_the_command_nests_by_its_token(self) -> None:
         for command in "run db true", "acquire --detach -t 1s db":
-            self.write("service", f"await migrating; $R {command} >token && echo inside >new; mv new outcome\n")
-            self.deploy("$R run db -c 'setsid -f bash service; ./migrate'", "inside")
+            self.write("server", f"await migrating; $R {command} >token && echo inside >new; mv new outcome\n")
+            self.deploy("$R run db -c 'setsid -f bash server; ./migrate'", "inside")
 
 
 class SystemService(Deployment):
@@ -179,7 +179,7 @@ class SystemService(Deployment):
         self.addCleanup(daemon.end)
         self.environment.update(R=f"{own_machine.PROGRAMS}/client/redmutex", REDMUTEX_SOCKET=daemon.path)
 
-    def test_a_service_never_gets_a_deadlock(self) -> None:
+    def test_a_detached_process_never_gets_a_deadlock(self) -> None:
         self.deploy("$R run db -c 'setsid -f ./app; ./migrate'", "after")
         self.deploy("$R run db -c 'setsid -f ./app wait=0.1; touch migrating; await outcome'", "AlreadyLocked")
 
