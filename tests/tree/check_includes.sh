@@ -63,7 +63,7 @@ own_allowed()
 	public) echo '' ;;
 	cli) echo 'client/lib/redmutex.h|client/cli/*|common/*|proto/error_texts.h' ;;
 	lib) echo 'client/lib/*|common/*|proto/*' ;;
-	single) echo 'client/single.h' ;;
+	single) echo 'client/single.h|common/process.h' ;;
 	esac
 }
 
