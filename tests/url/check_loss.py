@@ -20,6 +20,7 @@ import releases
 KEY = key_of("a")
 COUNTER = f"{{{KEY}}}:fence"
 SECOND = f"{URL}/0"  # the same locks through another daemon
+THREE_SLOTS = f"{URL}?slots.a=3"
 QUORUM_PORTS = (7002, 7003, 7004)
 QUORUM = " ".join(f"redis://127.0.0.1:{port}" for port in QUORUM_PORTS)
 GRACE_S = 2
@@ -297,6 +298,27 @@ class Break(LossCase):
         here, there = service(), Session(service())
         for _ in range(3):
             there.ask(f"RELEASE a {Session(here).ask('ACQUIRE a owner=none').split()[1]}")
+
+
+class Slots(LossCase):
+    def test_other_number_of_slots_is_reported_and_never_refused(self) -> None:
+        Session(service("announce = yes")).ask("ACQUIRE a owner=none")
+        for words in (["info", "a"], ["list"], ["run", "-n", "a", "true"]):
+            self.assertIn("has slots=1, but this host has slots=3", self.command(*words, url=THREE_SLOTS).stderr)
+        self.assertEqual(self.command("info", "a").stderr, "")
+
+    def test_host_without_slots_is_warned_once(self) -> None:
+        self.holder(THREE_SLOTS, client="c").lock("a")
+        for words, status in (["info", "a"], 0), (["run", "-n", "a", "true"], 1), (["run", "-w", "1", "a", "true"], 1):
+            self.assertEqual(self.command(*words, status=status).stderr.count("has slots=3"), 1)
+        self.assertEqual(self.command("run", "a", "true", url=THREE_SLOTS).stderr, "")
+
+    def test_earlier_release_reads_the_announcement_and_causes_no_warning(self) -> None:
+        old = Session(old_service("announce = yes"))
+        self.holder(client="c").lock("b")
+        self.assertRegex(old.ask("INFO b"), "host=.* held=")
+        old.hold()
+        self.assertEqual(self.command("run", "a", "true", url=THREE_SLOTS).stderr, "")
 
 
 class Cost(LossCase):
