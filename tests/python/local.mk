@@ -10,7 +10,6 @@ python_tests = \
 	tests/python/check_exit.py \
 	tests/python/check_guard.py \
 	tests/python/check_install.sh \
-	tests/python/check_lint.sh \
 	tests/python/check_login.py \
 	tests/python/check_memory.py \
 	tests/python/check_memory_broker.sh \
@@ -22,12 +21,12 @@ python_tests = \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \
 	tests/python/check_surroundings.py \
-	tests/python/check_types.sh \
 	tests/python/check_user_daemon.py \
 	tests/python/check_user_search.py \
 	tests/python/check_user_setups.py
 TESTS += $(python_tests)
 EXTRA_DIST += $(python_tests) tests/python/memory_server.py tests/support/world.py
+EXTRA_DIST += tests/python/check_lint.sh tests/python/check_types.sh
 EXTRA_DIST += \
 	examples/python/asyncio_worker.py \
 	examples/python/prefork_worker.py \
