@@ -303,7 +303,7 @@ fuzz()
 {
 	# The same inputs each time: what is found by chance must not stop a change that has no part in it.
 	(cd "$src" && BUILD_DIR=$ci/fuzz scripts/fuzz -r 2000 serve &&
-		BUILD_DIR=$ci/fuzz scripts/fuzz -r 10000 conf journal &&
+		BUILD_DIR=$ci/fuzz scripts/fuzz -r 10000 conf history journal &&
 		BUILD_DIR=$ci/fuzz scripts/fuzz -r 100000 proto reply state)
 }
 
@@ -427,6 +427,12 @@ situations()
 {
 	cd "$ci/gcc"
 	SITUATIONS=all srcdir=$src "$src/tests/client/check_situations.py"
+}
+
+test_node_tools()
+{
+	cd "$ci/gcc"
+	srcdir=$src "$src/tests/node/tools.sh"
 }
 
 check_words()

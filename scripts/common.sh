@@ -126,6 +126,7 @@ python3-prometheus-client py prometheus_client
 python3-pytest     py  pytest
 python3-yaml       py  yaml
 npm                cmd npm
+btrfs-progs        cmd mkfs.btrfs
 iproute2           cmd ip
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
 "
