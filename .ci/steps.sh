@@ -343,8 +343,8 @@ torture_jobs()
 {
 	cd "$ci/gcc"
 	# shellcheck disable=SC2016 # it is the inner shell's
-	printf '%s\n' user service hosts url | env --default-signal=HUP,INT,QUIT,PIPE,TERM \
-		xargs -P 4 -n 1 sh -c 'status=0
+	printf '%s\n' user service hosts url containers | env --default-signal=HUP,INT,QUIT,PIPE,TERM \
+		xargs -P 5 -n 1 sh -c 'status=0
 			said=$("$0" --seconds 40 --setup "$1" 2>&1) || status=$?
 			echo "$said"
 			[ $status = 0 ] || [ $status = 77 ]' "$src/tests/torture/jobs"
@@ -433,6 +433,12 @@ test_node_tools()
 {
 	cd "$ci/gcc"
 	srcdir=$src "$src/tests/node/tools.sh"
+}
+
+test_gvisor()
+{
+	cd "$ci/gcc"
+	srcdir=$src "$src/tests/url/check_gvisor.py"
 }
 
 check_words()
