@@ -426,6 +426,9 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 		const struct sim_request *waits =
 			other == daemon ? NULL : contender(other, held->key);
 
+		/* An ACQUIRE of a slot announces no writer: see store_op.writer_ms. */
+		if (waits && mutex_n_keys(waits->request.mutex) > 1)
+			continue;
 		if (waits && !waits->request.options.shared &&
 		    world->now_us - waits->arrived_us > bound && waits->first_us &&
 		    world->now_us - waits->first_us > bound && oracle_is_clear(other, bound))
