@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_COMMON_PRIVATE_CONTROL_H
 #define REDMUTEX_COMMON_PRIVATE_CONTROL_H
 /*
- * The control socket of a private daemon, which serves one URL.
+ * The control socket of a URL daemon, which serves one URL.
  *
  * A starter connects, sends one request, and gets one reply: the path of the socket for clients, or
  * why this daemon does not serve it. So URLs are compared in memory, and a password never appears

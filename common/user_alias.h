@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_COMMON_USER_ALIAS_H
 #define REDMUTEX_COMMON_USER_ALIAS_H
 /*
- * Clients of release 0.3.0 look for the user's daemon only in $XDG_RUNTIME_DIR, unless that is
+ * Clients of release 0.3.0 look for the user daemon only in $XDG_RUNTIME_DIR, unless that is
  * /run/user/UID, and would start a second daemon there. An alias is a symbolic link from that
  * address to the socket file. Aliases are recorded beside the socket, for the daemon to remove.
  */

@@ -183,7 +183,8 @@ static void explain_impostor(const struct user_client *client, char *text, size_
 	else
 		snprintf(remedy, sizeof(remedy), "find that process: ss -xlp src @redmutexd-%lu",
 			 user_socket_uid());
-	snprintf(text, size, "your redmutexd socket is in use by %s" PROTO_TEXT_HINT "as root, %s",
+	snprintf(text, size,
+		 "the user daemon's socket is in use by %s" PROTO_TEXT_HINT "as root, %s",
 		 found != NULL ? found->pw_name : number, remedy);
 }
 
@@ -192,15 +193,15 @@ void user_client_explain(const struct user_client *client, enum user_search resu
 {
 	switch (result) {
 	case USER_NOT_RUNNING:
-		snprintf(text, size, "your redmutexd is not running");
+		snprintf(text, size, "the user daemon is not running");
 		break;
 	case USER_BACKLOG_FULL:
 		snprintf(text, size,
-			 "cannot connect to your redmutexd: too many pending connections");
+			 "cannot connect to the user daemon: too many pending connections");
 		break;
 	case USER_FORBIDDEN:
 		snprintf(text, size,
-			 "the connection to your redmutexd was blocked by a sandbox "
+			 "the connection to the user daemon was blocked by a sandbox "
 			 "(%s)" PROTO_TEXT_HINT
 			 "allow Unix sockets and /tmp/redmutexd-%lu, or take the lock outside the "
 			 "sandbox",
@@ -210,7 +211,7 @@ void user_client_explain(const struct user_client *client, enum user_search resu
 		explain_impostor(client, text, size);
 		break;
 	default:
-		snprintf(text, size, "cannot connect to your redmutexd: %s",
+		snprintf(text, size, "cannot connect to the user daemon: %s",
 			 strerror(client->error));
 		break;
 	}
@@ -258,7 +259,7 @@ enum proto_error user_client_ask(struct user_client *client, const char *request
 			item(arg, key, value);
 		}
 	}
-	snprintf(why, size, "no reply from your redmutexd");
+	snprintf(why, size, "no reply from the user daemon");
 	return PROTO_E_UNAVAILABLE;
 }
 

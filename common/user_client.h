@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_COMMON_USER_CLIENT_H
 #define REDMUTEX_COMMON_USER_CLIENT_H
 /*
- * Finds the user's daemon without starting it. The library, the command and a starting daemon all
+ * Finds the user daemon without starting it. The library, the command and a starting daemon all
  * search in this way. PROTOCOL.md describes the search for other clients.
  */
 #include <stdbool.h>

@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_COMMON_USER_FILES_H
 #define REDMUTEX_COMMON_USER_FILES_H
 /*
- * The directories and the configuration file of the user's daemon.
+ * The directories and the configuration file of the user daemon.
  *
  * They depend on the user id alone, never on the environment of the command that happens to start
  * the daemon. A configuration that only the environment names, through XDG_CONFIG_HOME or HOME, is

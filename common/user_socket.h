@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_COMMON_USER_SOCKET_H
 #define REDMUTEX_COMMON_USER_SOCKET_H
 /*
- * The sockets of a user's own daemon: REDMUTEX_SOCKET=user, and `redmutex --user`.
+ * The sockets of a user daemon: REDMUTEX_SOCKET=user, and `redmutex --user`.
  *
  * A user has one such daemon on a machine: the one that has bound the abstract socket. Every mount
  * and pid namespace sees it, whatever the environment says. So a login, cron, a service with a /tmp

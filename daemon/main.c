@@ -40,7 +40,7 @@ static void print_help(void)
 	       "\n"
 	       "Run the daemon:\n"
 	       "  -c, --config=FILE          Read FILE instead of %s\n"
-	       "      --user                 Run as a per-user daemon, for 'redmutex --user'\n"
+	       "      --user                 Run as the user daemon, for 'redmutex --user'\n"
 	       "      --background           Detach once ready to accept clients\n"
 	       "      --exit-idle-time=TIME  Exit when idle (no clients or locks) for TIME\n"
 	       "                             (default: 5m with --user, otherwise never)\n"

@@ -539,7 +539,7 @@ static int open_listener(struct server *server)
 		error = listener_adopt(server->listener, env->user_fd);
 	if (!error && env->listen_fd >= 0)
 		return listener_adopt(server->listener, env->listen_fd);
-	/* A user's own daemon binds its socket file only if it has a safe directory for it. */
+	/* A user daemon binds its socket file only if it has a safe directory for it. */
 	if (!error && (env->user_fd < 0 || has_private_directory(server)))
 		error = listener_bind(server->listener, server->conf);
 	return env->user_fd >= 0 && error != -EADDRINUSE ? 0 : error;

@@ -43,7 +43,7 @@ int server_add_socket(struct server *server, int fd);
 
 /* Return: the path of the socket file if that has been removed; else NULL. */
 const char *server_lost_socket_file(const struct server *server);
-/* Creates the socket file of a user's daemon again, if its directory is private. */
+/* Creates the socket file of a user daemon again, if its directory is private. */
 bool server_restore_socket_file(struct server *server);
 
 /* @drain: true: stop reading requests, apart from PING and HELLO; false: read them again */
@@ -72,7 +72,7 @@ void server_reload_failed(struct server *server);
  *
  * Answers waiters at once. Clients have a second to release the locks of their connections. Then
  * the daemon releases these locks. server_run() returns within two seconds, even if a store has not
- * answered. For the user's daemon, which any client starts again, this is server_restart().
+ * answered. For the user daemon, which any client starts again, this is server_restart().
  */
 void server_stop(struct server *server);
 /* As server_stop(), but resumable locks stay, and their clients only see the connection end. */

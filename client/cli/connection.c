@@ -195,7 +195,7 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 {
 	struct redmutex_connect_options options = {
 		.timeout_ms = timeout_ms,
-		/* The user's own daemon may exit at any time: the library starts the next one. */
+		/* The user daemon may exit at any time: the library starts the next one. */
 		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
 		.restart_wait_ms = RESTART_WAIT_MS,
 	};

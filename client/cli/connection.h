@@ -13,7 +13,7 @@ struct connection {
 	char *socket;	  /* the path from -s; NULL: not given */
 	char *url_option; /* from --url; NULL: not given */
 	char *url;  /* from any source, with absolute paths; may have a password. NULL: none */
-	bool user;  /* the user's own daemon: --user or REDMUTEX_SOCKET=user */
+	bool user;  /* the user daemon: --user or REDMUTEX_SOCKET=user */
 	bool quiet; /* don't report that the daemon is slow to answer */
 	int64_t start_wait_ms; /* how long to wait for a daemon that is not running yet */
 	int64_t wanted_us;     /* until when the command waits for its lock; 0: it does not wait */
@@ -33,7 +33,7 @@ struct exchange {
 	int signo;		   /* the signal that ended the wait, as from signals_next() */
 };
 
-/* connection_path - the path of the daemon's socket; for the user's own daemon, its name */
+/* connection_path - the path of the daemon's socket; for the user daemon, its name */
 const char *connection_path(const struct connection *conn);
 
 /* connection_command - `redmutex` and the option that selects this daemon, for use in a hint */

@@ -9,7 +9,7 @@ const char *error_reason(const char *name, int error, const char *text);
 
 /*
  * report_error - print the error of a request
- * @user: the request went to the user's own daemon
+ * @user: the request went to the user daemon
  * @name: the lock, or NULL
  * @text: from the library; "": redmutex_strerror()
  *

@@ -71,7 +71,7 @@ static void print_overview(FILE *to)
 		fprintf(to, "  %-10s  %s\n", rows[i].subcommand->name, rows[i].subcommand->summary);
 	}
 	fputs("\nOptions:\n"
-	      "      --user         Use your own daemon (or set REDMUTEX_SOCKET=user)\n"
+	      "      --user         Use the user daemon (or set REDMUTEX_SOCKET=user)\n"
 	      "      --url URL      Use the Redis server at URL (default: $REDMUTEX_URL)\n"
 	      "  -s, --socket PATH  Use the daemon at PATH (default: $REDMUTEX_SOCKET, or\n"
 	      "                     " REDMUTEX_DEFAULT_SOCKET ")\n"

@@ -32,7 +32,7 @@ int user_daemon_report(const struct user_client *client, enum proto_error error,
 {
 	if (error != PROTO_E_UNKNOWN_COMMAND)
 		return report_error(true, NULL, -(int)error, why);
-	print_error("your redmutexd (%s) is too old for this command" HINT
+	print_error("the user daemon (%s) is too old for this command" HINT
 		    "wait until it is idle, or stop it: %s",
 		    client->version, kill_command(client).s);
 	return redmutex_exit_status(REDMUTEX_EUNKNOWN_COMMAND);

@@ -67,7 +67,7 @@ set -l none "not __fish_seen_subcommand_from $commands"
 complete -c redmutex -f
 complete -c redmutex -n $none -s s -l socket -r -F -d 'Use the daemon at this path'
 complete -c redmutex -n $none -l url -x -d 'Use the Redis server at this URL'
-complete -c redmutex -n $none -l user -d 'Use your own daemon'
+complete -c redmutex -n $none -l user -d 'Use the user daemon'
 complete -c redmutex -n $none -l version -d 'Show the version'
 complete -c redmutex -n $none -l help -d 'Show help'
 complete -c redmutex -n $none -a "(redmutex --help | string replace -rf '^  ([a-z]+)  +' '\$1\t')"

@@ -7,7 +7,7 @@
 /*
  * Connects, if requests or locks wait for a connection and the next try is due. Calls
  * back.
- * @block: if the user's own daemon has to be started, wait until it serves
+ * @block: if the user daemon has to be started, wait until it serves
  *
  * Return: have requests ended?
  */

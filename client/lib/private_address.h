@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_LIB_PRIVATE_ADDRESS_H
 #define REDMUTEX_LIB_PRIVATE_ADDRESS_H
-/* Where the control sockets of private daemons are. */
+/* Where the control sockets of URL daemons are. */
 #include <stdbool.h>
 
 #include "common/private_control.h"

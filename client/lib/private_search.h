@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_LIB_PRIVATE_SEARCH_H
 #define REDMUTEX_LIB_PRIVATE_SEARCH_H
 /*
- * The starter: finds the private daemon for a URL, or starts one. All clients use this code.
+ * The starter: finds the URL daemon, or starts one. All clients use this code.
  *
  * The control sockets for one fate and server are numbered from 0. The search asks each daemon that
  * listens on one, and starts a new daemon at the first free number if none serves the URL.

@@ -149,7 +149,7 @@ struct redmutex_connect_options {
 	 * a path. It is copied. With a URL, a reconnect_ms of 0 means 5000. Since: 0.6
 	 */
 	const char *url;
-	/* Not 0: use the user's daemon instead of a path, whatever the environment says. Since: 0.6
+	/* Not 0: use the user daemon instead of a path, whatever the environment says. Since: 0.6
 	 */
 	int64_t user;
 	/*
@@ -503,11 +503,11 @@ REDMUTEX_EXPORT int64_t redmutex_now_us(void);
  * @path: a socket or a URL; NULL: $REDMUTEX_URL, $REDMUTEX_SOCKET or REDMUTEX_DEFAULT_SOCKET
  * @options: NULL for the defaults
  *
- * With a URL, this finds or starts a private daemon, and waits until that has logged in to the
+ * With a URL, this finds or starts a URL daemon, and waits until that has logged in to the
  * server. If it cannot within four seconds, or the time that @options or the URL allow, the error
  * is REDMUTEX_ECONNECT. Since: 0.6
  *
- * REDMUTEX_SOCKET=user selects the user's daemon, and starts it if necessary. That daemon can exit
+ * REDMUTEX_SOCKET=user selects the user daemon, and starts it if necessary. That daemon can exit
  * at any time, so set reconnect_ms to keep your locks.
  *
  * Connecting exchanges no data. If the daemon rejects the client (REDMUTEX_ELIMIT) or speaks
@@ -536,7 +536,7 @@ REDMUTEX_EXPORT int redmutex_connect_nowait(redmutex_t **rm, const char *path,
  * With a URL, the path changes when a reconnect reaches a new daemon, so no other thread may use
  * the connection meanwhile.
  *
- * Return: owned by the connection; "" for the user's daemon, and for a URL until the connection has
+ * Return: owned by the connection; "" for the user daemon, and for a URL until the connection has
  * been established. Since: 0.6
  */
 REDMUTEX_EXPORT const char *redmutex_socket_path(const redmutex_t *rm);
@@ -946,7 +946,7 @@ REDMUTEX_EXPORT int redmutex_log_all_hosts(redmutex_t *rm, const char *name, red
 					   void *arg);
 
 /*
- * redmutex_set_slots - set how many clients can hold a lock at once, on the user's daemon
+ * redmutex_set_slots - set how many clients can hold a lock at once, on the user daemon
  * @slots: 1 to REDMUTEX_SLOTS_MAX; the value persists across daemon restarts
  *
  * Return: 0, REDMUTEX_EUNSUPPORTED if the configuration decides the number, or another error.

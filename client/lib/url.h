@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_LIB_URL_H
 #define REDMUTEX_LIB_URL_H
-/* A connection that was opened with a URL: its daemon is the private daemon for that URL. */
+/* A connection that was opened with a URL, and so uses the URL daemon. */
 #include "client/lib/internal.h"
 
 /* Sets rm->url, and rm->path to a buffer for the daemon's socket. Return: false: out of memory. */

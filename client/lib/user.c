@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* REDMUTEX_SOCKET=user: connects to the user's daemon, and starts or upgrades it if necessary. */
+/* REDMUTEX_SOCKET=user: connects to the user daemon, and starts or upgrades it if necessary. */
 #include "config.h"
 
 #include "client/lib/user.h"
@@ -46,7 +46,7 @@ static int search_failed(const struct redmutex *rm, const struct user_client *cl
 static int start_failed(const struct redmutex *rm, const char *why, int os_error)
 {
 	errno = os_error;
-	return rm_error_note(rm, REDMUTEX_ECONNECT, "cannot start your redmutexd: %s", why);
+	return rm_error_note(rm, REDMUTEX_ECONNECT, "cannot start the user daemon: %s", why);
 }
 
 static const char *hint_for_two_configs(const char *used)
@@ -69,14 +69,14 @@ static int config_differs(const struct redmutex *rm, const char *used, const cha
 	if (used[0] == '\0' || strcmp(used, seen) == 0)
 		return rm_error_note(
 			rm, REDMUTEX_ECONNECT,
-			"%s differs between this process and your redmutexd" PROTO_TEXT_HINT
+			"%s differs between this process and the user daemon" PROTO_TEXT_HINT
 			"outside any sandbox, run: redmutex --user stop && redmutex "
 			"--user start",
 			seen);
-	return rm_error_note(rm, REDMUTEX_ECONNECT,
-			     "your redmutexd uses %s, but this command would use %s" PROTO_TEXT_HINT
-			     "%s",
-			     used, seen, hint_for_two_configs(used));
+	return rm_error_note(
+		rm, REDMUTEX_ECONNECT,
+		"the user daemon uses %s, but this command would use %s" PROTO_TEXT_HINT "%s", used,
+		seen, hint_for_two_configs(used));
 }
 
 /* ---- the configuration ---- */
@@ -158,7 +158,7 @@ static int connect_nowait(struct redmutex *rm, bool is_first)
 			return start_failed(rm, why, error);
 	}
 	errno = ECONNREFUSED;
-	return rm_error_note(rm, REDMUTEX_ECONNECT, "your redmutexd has not started yet");
+	return rm_error_note(rm, REDMUTEX_ECONNECT, "the user daemon has not started yet");
 }
 
 static int connect_wait(struct redmutex *rm, bool is_first)

@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_LIB_USER_START_H
 #define REDMUTEX_LIB_USER_START_H
 /*
- * Runs `redmutexd --user --background`. That program starts the user's daemon, or upgrades an
+ * Runs `redmutexd --user --background`. That program starts the user daemon, or upgrades an
  * outdated one, and exits with 0 once any daemon of this user serves.
  */
 #include <stdbool.h>

@@ -123,7 +123,7 @@ struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg);
 struct conf *conf_load_early(const char *path, conf_error_fn *on_error, void *arg);
 /* As conf_load_early(), from a text. */
 struct conf *conf_load_text(const char *text, conf_error_fn *on_error);
-/* The configuration of a private daemon: every name, in the store at @url, with its parameters. */
+/* The configuration of a URL daemon: every name, in the store at @url, with its parameters. */
 struct conf *conf_load_url(const char *url, conf_error_fn *on_error, void *arg);
 /* Do the two paths lead to the same file? */
 bool conf_same_file(const char *a, const char *b);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The configuration of a private daemon: turns the parameters of a URL into sections and keys. */
+/* The configuration of a URL daemon: turns the parameters of a URL into sections and keys. */
 #include "config.h"
 
 #include "conf/conf_state.h"

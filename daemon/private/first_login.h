@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_PRIVATE_FIRST_LOGIN_H
 #define REDMUTEXD_PRIVATE_FIRST_LOGIN_H
 /*
- * Finds out whether the store of a new private daemon works. A mistake in a URL then fails the
+ * Finds out whether the store of a new URL daemon works. A mistake in a URL then fails the
  * first call, instead of looking like an outage, which waiters would sit out.
  */
 #include <event2/event_struct.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_PRIVATE_SOCKET_FILES_H
 #define REDMUTEXD_PRIVATE_SOCKET_FILES_H
-/* The two socket files of a private daemon, which are all that it writes. */
+/* The two socket files of a URL daemon, which are all that it writes. */
 #include <stdbool.h>
 #include <sys/types.h>
 

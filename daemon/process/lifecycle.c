@@ -105,7 +105,7 @@ static bool make_socket_directory(const char *socket_path)
 	return exists;
 }
 
-/* Creates /tmp/redmutexd-UID. Without it, the user's daemon only has its abstract socket. */
+/* Creates /tmp/redmutexd-UID. Without it, the user daemon only has its abstract socket. */
 static void make_user_directory(const char *socket_path)
 {
 	char *path = xstrdup(socket_path);

@@ -14,7 +14,7 @@ typedef struct store *server_open_store_fn(const struct store_env *env,
 					   const struct store_settings *settings,
 					   struct store_listener *listener);
 
-/* What the user's daemon reports in HELLO and DAEMON. The main program fills it in. */
+/* What the user daemon reports in HELLO and DAEMON. The main program fills it in. */
 struct server_user {
 	const char *config_path; /* NULL: none */
 	char config_id[USER_FILE_ID_SIZE];
@@ -35,7 +35,7 @@ struct server_env {
 	bool is_for_url; /* a client has started this daemon for a URL; implies is_single_user */
 	int user_fd; /* if is_single_user: a listening socket in the abstract namespace; -1: none */
 	const char *conf_path;	  /* for DAEMON status; NULL: none, or see `user` */
-	struct server_user *user; /* NULL: this is not a user's daemon */
+	struct server_user *user; /* NULL: this is not a user daemon */
 	/*
 	 * Called before clients are accepted; may reload the configuration. NULL: not needed.
 	 * Return: NULL: serve the clients; otherwise the error text with which they are refused.

@@ -3,7 +3,7 @@
 #define REDMUTEXD_SERVE_LISTENER_H
 /*
  * The sockets that clients connect to. The daemon binds a socket file, or gets its socket from the
- * service manager. A per-user daemon also listens on an abstract socket. A lock file beside the
+ * service manager. The user daemon also listens on an abstract socket. A lock file beside the
  * socket file keeps a second daemon from taking over the path.
  */
 #include "conf/conf.h"
@@ -55,7 +55,7 @@ void listener_mark_stopped(struct listener *listener);
 /*
  * Accepts no more clients. Removes the socket file if the daemon made it. Accepts NULL.
  *
- * A per-user daemon keeps its sockets open until it exits. So a client that connects meanwhile
+ * The user daemon keeps its sockets open until it exits. So a client that connects meanwhile
  * waits for the exit, and only then starts the next daemon.
  */
 void listener_close(struct listener *listener);

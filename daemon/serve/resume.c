@@ -84,7 +84,7 @@ void session_send_proof(struct session *session, struct span tag, struct reply_w
 void session_resume_lock(struct session *session, struct span tag, struct lock *lock)
 {
 	const struct server *server = session->server;
-	/* The user's daemon has one user, whose uid may differ between user namespaces. */
+	/* The user daemon has one user, whose uid may differ between user namespaces. */
 	const bool is_own =
 		lock && (lock->credentials.uid == session->peer.uid || server->env.is_single_user);
 	const struct credentials credentials = session_credentials(session);

@@ -161,7 +161,7 @@ void command_daemon(struct session *session, const struct request *request)
 	}
 	if (!user) {
 		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
-			      "only supported by a per-user daemon (--user)");
+			      "only supported by the user daemon (--user)");
 		return;
 	}
 	if (span_equals(request->action, "stop")) {

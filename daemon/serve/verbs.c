@@ -167,7 +167,7 @@ static bool may_have_another_lock(struct session *session, const struct request 
 			      max);
 	if (returns_to_place(session, request, mutex))
 		return true;
-	/* Clients of a user's daemon bind all their locks to processes, so that these are limited
+	/* Clients of a user daemon bind all their locks to processes, so that these are limited
 	 * like the locks of connections: by client, and by max_locks_per_user in total. */
 	return !is_refused(session, request, ACCOUNT_LOCKS) &&
 	       (request->owner == REQUEST_OWNER_CONNECTION ||
@@ -425,7 +425,7 @@ static void copy_job(struct call *call)
 	call->request.dir = call->dir = job->dir ? xstrdup(job->dir) : NULL;
 }
 
-/* Private daemons also name a job's guard to each other: see private/outer_job.h. */
+/* URL daemons also name a job's guard to each other: see private/outer_job.h. */
 static char *announce(const struct call *call, const struct request *request, pid_t job_pid)
 {
 	struct session *session = call->session;

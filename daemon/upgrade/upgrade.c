@@ -221,7 +221,7 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
 		words += strlen(ready_words);
 		if (upgrade->server->env.is_single_user && release_of(words) < RELEASE(0, 4)) {
-			log_error("upgrade: cannot downgrade a per-user daemon below 0.4.0: "
+			log_error("upgrade: cannot downgrade the user daemon below 0.4.0: "
 				  "incompatible sockets and state file" GOING_ON);
 			upgrade_cancel(upgrade->server);
 			return;

@@ -82,7 +82,7 @@ static void give_way(bool in_background)
 		user_alias_add(); /* the caller may be a client of release 0.3.0 */
 		exit(EXIT_SUCCESS);
 	}
-	log_error("your redmutexd is already running (pid %d)" PROTO_TEXT_HINT
+	log_error("the user daemon is already running (pid %d)" PROTO_TEXT_HINT
 		  "see 'redmutex --user status'",
 		  (int)rival.peer_pid);
 	exit(EXIT_FAILURE);
@@ -132,7 +132,7 @@ int singleton_take(bool in_background, int *handed_fd)
 		close(fd);
 		upgrade_hidden(hidden);
 	}
-	log_error("another process has bound your redmutexd socket, but is not accepting "
+	log_error("another process has bound the user daemon's socket, but is not accepting "
 		  "connections" PROTO_TEXT_HINT
 		  "to find the process, run as root: ss -xlp src @redmutexd-%lu",
 		  user_socket_uid());

@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_USER_SINGLETON_H
 #define REDMUTEXD_USER_SINGLETON_H
 /*
- * The process that binds the user's abstract socket is the user's own daemon; see
+ * The process that binds the user's abstract socket is the user daemon; see
  * common/user_socket.h.
  */
 #include <stdbool.h>
@@ -11,7 +11,7 @@
 int singleton_bind(void);
 
 /*
- * singleton_take - become the user's own daemon
+ * singleton_take - become the user daemon
  * @in_background: the caller accepts any daemon, so exit with 0 if another one serves
  * @handed_fd: the service manager's socket, or -1; set to -1 if it is the abstract socket
  *

@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_USER_SLOTS_H
 #define REDMUTEXD_USER_SLOTS_H
 /*
- * The numbers of slots that `redmutex --user slots` has set. A user's own daemon keeps them in a
+ * The numbers of slots that `redmutex --user slots` has set. A user daemon keeps them in a
  * file beside its state file, and adds a section for each such mutex to its configuration.
  */
 #include <stdbool.h>

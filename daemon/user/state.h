@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_USER_STATE_H
 #define REDMUTEXD_USER_STATE_H
 /*
- * The state file of the user's daemon.
+ * The state file of the user daemon.
  *
  * The next daemon has to find the locks that are still held, even if it starts from another login,
  * or in a service with its own /tmp. So the file is in the home directory that passwd(5) names. If

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_USER_USER_CONFIG_H
 #define REDMUTEXD_USER_USER_CONFIG_H
-/* The configuration of the user's daemon. common/user_files.h explains which file that is. */
+/* The configuration of the user daemon. common/user_files.h explains which file that is. */
 #include <stdbool.h>
 
 #include "common/user_files.h"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# Units for `systemctl --user`, which start the user's daemon on demand.
+# Units for `systemctl --user`, which start the user daemon on demand.
 user_units = \
 	systemd/user/redmutexd.service \
 	systemd/user/redmutexd.socket

@@ -26,7 +26,7 @@ needs_root = unittest.skipUnless(IS_ROOT, "only root can play other users")
 
 
 class Jobs(unittest.TestCase):
-    """The commands use the user's own daemon, unless a test calls system_daemon()."""
+    """The commands use the user daemon, unless a test calls system_daemon()."""
 
     def setUp(self) -> None:
         self.socket = "user"

@@ -419,7 +419,7 @@ class OlderReleases(ServiceCase):
 
 
 class Sandboxes(Case):
-    """The user's daemon, which dies with the sandbox that has started it."""
+    """The user daemon, which dies with the sandbox that has started it."""
 
     def setUp(self):
         self.addCleanup(self.clean_up)

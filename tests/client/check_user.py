@@ -529,7 +529,7 @@ class Places(User):
         process = self.popen(PYTHON, "-c", squatter, uid=MALLORY)
         process.stdout.readline()
         _, complaint = self.user("run", "gpu", "--", "true", uid=ALICE, status=77)
-        self.assertIn("your redmutexd socket is in use by mallory", complaint)
+        self.assertIn("the user daemon's socket is in use by mallory", complaint)
         self.assertIn(f"kill {process.pid}\n", complaint)
         self.assertEqual(daemons(), [])
 

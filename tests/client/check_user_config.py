@@ -194,7 +194,7 @@ class Files(User):
         used, seen = self.write_conf(LOCAL), self.write_conf(LOCAL, XDG["XDG_CONFIG_HOME"])
         for _ in ("starts the daemon", "finds it running"):
             message = self.user("run", "gpu", "--", "true", env=XDG, status=69)[1]
-            self.assertIn(f"your redmutexd uses {used}, but this command would use {seen}\nhint: ", message)
+            self.assertIn(f"the user daemon uses {used}, but this command would use {seen}\nhint: ", message)
         os.unlink(seen)
         os.symlink(used, seen)
         self.user("run", "gpu", "--", "true", env=XDG)

@@ -148,7 +148,7 @@ class Release030(Release, User):
         self.install_old()
         daemon.send_signal(signal.SIGUSR2)
         refusal = next(line for line in daemon.stderr if not line.startswith("info: "))
-        self.assertIn("cannot downgrade a per-user daemon below 0.4.0", refusal)
+        self.assertIn("cannot downgrade the user daemon below 0.4.0", refusal)
         self.installed("run", "-n", "gpu", "--", "true", status=1)
 
     def test_going_back_after_a_crash_is_refused(self):

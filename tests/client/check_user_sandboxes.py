@@ -43,7 +43,7 @@ class Sandboxes(User):
     def assert_uses_but_cannot_start(self, sandbox):
         self.need(sandbox)
         message = self.user("run", "gpu", "--", "true", before=sandbox, status=69)[1]
-        self.assertRegex(message, r"\Aredmutex: cannot start your redmutexd: cannot write to .*/state/redmutexd: ")
+        self.assertRegex(message, r"\Aredmutex: cannot start the user daemon: cannot write to .*/state/redmutexd: ")
         self.assertTrue(message.endswith(START_HINT), message)
         self.assertEqual(daemons(), [])
         self.assert_shares_locks(sandbox)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Reads the input as a configuration file. A valid configuration must not change when it is dumped
- * and loaded again. Each line is also read as a url, of a store and of a private daemon.
+ * and loaded again. Each line is also read as a url, of a store and of a URL daemon.
  */
 #include "config.h"
 

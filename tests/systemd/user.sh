@@ -45,4 +45,4 @@ keeps_lock second
 keeps_lock third
 [ "$(inside pgrep -cxu carol redmutexd)" = 1 ] || fail "carol has several daemons"
 inside systemctl stop second.service third.service
-ok "services go on under their locks when the user's daemon has ended with another one"
+ok "services go on under their locks when the user daemon has ended with another one"

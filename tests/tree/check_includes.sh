@@ -150,7 +150,7 @@ order_of()
 		;;
 	lib)
 		echo internal error system structs
-		# the daemon for a URL
+		# the URL daemon
 		echo spawn private_address private_search url
 		echo threads output resume
 		# from calls to lines, and from lines to structs

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Nested jobs, and what works through another private daemon than the one that has granted a lock."""
+"""Nested jobs, and what works through another URL daemon than the one that has granted a lock."""
 
 import json
 import subprocess

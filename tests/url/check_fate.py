@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""A private daemon shares the fate of its clients, and outlasts them."""
+"""A URL daemon shares the fate of its clients, and outlasts them."""
 
 import base64
 import contextlib

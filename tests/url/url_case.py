@@ -89,7 +89,7 @@ install()
 
 
 def daemons() -> list[int]:
-    """The pids of the private daemons."""
+    """The pids of the URL daemons."""
     found = []
     for pid in own_machine.daemons():
         with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as arguments:

@@ -106,6 +106,6 @@ const struct subcommand slots_subcommand = {
 	.max_args = 2,
 	.usage = "NAME [N]",
 	.summary = "Show or set how many commands can hold a lock at once",
-	.notes = "Setting N (1 to 64) requires --user. For the service, edit redmutexd.ini.\n",
+	.notes = "Setting N (1 to 64) requires --user. Otherwise, edit redmutexd.ini or the URL.\n",
 	.examples = "  redmutex --user slots tests 2     Allow two test runs at once\n",
 };

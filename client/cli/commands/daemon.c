@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands for the user's own daemon: start, stop */
+/* The commands for the user daemon: start, stop */
 #include "config.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@ static void require_user(const struct invocation *inv, const char *for_service)
 			    "the daemon of a URL starts and stops by itself",
 			    inv->subcommand->name);
 	if (!inv->conn.user)
-		usage_error(inv, "'%s' requires --user" HINT "for the service, use: %s",
+		usage_error(inv, "'%s' requires --user" HINT "for the system service, use: %s",
 			    inv->subcommand->name, for_service);
 }
 
@@ -25,7 +25,7 @@ static void require_user(const struct invocation *inv, const char *for_service)
 static int start_main(struct invocation *inv)
 {
 	enum proto_error error = PROTO_E_UNAVAILABLE;
-	char why[1024] = "your redmutexd has exited";
+	char why[1024] = "the user daemon has exited";
 	struct user_client client;
 
 	subcommand_parse(inv, NULL, 0);
@@ -43,7 +43,7 @@ const struct subcommand start_subcommand = {
 	.name = "start",
 	.main = start_main,
 	.usage = "",
-	.summary = "Start your own daemon and keep it running",
+	.summary = "Start the user daemon and keep it running",
 	.notes = "A daemon started on demand exits after five minutes of inactivity.\n"
 		 "Use this for sandboxes that can connect to the daemon but cannot start it.\n",
 	.examples = "  redmutex --user start\n",
@@ -76,7 +76,7 @@ static int stop_main(struct invocation *inv)
 	}
 	error = user_client_ask(&client, "DAEMON stop", NULL, NULL, why, sizeof(why));
 	if (error == PROTO_E_ALREADY_LOCKED) {
-		print_error("cannot stop your redmutexd: %s" HINT "see 'redmutex --user list'",
+		print_error("cannot stop the user daemon: %s" HINT "see 'redmutex --user list'",
 			    why);
 		return redmutex_exit_status(REDMUTEX_EALREADY_LOCKED);
 	}
@@ -91,7 +91,7 @@ const struct subcommand stop_subcommand = {
 	.name = "stop",
 	.main = stop_main,
 	.usage = "",
-	.summary = "Stop your own daemon, unless locks are in use",
+	.summary = "Stop the user daemon, unless locks are in use",
 	.notes = "Exits with status 1 if any lock is held or has waiters.\n",
 	.examples = "  redmutex --user stop\n",
 };

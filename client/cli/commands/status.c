@@ -481,6 +481,7 @@ const struct subcommand status_subcommand = {
 	.main = status_main,
 	.usage = "[--json]",
 	.summary = "Show the daemon's configuration, stores and warnings",
-	.notes = "Exits with status 3 if the daemon does not respond. Never starts your own.\n",
+	.notes = "Exits with status 3 if the daemon does not respond.\n"
+		 "Never starts the user daemon.\n",
 	.examples = "  redmutex status\n",
 };

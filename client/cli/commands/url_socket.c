@@ -66,5 +66,5 @@ const struct subcommand url_socket_subcommand = {
 	.name = "url-socket",
 	.main = url_socket_main,
 	.usage = "<FILE",
-	.summary = "Print the socket of the daemon for a URL",
+	.summary = "Print the socket of the URL daemon",
 };

@@ -471,7 +471,7 @@ static void become_guard(struct guard *guard)
 	if (run->group != 0)
 		setpgid(0, 0);
 	redmutex_take_over(run->conn->rm);
-	/* Before 0.5.0, only the lock of a process outlived the user's daemon. Such a lock ends
+	/* Before 0.5.0, only the lock of a process outlived the user daemon. Such a lock ends
 	 * with the guard, so a daemon that is merely slow to answer must not get this request. */
 	if (run->conn->user && redmutex_can_resume(run->conn->rm) == 0 && has_pidfds()) {
 		run->options.acquire.owner = REDMUTEX_OWNER_PID;

@@ -66,7 +66,7 @@ static bool grow_members(void)
 	return true;
 }
 
-/* True for the user's daemon, and for that of a URL. They serve other jobs too, even if this one
+/* True for the user daemon and the URL daemon. They serve other jobs too, even if this one
  * has started them. */
 static bool is_shared_daemon(const struct process *process)
 {

@@ -48,7 +48,7 @@ char *proof_directory(const char *state_file)
 }
 
 /*
- * Opens the directory unless others could change it. The path is a link after the user's daemon has
+ * Opens the directory unless others could change it. The path is a link after the user daemon has
  * moved its state file. Return: 0, or a negative errno.
  */
 static int open_directory(const char *path, struct directory *directory)
