@@ -119,7 +119,7 @@ static bool is_asked_for_map(void)
 START_TEST(all_nodes_and_the_map_are_asked_with_a_new_password)
 	{
 		struct store_key keys[N_MASTERS];
-		int64_t end_ms = bench_now_ms() + AWAIT_MS;
+		int64_t end_ms = now_ms() + AWAIT_MS;
 
 		set_user("on >one ~* +@all");
 		bench_close(&bench);
@@ -264,14 +264,14 @@ START_TEST(a_dead_master_costs_only_its_slots_and_its_replica_takes_over)
 		ck_assert(!answer.op.lasting);
 		/* The others have not noticed. */
 		for (int i = 0; i < 20; i++) {
-			int64_t start_ms = bench_now_ms();
+			int64_t start_ms = now_ms();
 
 			EXPECT_OK(STORE_EXTEND, &alive, 'a');
-			n_late += bench_now_ms() - start_ms >= 500;
+			n_late += now_ms() - start_ms >= 500;
 			bench_turn_for(&bench, 10);
 		}
 		ck_assert_uint_le(n_late, 3); /* on a busy machine */
-		end_ms = bench_now_ms() + AWAIT_MS;
+		end_ms = now_ms() + AWAIT_MS;
 		AWAIT_BY(end_ms, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.status == STORE_OK,
 			 bench_turn_for(&bench, 20), "timed out");
 		ck_assert_uint_gt(bench.n_changed, n_told);
@@ -281,7 +281,7 @@ START_TEST(a_dead_master_costs_only_its_slots_and_its_replica_takes_over)
 		/* It comes back, as another process: what it had is no more. */
 		redis_server_restart(&nodes[1]);
 		await_word(&nodes[1], "INFO replication", "role:slave", true);
-		end_ms = bench_now_ms() + AWAIT_MS;
+		end_ms = now_ms() + AWAIT_MS;
 		AWAIT_BY(end_ms, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.settled,
 			 bench_turn_for(&bench, 20), "timed out");
 		EXPECT_OK(STORE_RELEASE, &dead, 'a');
@@ -298,15 +298,15 @@ static bool is_master(int node)
 /* The others have little time to vote for it: then it is to be asked again. */
 static void fail_over_to(int node)
 {
-	const int64_t end_ms = bench_now_ms() + AWAIT_MS;
+	const int64_t end_ms = now_ms() + AWAIT_MS;
 
 	while (!is_master(node)) {
-		const int64_t again_ms = bench_now_ms() + 6000;
+		const int64_t again_ms = now_ms() + 6000;
 
 		redis_server_ask(&nodes[node], "CLUSTER FAILOVER");
-		while (!is_master(node) && bench_now_ms() < again_ms)
+		while (!is_master(node) && now_ms() < again_ms)
 			poll(NULL, 0, 20);
-		ck_assert_int_lt(bench_now_ms(), end_ms);
+		ck_assert_int_lt(now_ms(), end_ms);
 	}
 }
 
@@ -329,7 +329,7 @@ static void take_over(int node)
 
 START_TEST(a_master_that_comes_back_is_asked_with_the_new_password)
 	{
-		const int64_t end_ms = bench_now_ms() + AWAIT_MS;
+		const int64_t end_ms = now_ms() + AWAIT_MS;
 		struct store_key mine;
 
 		key_on(&mine, 0, "back");

@@ -235,10 +235,10 @@ START_TEST(a_redirect_loop_is_refused_in_time)
 				 circles[_i], fakes[1 - i].port);
 		}
 		bench_open(&bench, url, with_short_timeouts);
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		answer = bench_do(&bench, STORE_RELEASE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
-		ck_assert_int_lt(bench_now_ms() - began_ms, 2 * SHORT_MS);
+		ck_assert_int_lt(now_ms() - began_ms, 2 * SHORT_MS);
 		ck_assert_ptr_nonnull(strstr(answer->text, _i == 1 ? "ASK" : "MOVED"));
 		/* A few at once, and then with pauses. */
 		ck_assert_uint_le(n_locks[0] + n_locks[1], 480);
@@ -256,9 +256,9 @@ START_TEST(a_redirect_to_nowhere_is_refused_until_the_next_map)
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 		ck_assert_ptr_nonnull(strstr(answer->text, "127.0.0.1:1"));
 		fake_lock_answers[0][0] = '\0';
-		for (int64_t began_ms = bench_now_ms();
+		for (int64_t began_ms = now_ms();
 		     bench_do(&bench, STORE_RELEASE, &key, 'a')->op.status != STORE_OK;) {
-			ck_assert_int_lt(bench_now_ms() - began_ms, 8000);
+			ck_assert_int_lt(now_ms() - began_ms, 8000);
 			bench_turn_for(&bench, 20);
 		}
 	}
@@ -279,9 +279,9 @@ START_TEST(a_node_that_is_no_master_any_more_does_not_keep_a_new_password_out)
 		fake_map_to(hosts[3], fakes[1].port);
 		strcpy(fake_old_map, fake_map);
 		fake_map_to(hosts[3], fakes[0].port);
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		bench_log_in(&bench, url_of_fakes("locker:two"), NULL);
-		ck_assert_int_lt(bench_now_ms() - began_ms, 8000);
+		ck_assert_int_lt(now_ms() - began_ms, 8000);
 		ck_assert_uint_eq(fake_old_map[0], '\0');
 		EXPECT_OK(STORE_RELEASE, &key, 'a');
 		fake_redis_come_back(&fakes[1]);
@@ -313,7 +313,7 @@ static const char *say_nothing(struct fake_redis *fake, const redisReply *comman
 
 START_TEST(a_first_node_that_hangs_costs_one_connect_timeout)
 	{
-		int64_t began_ms = bench_now_ms();
+		int64_t began_ms = now_ms();
 
 		fake_map_to("$9\r\n127.0.0.1\r\n", fakes[1].port);
 		fakes[0].answer = say_nothing;
@@ -321,7 +321,7 @@ START_TEST(a_first_node_that_hangs_costs_one_connect_timeout)
 			 fakes[0].port, fakes[1].port);
 		bench_open(&bench, url, with_short_timeouts);
 		while (bench_do(&bench, STORE_RELEASE, &key, 'a')->op.status != STORE_OK)
-			ck_assert_int_lt(bench_now_ms() - began_ms, 2 * SHORT_MS);
+			ck_assert_int_lt(now_ms() - began_ms, 2 * SHORT_MS);
 	}
 END_TEST
 

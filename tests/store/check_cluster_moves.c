@@ -398,9 +398,9 @@ static void worker_go_on(struct worker *worker)
 
 static void workers_turn_for(int64_t ms)
 {
-	int64_t end_ms = bench_now_ms() + ms;
+	int64_t end_ms = now_ms() + ms;
 
-	while (bench_now_ms() < end_ms) {
+	while (now_ms() < end_ms) {
 		bench_turn(&bench, 1);
 		for (int i = 0; i < N_WORKERS; i++)
 			worker_go_on(&workers[i]);
@@ -521,7 +521,7 @@ static void setup_with_replicas(void)
 
 static void expect_on_replica(int replica, char value)
 {
-	const int64_t end_ms = bench_now_ms() + AWAIT_MS;
+	const int64_t end_ms = now_ms() + AWAIT_MS;
 	const char *found;
 
 	/*
@@ -537,7 +537,7 @@ static void expect_on_replica(int replica, char value)
 	/* Redis 6 tells replicas later who has the slot now. */
 	do
 		found = redis_server_ask(&nodes[replica], "GET %s", key.key);
-	while (strstr(found, "MOVED") && bench_now_ms() < end_ms);
+	while (strstr(found, "MOVED") && now_ms() < end_ms);
 	ck_assert_msg(*found == value, "%s", found);
 }
 

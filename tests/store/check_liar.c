@@ -408,7 +408,7 @@ static void run_seed(void)
 		turn();
 	}
 	/* That is longer than the timeouts, for busy machines. */
-	end_ms = bench_now_ms() + 10000;
+	end_ms = now_ms() + 10000;
 	for (int i = 0; i < N_OPEN; i++) {
 		AWAIT_BY(end_ms, !is_open[i], turn(), "seed %llu: no answer",
 			 (unsigned long long)seed);
@@ -474,11 +474,11 @@ static int n_parts(void)
 START_TEST(each_op_is_answered_once_and_nothing_grows_with_random_replies)
 	{
 		const int64_t seconds = number_of("LIAR_SECONDS", 0);
-		const int64_t end_ms = bench_now_ms() + seconds * 1000 / n_parts();
+		const int64_t end_ms = now_ms() + seconds * 1000 / n_parts();
 		size_t before = 0;
 
 		seed = (uint64_t)number_of("LIAR_SEED", 1) + ((uint64_t)_i << 32);
-		for (unsigned n = 0; n < ORDINARY_SEEDS || bench_now_ms() < end_ms; n++, seed++) {
+		for (unsigned n = 0; n < ORDINARY_SEEDS || now_ms() < end_ms; n++, seed++) {
 			run_seed();
 			if (n == 2)
 				before = memory_now();

@@ -465,12 +465,12 @@ START_TEST(a_request_brings_the_next_attempt_forward)
 
 		fake.answer = loading;
 		for (int i = 0; i < 12; i++) {
-			const int64_t start_ms = bench_now_ms();
+			const int64_t start_ms = now_ms();
 			int64_t took_ms;
 
 			ck_assert_int_eq(bench_do(&bench, STORE_ACQUIRE, &key, 'a')->op.status,
 					 STORE_REFUSED);
-			took_ms = bench_now_ms() - start_ms;
+			took_ms = now_ms() - start_ms;
 			if (i >= 6 && took_ms < shortest_ms)
 				shortest_ms = took_ms;
 		}
@@ -490,10 +490,10 @@ START_TEST(nobody_brings_it_forward_when_a_server_is_away_for_long)
 			bench_do(&bench, STORE_ACQUIRE, &key, 'a');
 		bench.clock.stopped_us = clock_now_us(&bench.clock) + 20 * SECOND_US;
 		bench_do(&bench, STORE_ACQUIRE, &key, 'a');
-		start_ms = bench_now_ms();
+		start_ms = now_ms();
 		ck_assert_int_eq(bench_do(&bench, STORE_ACQUIRE, &key, 'a')->op.status,
 				 STORE_REFUSED);
-		ck_assert_int_ge(bench_now_ms() - start_ms, 450);
+		ck_assert_int_ge(now_ms() - start_ms, 450);
 	}
 END_TEST
 
@@ -1014,16 +1014,16 @@ END_TEST
 START_TEST(a_request_waiting_for_a_connection_is_refused_in_time)
 	{
 		const struct answer *answer;
-		int64_t start_ms = bench_now_ms();
+		int64_t start_ms = now_ms();
 
 		fake.answer = silent;
 		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 		ck_assert(!answer->op.written);
 		ck_assert(answer->op.settled);
-		ck_assert_int_ge(bench_now_ms() - start_ms, 190);
+		ck_assert_int_ge(now_ms() - start_ms, 190);
 		/* The connection itself has a minute. */
-		ck_assert_int_lt(bench_now_ms() - start_ms, 10000);
+		ck_assert_int_lt(now_ms() - start_ms, 10000);
 	}
 END_TEST
 

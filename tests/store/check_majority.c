@@ -65,14 +65,14 @@ static unsigned n_standing(void)
 static const struct answer *acquire(char value, int64_t *took_ms)
 {
 	static struct answer answer;
-	int64_t from_ms = bench_now_ms();
+	int64_t from_ms = now_ms();
 
 	answer_init(&answer, STORE_ACQUIRE, &key, value);
 	answer.op.ttl_ms = TTL_MS;
 	answer.op.fence.wanted = true;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
-	*took_ms = bench_now_ms() - from_ms;
+	*took_ms = now_ms() - from_ms;
 	return &answer;
 }
 

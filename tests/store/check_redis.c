@@ -106,7 +106,7 @@ static long long n_counters_longer_than(int ms)
 
 START_TEST(a_stream_of_new_names_leaves_few_counters)
 	{
-		const int64_t begun_ms = bench_now_ms();
+		const int64_t begun_ms = now_ms();
 
 		bench_open(&bench, server.unix_url, NULL);
 		for (unsigned i = 0; i < 6 * COUNTERS_MAX; i += BATCH)
@@ -115,7 +115,7 @@ START_TEST(a_stream_of_new_names_leaves_few_counters)
 		ck_assert_int_le(n_counters_longer_than(3600000), COUNTERS_MAX + BATCH);
 		/* The ttls above a second become available again for 134 counters a second. */
 		ck_assert_int_le(n_counters_longer_than(1000),
-				 3 * (COUNTERS_MAX + BATCH) + (bench_now_ms() - begun_ms) / 7);
+				 3 * (COUNTERS_MAX + BATCH) + (now_ms() - begun_ms) / 7);
 	}
 END_TEST
 

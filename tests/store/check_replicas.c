@@ -37,7 +37,7 @@ static void open_store(unsigned n_replicas, unsigned n_links)
 static void setup(void)
 {
 	char port[8];
-	int64_t end_ms = bench_now_ms() + 20000;
+	int64_t end_ms = now_ms() + 20000;
 
 	store_key_init(&key, "k");
 	store_key_init(&other_key, "other");
@@ -50,7 +50,7 @@ static void setup(void)
 				   (const char *[]){"--replicaof", "127.0.0.1", port, NULL});
 	/* Twice, since the first answer of a replica may be too early. */
 	for (int n_heard = 0; n_heard < 2;) {
-		ck_assert_msg(bench_now_ms() < end_ms, "the replicas do not come");
+		ck_assert_msg(now_ms() < end_ms, "the replicas do not come");
 		redis_server_ask(&master, "SET probe 1 PX 1");
 		if (redis_server_ask_integer(&master, "WAIT 2 2000") == N_REPLICAS)
 			n_heard++;
@@ -71,11 +71,11 @@ static void teardown(void)
 
 static void expect_ok(enum store_verb verb, char value)
 {
-	int64_t began_ms = bench_now_ms();
+	int64_t began_ms = now_ms();
 	const struct answer *answer = bench_do(&bench, verb, &key, value);
 
 	ck_assert_msg(answer->op.status == STORE_OK, "status %d after %lld ms: %s",
-		      answer->op.status, (long long)(bench_now_ms() - began_ms), answer->text);
+		      answer->op.status, (long long)(now_ms() - began_ms), answer->text);
 }
 
 START_TEST(grants_hand_overs_and_renewals_reach_the_replicas)
@@ -98,9 +98,9 @@ END_TEST
 
 static void refused_and_taken_back(enum store_verb verb, const char *text)
 {
-	int64_t began_ms = bench_now_ms();
+	int64_t began_ms = now_ms();
 	const struct answer *answer = bench_do(&bench, verb, &key, 'a');
-	int64_t took_ms = bench_now_ms() - began_ms;
+	int64_t took_ms = now_ms() - began_ms;
 
 	ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 	ck_assert(!answer->op.lasting);
@@ -170,7 +170,7 @@ START_TEST(waiting_for_replicas_delays_no_other_command)
 		answer_init(&waits, STORE_ACQUIRE, &key, 'a');
 		answer_init(&looks, STORE_LOOK, &other_key, 'b');
 		answer_init(&held, STORE_ACQUIRE, &other_key, 'b');
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		bench_submit(&bench, &waits);
 		bench_submit(&bench, &looks);
 		bench_await(&bench, &looks);
@@ -178,7 +178,7 @@ START_TEST(waiting_for_replicas_delays_no_other_command)
 		bench_await(&bench, &held);
 		/* That somebody has it needs no replica to be known. */
 		ck_assert_int_eq(held.op.status, STORE_HELD);
-		ck_assert_int_lt(bench_now_ms() - began_ms, COMMAND_MS / 2 - 20);
+		ck_assert_int_lt(now_ms() - began_ms, COMMAND_MS / 2 - 20);
 		ck_assert(!waits.done);
 		bench_await(&bench, &waits);
 		ck_assert_int_eq(waits.op.status, STORE_REFUSED);
@@ -217,7 +217,7 @@ START_TEST(a_request_without_a_connection_is_refused_in_time)
 		enum { N = 100 };
 		static struct answer answers[N];
 		struct store_key keys[N];
-		int64_t began_ms = bench_now_ms();
+		int64_t began_ms = now_ms();
 		int n_queued = 0;
 
 		open_store(2, 1);
@@ -238,7 +238,7 @@ START_TEST(a_request_without_a_connection_is_refused_in_time)
 			n_queued += strstr(answers[i].text, "pool_size = 1") != NULL;
 		}
 		ck_assert_int_gt(n_queued, 0);
-		ck_assert_int_lt(bench_now_ms() - began_ms, 2 * COMMAND_MS);
+		ck_assert_int_lt(now_ms() - began_ms, 2 * COMMAND_MS);
 		for (int i = 0; i < N; i++)
 			store_key_deinit(&keys[i]);
 	}

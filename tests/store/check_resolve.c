@@ -112,7 +112,7 @@ static unsigned count_threads(void)
 START_TEST(a_look_up_ends_at_the_connect_timeout_and_is_used_when_it_comes)
 	{
 		const struct answer *answer;
-		int64_t began_ms = bench_now_ms();
+		int64_t began_ms = now_ms();
 
 		bench_open(&bench, hanging_url, tune);
 		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
@@ -120,9 +120,9 @@ START_TEST(a_look_up_ends_at_the_connect_timeout_and_is_used_when_it_comes)
 		ck_assert_msg(strstr(answer->text, "cannot resolve the host name within 300 ms") !=
 				      NULL,
 			      "%s", answer->text);
-		ck_assert_int_ge(bench_now_ms() - began_ms, CONNECT_MS - 20);
+		ck_assert_int_ge(now_ms() - began_ms, CONNECT_MS - 20);
 		/* The command itself would wait for longer. */
-		ck_assert_int_lt(bench_now_ms() - began_ms, 10000);
+		ck_assert_int_lt(now_ms() - began_ms, 10000);
 		bench_turn_for(&bench, 4 * CONNECT_MS);
 		/* Whatever it was tried, the same look-up is waited for: one thread. */
 		ck_assert_uint_eq(n_lookups, 1);
@@ -239,10 +239,10 @@ START_TEST(of_several_addresses_the_one_of_the_master_is_found)
 		replica.role = "slave";
 		snprintf(url, sizeof(url), "redis://host.two:%d", server.port);
 		bench_open(&bench, url, NULL);
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		store_watch(bench.store, &watch);
 		while (bench_do(&bench, STORE_ACQUIRE, &key, 'a')->op.status != STORE_OK)
-			ck_assert_int_lt(bench_now_ms() - began_ms, 1000);
+			ck_assert_int_lt(now_ms() - began_ms, 1000);
 		while (!strstr(redis_server_ask(&server, "PUBSUB NUMSUB {k}:free"), " 1"))
 			bench_turn(&bench, 100);
 		store_unwatch(bench.store, &watch);
@@ -265,12 +265,12 @@ START_TEST(other_stores_notice_nothing)
 
 		bench_open(&bench, server.unix_url, NULL);
 		ck_assert_int_eq(bench_do(&bench, STORE_ACQUIRE, &key, 'a')->op.status, STORE_OK);
-		for (end_ms = bench_now_ms() + 2000; bench_now_ms() < end_ms; n++) {
-			int64_t began_ms = bench_now_ms(), took_ms;
+		for (end_ms = now_ms() + 2000; now_ms() < end_ms; n++) {
+			int64_t began_ms = now_ms(), took_ms;
 
 			ck_assert_int_eq(bench_do(&bench, STORE_EXTEND, &key, 'a')->op.status,
 					 STORE_OK);
-			took_ms = bench_now_ms() - began_ms;
+			took_ms = now_ms() - began_ms;
 			n_late += took_ms >= CONNECT_MS;
 			if (took_ms > worst_ms)
 				worst_ms = took_ms;

@@ -53,7 +53,7 @@ static void sentinel_watch(struct redis_server *sentinel)
 /* Turns the loop until the answer to the command contains the text, for at most 30 s. */
 static void await_word(struct redis_server *server, const char *command, const char *text)
 {
-	const int64_t end_ms = bench_now_ms() + 30000;
+	const int64_t end_ms = now_ms() + 30000;
 
 	for (;;) {
 		/* A sentinel that makes a server a replica closes its connections. */
@@ -61,7 +61,7 @@ static void await_word(struct redis_server *server, const char *command, const c
 
 		if (answer && strstr(answer, text))
 			return;
-		ck_assert_msg(bench_now_ms() < end_ms, "no %s in the answer to %s", text, command);
+		ck_assert_msg(now_ms() < end_ms, "no %s in the answer to %s", text, command);
 		bench_turn_for(&bench, 20);
 	}
 }
@@ -197,10 +197,10 @@ static bool has_role(struct redis_server *server, const char *wanted)
  * itself. */
 static void order_failover(void)
 {
-	const int64_t end_ms = bench_now_ms() + 60000;
+	const int64_t end_ms = now_ms() + 60000;
 
 	do {
-		ck_assert_msg(bench_now_ms() < end_ms, "the sentinel does not follow the order");
+		ck_assert_msg(now_ms() < end_ms, "the sentinel does not follow the order");
 		redis_server_try(&sentinels[0], "SENTINEL FAILOVER mymaster");
 		bench_turn_for(&bench, 100);
 	} while (!has_role(&replica, "master"));
@@ -212,7 +212,7 @@ static void order_failover(void)
  */
 static int64_t service_resumes_in_ms(void)
 {
-	const int64_t give_up_ms = bench_now_ms() + 60000;
+	const int64_t give_up_ms = now_ms() + 60000;
 	const struct answer *answer;
 	int64_t named_ms = 0, took_ms;
 
@@ -227,13 +227,13 @@ static int64_t service_resumes_in_ms(void)
 			order_failover();
 		}
 		if (named_ms == 0 && is_failed_over())
-			named_ms = bench_now_ms();
+			named_ms = now_ms();
 		answer = bench_acquire(&bench, &key, 'b', 60000);
-		ck_assert_msg(bench_now_ms() < give_up_ms, "%s", answer->text);
+		ck_assert_msg(now_ms() < give_up_ms, "%s", answer->text);
 		bench_turn_for(&bench, 5);
 	} while (answer->op.status != STORE_OK ||
 		 strcmp(redis_server_ask(&replica, "GET k"), "(nil)") == 0);
-	took_ms = named_ms ? bench_now_ms() - named_ms : 0;
+	took_ms = named_ms ? now_ms() - named_ms : 0;
 	printf("service resumed %lld ms after the switch\n", (long long)took_ms);
 	return took_ms;
 }
@@ -321,7 +321,7 @@ static void with_replicas(struct store_settings *settings)
 
 static void setup_replicas(void)
 {
-	const int64_t end_ms = bench_now_ms() + 20000;
+	const int64_t end_ms = now_ms() + 20000;
 
 	setup();
 	redis_server_start(&second, true, NULL);
@@ -329,7 +329,7 @@ static void setup_replicas(void)
 	bench_open(&bench, url, with_replicas);
 	/* Twice: what a replica says first may stand before the stream of commands has begun. */
 	for (int n = 0; n < 2; n += redis_server_ask_integer(&master, "WAIT 2 2000") == 2)
-		ck_assert_msg(bench_now_ms() < end_ms, "the replicas do not come");
+		ck_assert_msg(now_ms() < end_ms, "the replicas do not come");
 	for (int i = 0; i < N_SENTINELS; i++) {
 		await_word(&sentinels[i], "SENTINEL MASTER mymaster", "num-slaves 2");
 		await_word(&sentinels[i], "SENTINEL MASTER mymaster", "num-other-sentinels 2");
@@ -354,7 +354,7 @@ START_TEST(a_failover_keeps_what_replicas_have_and_waits_for_those_that_are_left
 		await_word(&replica, "GET k", "a");
 		await_word(&second, "GET k", "a");
 		master_dies();
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		/* Renewed as soon as the new master has a replica, and never said to be gone. */
 		do {
 			answer = bench_do(&bench, STORE_EXTEND, &key, 'a');
@@ -362,7 +362,7 @@ START_TEST(a_failover_keeps_what_replicas_have_and_waits_for_those_that_are_left
 					      answer->op.status == STORE_REFUSED ||
 					      answer->op.status == STORE_UNKNOWN,
 				      "%d", answer->op.status);
-			ck_assert_msg(bench_now_ms() < began_ms + 30000, "%s", answer->text);
+			ck_assert_msg(now_ms() < began_ms + 30000, "%s", answer->text);
 			bench_turn_for(&bench, 10);
 		} while (answer->op.status != STORE_OK);
 		sentinels_set_down_after(DOWN_NEVER_MS);
@@ -385,10 +385,10 @@ START_TEST(a_failover_keeps_what_replicas_have_and_waits_for_those_that_are_left
 		ck_assert_str_eq(redis_server_ask(promoted, "GET k"), "(nil)");
 		redis_server_resume(left);
 		/* Sentinels may have taken it for dead, and tell it anew whom to follow. */
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		do {
 			answer = bench_acquire(&bench, &key, 'c', 60000);
-			ck_assert_msg(bench_now_ms() < began_ms + 15000, "%s", answer->text);
+			ck_assert_msg(now_ms() < began_ms + 15000, "%s", answer->text);
 		} while (answer->op.status != STORE_OK);
 		redis_server_hang_up(left);
 		ck_assert_int_eq(redis_server_ask(left, "GET k")[0], 'c');
@@ -497,12 +497,12 @@ static void teardown_fakes(void)
 /* Locks with that value until it stands at a place. Return: how long that took. */
 static int64_t await_service_at(int at, char value)
 {
-	const int64_t began_ms = bench_now_ms();
+	const int64_t began_ms = now_ms();
 
 	AWAIT_BY(began_ms + 15000,
 		 acquire(value) == STORE_OK && redis_server_ask(&servers[at], "GET k")[0] == value,
 		 bench_turn_for(&bench, 10), "no service at %d", at);
-	return bench_now_ms() - began_ms;
+	return now_ms() - began_ms;
 }
 
 START_TEST(the_latest_failover_counts_when_sentinels_disagree)
@@ -680,12 +680,12 @@ START_TEST(many_connections_that_fail_do_not_put_the_question_off)
 		await_service_at(AT_A, 'a');
 		redis_server_kill(&servers[AT_A]);
 		n_asked = says[0].n_asked;
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		bench_turn_for(&bench, 1500);
 		ck_assert_uint_le(says[0].n_asked - n_asked, 20);
 		bench_await_count(&bench, &says[0].n_asked, n_asked + 5);
 		/* Without a need it is asked every 2 s. */
-		ck_assert_int_lt(bench_now_ms() - began_ms, 8000);
+		ck_assert_int_lt(now_ms() - began_ms, 8000);
 		fake_says(0, AT_B, 2);
 		await_service_at(AT_B, 'b');
 	}

@@ -406,12 +406,12 @@ START_TEST(a_server_that_says_nothing_ends_at_the_connect_timeout)
 		ck_assert_int_eq(listen(fd, 5), 0);
 		ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&address, &len), 0);
 		snprintf(url, sizeof(url), "rediss://127.0.0.1:%d", ntohs(address.sin_port));
-		began_ms = bench_now_ms();
+		began_ms = now_ms();
 		bench_open(&bench, url, tune_with_a_second);
 		expect_refused(false, "");
-		ck_assert_int_ge(bench_now_ms() - began_ms, 900);
+		ck_assert_int_ge(now_ms() - began_ms, 900);
 		/* A command would have twenty. */
-		ck_assert_int_lt(bench_now_ms() - began_ms, 10000);
+		ck_assert_int_lt(now_ms() - began_ms, 10000);
 		close(fd);
 	}
 END_TEST

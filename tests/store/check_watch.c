@@ -305,11 +305,11 @@ START_TEST(a_server_that_hangs_is_noticed_though_nothing_is_asked)
 
 		listen_and_await();
 		redis_server_pause(&server);
-		start_ms = bench_now_ms();
+		start_ms = now_ms();
 		while (heard.watch.is_ready)
 			bench_turn(&bench, 20);
 		/* It looks every 3 s: at the second look it asks, at the third it gives up. */
-		ck_assert_int_lt(bench_now_ms() - start_ms, 12000);
+		ck_assert_int_lt(now_ms() - start_ms, 12000);
 		redis_server_resume(&server);
 		bench_await_count(&bench, &heard.n_ready, 2);
 		store_unwatch(bench.store, &heard.watch);

@@ -51,11 +51,11 @@ static void add_slots(int master)
 
 void await_replica(struct redis_server *master)
 {
-	int64_t end_ms = bench_now_ms() + AWAIT_MS;
+	int64_t end_ms = now_ms() + AWAIT_MS;
 
 	/* The first answer may be too early. */
 	for (int n = 0; n < 2; n += redis_server_ask_integer(master, "WAIT 1 2000") >= 1)
-		ck_assert_msg(bench_now_ms() < end_ms, "the replica does not come");
+		ck_assert_msg(now_ms() < end_ms, "the replica does not come");
 }
 
 static void start_nodes(void)

@@ -16,14 +16,6 @@
 
 enum { AWAIT_MS = 20000 };
 
-int64_t bench_now_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static int64_t bench_now_us(struct clock *clock)
 {
 	struct timespec now;
@@ -191,10 +183,10 @@ void bench_await_count(struct bench *bench, const unsigned *counter, unsigned n)
 
 void bench_turn_for(struct bench *bench, int64_t ms)
 {
-	int64_t end_ms = bench_now_ms() + ms;
+	int64_t end_ms = now_ms() + ms;
 
-	while (bench_now_ms() < end_ms)
-		bench_turn(bench, end_ms - bench_now_ms());
+	while (now_ms() < end_ms)
+		bench_turn(bench, end_ms - now_ms());
 }
 
 static struct answer latest;

@@ -33,7 +33,6 @@ void bench_open(struct bench *bench, const char *url, void (*tune)(struct store_
 /* Changes the login of the open store, as a reload does, and waits until the new login works. */
 void bench_log_in(struct bench *bench, const char *url, void (*tune)(struct store_settings *));
 void bench_close(struct bench *bench);
-int64_t bench_now_ms(void);
 
 /* Prepares a command whose value repeats this character, and `next` the one after it. */
 void answer_init(struct answer *answer, enum store_verb verb, const struct store_key *key,
