@@ -7,12 +7,12 @@ from __future__ import annotations
 import json
 import os
 import signal
-import socket
 import subprocess
 import time
 from typing import Any
 
 from url_case import CONTAINER, PORT, URL, UrlCase, daemons, environment, for_clients, key_of, main, world
+from connection import Connection
 import releases
 
 READER = f"{URL}/0"  # the same locks through another daemon
@@ -39,23 +39,15 @@ def kill_containers(*jobs: Any) -> None:
         job.kill()
 
 
-class Client:
-    """A connection that speaks the protocol."""
-
-    def __init__(self, path: str) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(world.WAIT_S)
-        self.socket.connect(path)
-        self.lines = self.socket.makefile()
-
-    def ask(self, *requests: str) -> list[str]:
+class Client(Connection):
+    def send(self, *requests: str) -> list[str]:
         """Return as many lines as there are requests."""
-        self.socket.sendall("".join(f"{request}\n" for request in requests).encode())
-        return [self.lines.readline().strip() for _ in requests]
+        self.say("\n".join(requests))
+        return [self.hear() for _ in requests]
 
     def cycle(self, names: list[str], options: str) -> None:
-        grants = [line.split() for line in self.ask(*(f"@{name} ACQUIRE {name} {options}" for name in names))]
-        replies = self.ask(*(f"{tag} RELEASE {tag[1:]} {token}" for tag, _, token, *_ in grants))
+        grants = [line.split() for line in self.send(*(f"@{name} ACQUIRE {name} {options}" for name in names))]
+        replies = self.send(*(f"{tag} RELEASE {tag[1:]} {token}" for tag, _, token, *_ in grants))
         assert all(reply.endswith(" OK") for reply in replies), replies
 
 
@@ -184,7 +176,7 @@ class Size(LogCase):
         client = self.connect()
         self.redis.ask("CONFIG", "RESETSTAT")
         client.cycle(["a"], "")
-        self.assertEqual(client.ask("EXISTS a"), ["OK false"])
+        self.assertEqual(client.send("EXISTS a"), ["OK false"])
         self.assertNotRegex(self.redis.ask("INFO", "commandstats"), b"cmdstat_(eval|zadd):")
 
     def test_frequent_job_and_many_names_do_not_displace_the_nightly_job(self) -> None:
@@ -261,8 +253,8 @@ class Stores(LogCase):
     def test_log_fails_in_an_outage_and_can_be_cancelled(self) -> None:
         client = self.connect()
         self.redis.signal(signal.SIGSTOP)
-        self.assertRegex("\n".join(client.ask("@1 LOG", "@2 CANCEL 1")), "@1 ERR cancelled .*\n@2 OK")
-        codes = [line.split()[2] for line in client.ask(*(f"@{n} LOG" for n in range(20)))]
+        self.assertRegex("\n".join(client.send("@1 LOG", "@2 CANCEL 1")), "@1 ERR cancelled .*\n@2 OK")
+        codes = [line.split()[2] for line in client.send(*(f"@{n} LOG" for n in range(20)))]
         self.assertEqual(set(codes), {"limit", "unavailable"})
 
     def test_0_6_0_does_not_list_it_as_a_lock(self) -> None:
@@ -311,9 +303,9 @@ class Service(LogCase):
 
     def test_loss_that_only_the_release_finds_is_counted_and_kept(self) -> None:
         client = Client(self.daemon.path)
-        token = client.ask("JOB command=report", "ACQUIRE off")[1].split()[1]
+        token = client.send("JOB command=report", "ACQUIRE off")[1].split()[1]
         self.redis.ask("DEL", key_of("off"))
-        self.assertRegex(client.ask(f"RELEASE off {token}")[0], "^ERR unlock_fail")
+        self.assertRegex(client.send(f"RELEASE off {token}")[0], "^ERR unlock_fail")
         self.assertIn('lost_total{reason="replaced"} 1', self.command("-s", self.daemon.path, "stats").stdout)
         self.daemon.stop()
         self.daemon.start()
@@ -341,10 +333,10 @@ class Service(LogCase):
         client = Client(self.daemon.path)
         self.names("--all-hosts")
         self.redis.signal(signal.SIGSTOP)
-        self.assertEqual(client.ask("@1 LOG * hosts=all\n@2 PING"), ["@2 OK"])
+        self.assertEqual(client.send("@1 LOG * hosts=all\n@2 PING"), ["@2 OK"])
         self.daemon.signal(signal.SIGUSR2)
-        self.assertRegex(client.lines.readline(), "@1 ERR unavailable .*upgraded")
-        self.assertEqual(client.ask("@1 LOG * hosts=all\n@2 PING"), ["@2 OK"])
+        self.assertRegex(client.hear(), "@1 ERR unavailable .*upgraded")
+        self.assertEqual(client.send("@1 LOG * hosts=all\n@2 PING"), ["@2 OK"])
         self.assertEqual(self.daemon.stop(), 0)
 
 
