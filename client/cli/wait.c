@@ -375,7 +375,7 @@ static void report_deadlock(const struct lock_wait *wait)
 		print_error("deadlock on '%s': %s", wait->name, why);
 }
 
-/* Return: the daemon's refusal, with a hint if --take asks for more slots than the lock has. */
+/* Return: the daemon's refusal, with a hint if --take asks for more slots than a job can get. */
 static struct text explain_refusal(const struct lock_wait *wait)
 {
 	const struct exchange *exchange = &wait->exchange;
@@ -383,8 +383,10 @@ static struct text explain_refusal(const struct lock_wait *wait)
 	struct text text = text_of("%s", exchange->text);
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
 
-	if (exchange->error != REDMUTEX_EUNSUPPORTED || take < 2 || hint_of(text.s) != NULL ||
-	    redmutex_info(wait->conn->rm, wait->name, &info) < 0 || info.slots >= take)
+	if (exchange->error != REDMUTEX_EUNSUPPORTED || (take < 2 && take != REDMUTEX_TAKE_ALL) ||
+	    hint_of(text.s) != NULL || redmutex_info(wait->conn->rm, wait->name, &info) < 0)
+		return text;
+	if (info.key[0] == '\0' && (take == REDMUTEX_TAKE_ALL || info.slots >= take))
 		return text;
 	text_add(&text, PROTO_TEXT_HINT);
 	if (wait->conn->url != NULL)
