@@ -58,6 +58,9 @@ static inline bool conf_mutex_is_local(const struct conf_mutex *mutex)
 	return strncmp(mutex->store.url, "local:", strlen("local:")) == 0;
 }
 
+/* True if the section can never grant a lock, because its url lacks valid hosts. */
+bool conf_mutex_is_unusable(const struct conf_mutex *mutex);
+
 /* A warning about a doubtful value, which is used nevertheless. */
 struct conf_warning {
 	const char *file; /* borrowed from the conf */

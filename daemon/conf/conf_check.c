@@ -463,3 +463,8 @@ void conf_check(struct conf_load *load)
 			  "no [mutex] section, so no locks can be acquired; add [mutex *] to allow "
 			  "any name");
 }
+
+bool conf_mutex_is_unusable(const struct conf_mutex *mutex)
+{
+	return urls_are_unusable(mutex->store.url);
+}

@@ -13,7 +13,6 @@
 #include "proto/error_texts.h"
 #include "proto/proto.h"
 #include "serve/state.h"
-#include "store/url.h"
 #include "user/slots.h"
 #include "user/user_config.h"
 #include "util/alloc.h"
@@ -131,7 +130,7 @@ static size_t count_unusable_sections(const struct conf *conf)
 	size_t n = 0;
 
 	for (size_t i = 0; i < conf->n_mutexes; i++)
-		n += urls_are_unusable(conf->mutexes[i].store.url);
+		n += conf_mutex_is_unusable(&conf->mutexes[i]);
 	return n;
 }
 
@@ -140,7 +139,7 @@ bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_error
 	if (count_unusable_sections(conf) <= n_allowed)
 		return true;
 	for (size_t i = 0; i < conf->n_mutexes; i++)
-		if (urls_are_unusable(conf->mutexes[i].store.url))
+		if (conf_mutex_is_unusable(&conf->mutexes[i]))
 			report(NULL, conf->mutexes[i].file, conf->mutexes[i].line,
 			       "every lock of this section would fail, because its url has an "
 			       "invalid host" PROTO_TEXT_HINT
