@@ -99,9 +99,9 @@ order_of()
 		# a claim of this daemon, and the command that changes it
 		echo slot
 		# its holder, and the next one
-		echo nest grant
+		echo job nest grant
 		# requests of clients
-		echo renew acquire inspect job leave
+		echo renew acquire inspect leave
 		# one mutex
 		echo mutex
 		# all mutexes, and the state that outlives the process
