@@ -158,7 +158,8 @@ for subcommand, verbs, skipped, path in (
                    rf"^\.Li .*\b{key}(_ms)?\b", entry)
 
 # The table has to say so if the daemon writes a member into these replies. renew= is only for other hosts.
-for member in set(re.findall(r"\bMEMBER_(\w+)", read("daemon/serve/report/describe.c"))) - {"RENEW"} - dict(described).keys():
+sent_members = set(re.findall(r"\bMEMBER_(\w+)", read("daemon/serve/report/describe.c")))
+for member in sent_members - {"RENEW"} - dict(described).keys():
     faults.append(f"proto/members.def lacks IN(INFO) or IN(QUEUE) for {member}, which describe.c writes")
 
 # The phrases that never change, in the files that cannot include their header.
