@@ -28,7 +28,7 @@ export interface LockOptions {
     detached?: boolean | undefined;
     /** Replace an earlier waiter that also set `newest`. That waiter fails with the code "superseded". */
     newest?: boolean | undefined;
-    /** Reuse the lock of a parent `redmutex run`. Default: true with a per-user daemon, unless `wait` is 0. */
+    /** Reuse the lock of a parent `redmutex run`. Default: true with the user daemon, unless `wait` is 0. */
     nested?: boolean | undefined;
     /** A description of the holder, which `redmutex info` shows. */
     note?: string | undefined;
@@ -92,7 +92,7 @@ export function release(name: string, token: string): Promise<void>;
 /** Resolves to true if the lock is held, or if all its slots are. */
 export function exists(name: string): Promise<boolean>;
 
-/** Sets how many callers can hold a lock at once (1 to 64). Requires a per-user daemon. */
+/** Sets how many callers can hold a lock at once (1 to 64). Requires the user daemon. */
 export function setSlots(name: string, slots: number): Promise<void>;
 
 /** The state of a lock, of one of its slots, or of a waiter. Members that are unknown or don't apply are missing. */
@@ -242,7 +242,7 @@ export interface Reply extends Line {
 export class Client {
     /** Without `socket` or `url`, this uses REDMUTEX_URL, then REDMUTEX_SOCKET, and then the system service. */
     constructor(options?: ClientOptions);
-    /** @param socket A path, or "user" for the per-user daemon. */
+    /** @param socket A path, or "user" for the user daemon. */
     constructor(socket?: string, options?: ClientOptions);
     lock<T>(name: string, callback: LockCallback<T>): Promise<T>;
     lock<T>(name: string, options: LockOptions | undefined, callback: LockCallback<T>): Promise<T>;

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""REDMUTEX_SOCKET=user in Python: the first program starts the user's own daemon, and all use the same one."""
+"""REDMUTEX_SOCKET=user in Python: the first program starts the user daemon, and all use the same one."""
 
 import os
 import shutil

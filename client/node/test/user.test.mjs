@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-// The user's daemon. tests/node/check_user.py runs these tests in namespaces, apart from the real user's daemon.
+// The user daemon. tests/node/check_user.py runs these tests in namespaces, apart from the real user's daemon.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
