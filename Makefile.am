@@ -50,6 +50,7 @@ nobase_dist_doc_DATA = \
 	bench/chart/pairs.svg \
 	bench/counts.txt \
 	client/node/test/adapter.mjs \
+	client/node/test/memory-server.mjs \
 	doc/app-testing.md \
 	doc/application.md \
 	doc/architecture.md \
