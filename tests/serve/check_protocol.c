@@ -214,11 +214,11 @@ START_TEST(options_that_a_mutex_cannot_carry_out_are_refused)
 			  "slots");
 		say(c, "ACQUIRE a mode=shared hold=1");
 		expect(c, "ERR unsupported a hold time cannot be used with a shared lock");
-		/* Against the ttl of the request, and that of the mutex. */
+		/* A hold must fit into the ttl of the request. The default lease grows. */
 		say(c, "ACQUIRE a ttl=1000 hold=1001");
 		expect(c, "ERR syntax *");
-		say(c, "ACQUIRE fam-1 hold=60001");
-		expect(c, "ERR syntax the hold time (60001ms) * lease (1m)*");
+		say(c, "ACQUIRE fam-1 hold=120000");
+		expect(c, "OK * ttl=11???? *");
 		say(c, "ACQUIRE held ttl=29999");
 		expect(c, "ERR syntax the ttl (29999ms) *hold_seconds (30s)*");
 		say(c, "ACQUIRE held ttl=29999 hold=0");
