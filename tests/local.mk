@@ -48,5 +48,5 @@ exclusive_tests = \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
-EXTRA_DIST += tests/README.md tests/support/await.h tests/support/connection.py \
+EXTRA_DIST += tests/README.md tests/support/await.h tests/support/connection.py tests/support/directory.h \
 	tests/support/driver tests/support/own_machine.py tests/support/splitmix.h tests/support/suite.h

@@ -36,6 +36,7 @@
 #include "proto/request.h"
 #include "server.h"
 #include "store/memory.h"
+#include "tests/support/directory.h"
 #include "util/alloc.h"
 
 enum {
@@ -470,9 +471,7 @@ static void happen_cb(evutil_socket_t fd, short what, void *arg)
 
 static void remove_directory(void)
 {
-	unlink(socket_address.sun_path);
-	unlink(metrics_address.sun_path);
-	rmdir(directory);
+	directory_remove(directory);
 }
 
 static void begin(void)

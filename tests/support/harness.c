@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <ftw.h>
 #include <grp.h>
 #include <limits.h>
 #include <poll.h>
@@ -24,6 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tests/support/directory.h"
 #include "tests/support/test_clock.h"
 
 long long process_cpu_us(pid_t pid)
@@ -277,15 +277,6 @@ void daemon_reload(struct daemon *daemon, const char *settings, const char *sect
 	daemon_expect_log(daemon, log_text);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
-{
-	(void)st;
-	(void)type;
-	(void)position;
-	remove(path);
-	return 0;
-}
-
 int daemon_await(struct daemon *daemon)
 {
 	long long until_ms = now_ms() + HARNESS_WAIT_MS;
@@ -304,7 +295,7 @@ int daemon_await(struct daemon *daemon)
 	ck_assert_msg(access(daemon->socket_path, F_OK) < 0 || !WIFEXITED(status),
 		      "the socket file is left behind");
 	unlink(daemon->socket_path);
-	nftw(daemon->dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+	directory_remove(daemon->dir);
 	free(daemon->conf_path);
 	free(daemon->log_path);
 	free(daemon->socket_path);

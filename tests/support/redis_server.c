@@ -6,7 +6,6 @@
 
 #include <arpa/inet.h>
 #include <check.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
@@ -21,6 +20,8 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "tests/support/directory.h"
 
 enum {
 	START_ATTEMPTS = 20,
@@ -299,24 +300,10 @@ void redis_server_kill(struct redis_server *server)
 	}
 }
 
-static void remove_directory(const char *path)
-{
-	DIR *dir = opendir(path);
-	struct dirent *file;
-
-	while (dir && (file = readdir(dir))) {
-		if (strcmp(file->d_name, ".") != 0 && strcmp(file->d_name, "..") != 0)
-			unlinkat(dirfd(dir), file->d_name, 0);
-	}
-	if (dir)
-		closedir(dir);
-	rmdir(path);
-}
-
 void redis_server_stop(struct redis_server *server)
 {
 	redis_server_kill(server);
-	remove_directory(server->dir);
+	directory_remove(server->dir);
 	for (size_t i = 0; i < REDIS_SERVER_ARGS; i++)
 		free(server->args[i]);
 	*server = (struct redis_server){0};
