@@ -71,6 +71,17 @@ assert dataclasses.asdict(redmutex.info("a"))["name"] == "a" and dataclasses.is_
 assert "Info" in dir(redmutex) and inspect.signature(redmutex.lock).parameters["take"].default == 1
 """)  # fmt: skip
 
+    def test_queries_and_warnings_import_nothing_under_uwsgi(self):
+        program = """
+import sys, types
+sys.modules["uwsgi"] = types.ModuleType("uwsgi")
+import redmutex
+before = set(sys.modules)
+redmutex.info("a"), redmutex.list(), redmutex.queue("a"), redmutex.lock("a")(print), redmutex._log.logger()
+print(set(sys.modules) - before)
+"""
+        self.assertEqual(self.run_program(program), ["set()"])
+
     def test_switch_to_a_broker_for_tests_fails_while_a_real_lock_is_held(self):
         with redmutex.Client() as client:
             with client.lock("real"), self.assertRaisesRegex(redmutex.Invalid, "'real'"), redmutex.testing.broker():

@@ -14,6 +14,7 @@ timeouts. Times are in seconds. All exceptions derive from `Error`. For asyncio,
 
 from __future__ import annotations
 
+import sys as _sys
 import typing as _typing
 
 from ._address import DEFAULT_SOCKET
@@ -34,6 +35,12 @@ __all__ = [
     "acquire", "acquire_all", "add_listener", "break_", "client", "dequeue", "exists", "extend", "info", "list", "lock",
     "lock_all", "ping", "queue", "release", "remove_listener", "set_slots", "stats", "wait",
 ]  # fmt: skip
+
+if "uwsgi" in _sys.modules:
+    # It may fork while a thread imports one of these on demand, and its workers would hang in the same import.
+    import logging as _logging  # noqa: F401
+
+    from . import _info  # noqa: F401
 
 if _typing.TYPE_CHECKING:
     from ._info import Info
