@@ -76,13 +76,13 @@ static bool has_stray_claim(const struct slot *slot)
 	return slot->n_locks == 0 && claim_stands(&slot->claim);
 }
 
-/*
- * A cleanup that has been answered may continue for a minute, in case a lost command still arrives.
- * No exit can wait for that, so the first answer counts.
- */
+/* An answer does not confirm a cleanup while a lost command may still store the value again. */
 static bool is_open_cleanup(const struct task *task)
 {
-	return task->kind == TASK_CLEANUP && !task->answered;
+	const bool is_settled = (op_is_answered(&task->op) && task->op.settled) ||
+				mutex_now_us(task->mutex) >= task->unsettled_until_us;
+
+	return task->kind == TASK_CLEANUP && !(task->answered && is_settled);
 }
 
 void mutex_list_strays(const struct mutex *mutex, stray_fn *fn, void *arg)

@@ -111,8 +111,8 @@ void answer_request(struct lock_request *request)
 		request->outcome = OUTCOME_SHUTTING_DOWN;
 	if (call->released && request->outcome == OUTCOME_UNLOCK_FAIL)
 		lock_log_release_failed(call);
-	if (request->outcome != OUTCOME_OK && call_may_leave_stray(call))
-		doubts_note_strays(session, call->mutex);
+	if (session->server->env.is_for_url)
+		doubts_note_answer(call);
 	if (call->open) {
 		slots_warning_send(call, call->mutex, request);
 		/* Without the store, INFO answers `locked=unknown`, and QUEUE lists this host. */

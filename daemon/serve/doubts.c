@@ -30,6 +30,16 @@ void doubts_note_strays(struct session *session, const struct mutex *mutex)
 		mutex_list_strays(mutex, note, &session->goodbye);
 }
 
+void doubts_note_answer(const struct call *call)
+{
+	if (!call_may_leave_stray(call))
+		return;
+	/* Even after a successful release, a lost ACQUIRE may store the value again. */
+	if (call->request.outcome != OUTCOME_OK ||
+	    (call->verb == VERB_RELEASE && mutex_doubts_value(call->mutex, call->request.token)))
+		doubts_note_strays(call->session, call->mutex);
+}
+
 void doubts_note_lock(struct session *session, const struct lock *lock)
 {
 	if (session->server->env.is_for_url)

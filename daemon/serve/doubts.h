@@ -21,6 +21,8 @@ static inline bool call_may_leave_stray(const struct call *call)
 
 /* Notes the strays of a mutex, after an ACQUIRE or a release that did not succeed at once. */
 void doubts_note_strays(struct session *session, const struct mutex *mutex);
+/* Notes the strays that a call leaves when the core answers it. */
+void doubts_note_answer(const struct call *call);
 /* Notes the value of a lock that is lost, or whose lease is cut. Does not call the core. */
 void doubts_note_lock(struct session *session, const struct lock *lock);
 /* Return: the oldest doubt that still applies; NULL: none. */

@@ -10,6 +10,7 @@ import subprocess
 import time
 from typing import Iterator
 
+from mocks import Proxy
 from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, main, world
 
 CLIENTS = ["command", "c", "python", "aio", "node"]
@@ -255,6 +256,20 @@ class Daemon(GoodbyeCase):
             self.assertEqual(other.ask("GOODBYE wait=forever"), "OK")
         self.assertEqual(unlucky.ask("GOODBYE wait=forever"), "OK")
         self.assertFalse(self.is_held("a") or self.is_held("b"))
+
+    def test_lost_command_that_may_still_arrive_gets_the_warning(self) -> None:
+        """Only CLIENT KILL rules that out, and many providers forbid it."""
+        for rule, wait, reply in (("+client", "forever", "^OK"), ("-client", "1500", "^ERR unavailable .* may stay")):
+            self.redis.ask("ACL", "SETUSER", "app", rule)
+            for name in ("held", "released"):
+                with self.subTest(rule=rule, name=name):
+                    proxy = Proxy(self.redis)
+                    peer = Peer(URL.replace(str(PORT), str(proxy.port)))
+                    proxy.loses = key_of(name).encode()
+                    token = peer.ask(f"ACQUIRE {name} wait=forever").split()[1]
+                    if name == "released":
+                        self.assertRegex(peer.ask(f"RELEASE {name} {token}"), "^OK")
+                    self.assertRegex(peer.ask(f"GOODBYE wait={wait}"), reply)
 
     def test_signals_leave_time_for_cleanups(self) -> None:
         peer = self.peer()

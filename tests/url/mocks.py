@@ -89,6 +89,7 @@ class Proxy(Mock):
     def __init__(self, redis: world.Redis, error: str = "", rewrite: Callable[[bytes], bytes] = bytes) -> None:
         self.path, self.error, self.rewrite = redis.path, error, rewrite
         self.n_refused = 0
+        self.loses = b""  # the next command that contains this is lost, with its connection
         super().__init__(socket.create_server(("127.0.0.1", 0)), self.accept)
         self.port = self.socket.getsockname()[1]
 
@@ -104,6 +105,9 @@ class Proxy(Mock):
                 return
             server.connect(self.path)
             while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
+                if source is client and self.loses and self.loses in data:
+                    self.loses = b""
+                    return
                 if source is client:
                     server.sendall(data)
                 else:
