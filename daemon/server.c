@@ -403,7 +403,8 @@ void server_reload(struct server *server, struct conf *conf)
 	server->report.stats.reloads++;
 	server->report.stats.reload_failed = 0;
 	conf_free(old);
-	log_info("%s: reloaded, %zu sections", conf->path, conf->n_mutexes);
+	log_info("%s: reloaded, %zu section%s", conf->path, conf->n_mutexes,
+		 conf->n_mutexes == 1 ? "" : "s");
 }
 
 void server_reload_failed(struct server *server)
