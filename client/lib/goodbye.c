@@ -22,6 +22,7 @@
 #include "client/lib/system.h"
 #include "common/process.h"
 #include "proto/line.h"
+#include "proto/name.h"
 
 #define TAG "bye" /* the tags of calls are numbers */
 
@@ -88,6 +89,15 @@ static int ask(struct redmutex *rm, const char *request, int64_t wait_ms, struct
 	return error;
 }
 
+static int note_warning(const struct redmutex *rm, struct span encoded)
+{
+	char text[PROTO_LINE_MAX];
+
+	if (percent_decode(encoded, text, sizeof(text)) < 0)
+		return rm_error(rm, REDMUTEX_EUNAVAILABLE);
+	return rm_error_note(rm, REDMUTEX_EUNAVAILABLE, "%s", text);
+}
+
 /* Return: 0, or an error whose text is the warning. */
 static int exchange(struct redmutex *rm, bool release, int64_t wait_ms)
 {
@@ -102,8 +112,7 @@ static int exchange(struct redmutex *rm, bool release, int64_t wait_ms)
 		if (reply.error == PROTO_E_UNKNOWN_COMMAND && release) /* daemon 0.6.0 */
 			error = ask(rm, "QUIT", wait_ms, &reply);
 		else if (reply.error == PROTO_E_UNAVAILABLE)
-			error = rm_error_note(rm, REDMUTEX_EUNAVAILABLE, "%.*s",
-					      (int)reply.text.len, reply.text.at);
+			error = note_warning(rm, reply.text);
 	}
 	return error == REDMUTEX_ECLOSED ? 0 : error;
 }

@@ -8,6 +8,7 @@
 
 #include "common/input.h"
 #include "core/leave.h"
+#include "proto/name.h"
 #include "serve/doubts.h"
 #include "serve/report/shared_log.h"
 #include "serve/scheduler.h"
@@ -93,6 +94,7 @@ static bool describe_doubts(struct session *session, char *text, size_t size)
 {
 	const struct doubt *first;
 	const struct call *call;
+	char name[3 * PROTO_NAME_MAX + 1];
 	int64_t left_us = 0;
 	bool has_others = false;
 
@@ -103,13 +105,14 @@ static bool describe_doubts(struct session *session, char *text, size_t size)
 	if (doubts_sweep(session) == 0)
 		return false;
 	first = session->goodbye.doubts;
+	percent_encode(first->name, strlen(first->name), name, sizeof(name));
 	for (const struct doubt *doubt = first; doubt; doubt = doubt->hh.next) {
 		left_us = max_us(left_us, doubt->until_us - server_now_us(session->server));
 		has_others |= strcmp(doubt->name, first->name) != 0;
 	}
 	snprintf(text, size,
 		 "'%s'%s may stay locked for up to %s: the store has not confirmed %s release",
-		 first->name, has_others ? " and others" : "",
+		 name, has_others ? " and others" : "",
 		 duration_format((left_us / SECOND_US + 1) * 1000).s, has_others ? "their" : "its");
 	return true;
 }

@@ -17,7 +17,7 @@ CLIENTS = ["command", "c", "python", "aio", "node"]
 LIBRARIES = [client for client in CLIENTS if client != "command"]
 GOODBYE_MS = 5000
 HOLD_MS = 600_000
-WARNING = r"'a' may stay locked for up to (\d\ds|1m)"
+WARNING = r"'größe%41' may stay locked for up to (\d\ds|1m)"
 
 
 class GoodbyeCase(UrlCase):
@@ -97,7 +97,7 @@ class Exit(GoodbyeCase):
 
     def test_lasting_outage_gives_one_warning(self) -> None:
         holder = self.contained()
-        holder.lock("a")
+        holder.lock("größe%41")
         with self.outage():
             self.assert_exit_waits(holder, 0.9 * GOODBYE_MS / 1000)
             holder.exit()

@@ -5,7 +5,7 @@
 const { fs } = require("./builtins.js");
 const { now } = require("./clock.js");
 const { runProgramSync } = require("./program.js");
-const { hasCode } = require("./protocol.js");
+const { decode, hasCode } = require("./protocol.js");
 const { shared } = require("./shared.js");
 const { alarm, keepAlive } = require("./time.js");
 const { warn, warnAtExit } = require("./warning.js");
@@ -58,7 +58,7 @@ async function sayGoodbye(connection) {
     const warning = await keepAlive(new Promise((resolve) => {
         const cancelAlarm = alarm(now() + wait + REPLY_MS, () => resolve(NO_REPLY), REPLY_MS);
         connection.request(`GOODBYE wait=${wait}`, () => resolve(undefined))
-            .catch((error) => resolve(hasCode(error, "unavailable") ? error.message : undefined))
+            .catch((error) => resolve(hasCode(error, "unavailable") ? decode(error.message) : undefined))
             .finally(cancelAlarm);
     }));
     if (warning) {
@@ -125,7 +125,7 @@ class Goodbye {
             this.#ask("QUIT"); // release 0.6.0
         }
         if (code === "unavailable" || this.#state === "silent") {
-            warnAtExit(code === "unavailable" ? text : NO_REPLY);
+            warnAtExit(code === "unavailable" ? decode(text) : NO_REPLY);
         } else if (this.#state === "inaccessible") {
             this.#useCommand(release);
         }

@@ -22,6 +22,7 @@ from ._lock_state import unreported
 from ._log import logger
 from ._options import to_ms
 from ._session import Call
+from ._wire import percent_decode
 
 WAIT_MAX = 5.0  # for the store to confirm the releases of one process
 WAIT_MIN = 0.1
@@ -74,7 +75,7 @@ async def say_goodbye(connection: Connection, wait: Wait, reason: str, deadline:
     if isinstance(call.error, Unavailable) or not call.done:
         _outage_end = monotonic() + WAIT_MAX
         if call.done:
-            logger().warning("%s", call.error)
+            logger().warning("%s", percent_decode(str(call.error)))
         elif names:
             logger().warning("%r may stay locked until its lease ends: redmutexd does not reply", names[0])
 
