@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "url"))
-from url_case import CONTAINER, URL, UrlCase, environment, key_of, main, world
+from url_case import CONTAINER, INITS, URL, UrlCase, environment, key_of, main, world
 
 import releases
 
@@ -49,6 +49,18 @@ import redmutex
 lock = redmutex.acquire("a")
 """
         self.assertEqual((self.contained(program), self.is_held("a")), ("True None\n", False))
+
+    def test_lock_lasts_while_the_interpreter_finalizes(self) -> None:
+        program = """
+import os, redmutex
+class File:
+    def __del__(self, system=os.system):
+        system("redmutex run -n a true 2>/dev/null; echo $?")
+redmutex.acquire("a")
+file = File()
+"""
+        self.assertEqual(self.contained(program, (*INITS["sh"], sys.executable, "-S")), "1\n")
+        self.assertLessEqual(self.redis.ask("PTTL", key_of("a")), 5000)
 
     def test_waiting_greenlet_stays_silent(self) -> None:
         program = """

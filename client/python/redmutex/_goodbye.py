@@ -115,7 +115,9 @@ def at_exit() -> None:
         if connection.session.locks:
             connection.read_events()
     parting, deadline = [*filter(is_expected, connections)], monotonic() + WAIT_MAX
-    release = bool(parting) and not may_program_continue(connections)
+    # Python flushes files and runs finalizers after this, so locks should last until their connection closes.
+    # Only pid 1 releases them here, because the daemon never outlives it.
+    release = bool(parting) and os.getpid() == 1 and not may_program_continue(connections)
     # The waiters go first, or they would get the locks of the other connections.
     for connection in parting:
         if connection.withdraw_waiters():
