@@ -249,6 +249,19 @@ static unsigned count(const char *text, const char *word)
 	return n;
 }
 
+/* A placeholder counts until a lock is kept for it. */
+static unsigned count_waiters(const char *data)
+{
+	unsigned n = count(data, "\nwaiter ");
+
+	for (const char *line = data; (line = strstr(line + 1, "\nstand_in "));) {
+		const char *token = strstr(line, " string=");
+
+		n += !token || token > strchr(line + 1, '\n');
+	}
+	return n;
+}
+
 /* Is the mutex in a state that the records have, or in the one that follows from it? */
 static bool goes_on(const char *data, enum mutex_state state)
 {
@@ -276,6 +289,10 @@ static void check_saved(const char *path)
 	char *data = read_file(path, &len), why[160] = "";
 	const struct lock *lock;
 
+	/* A job that waits for a second slot would get "deadlock" from a mutex that has only one.
+	 */
+	if (strstr(data, " enclosing_low="))
+		world_settings.n_slots = 2;
 	upgrade_begin();
 	for (unsigned i = 0; i < UPGRADE_REQUESTS; i++) {
 		struct client *client = client_of((int)i);
@@ -289,9 +306,8 @@ static void check_saved(const char *path)
 	ck_assert_msg(upgrade_load(data, len, why, sizeof(why)), "%s: %s", path, why);
 	ck_assert_msg(goes_on(data, mutex_state(world_mutex())), "%s: is %s", path,
 		      mutex_state_word(mutex_state(world_mutex())));
-	ck_assert_msg(mutex_n_waiters(world_mutex()) ==
-			      count(data, "\nwaiter ") + count(data, "\nstand_in "),
-		      "%s", path);
+	ck_assert_msg(mutex_n_waiters(world_mutex()) == count_waiters(data), "%s: has %u waiters",
+		      path, mutex_n_waiters(world_mutex()));
 	lock = mutex_lock(world_mutex());
 	ck_assert_msg((lock != NULL) == (count(data, "\nlock ") > 0), "%s", path);
 	if (lock)
@@ -307,7 +323,7 @@ START_TEST(records_of_older_releases_are_loaded)
 			const char *release;
 			size_t n_files; /* at least */
 		} releases[] = {{"0.1.0", 19}, {"0.2.0", 25}, {"0.3.0", 22},
-				{"0.4.0", 22}, {"0.5.0", 21}, {"0.6.0", 22}};
+				{"0.4.0", 22}, {"0.5.0", 21}, {"0.6.0", 24}};
 		const char *srcdir = getenv("srcdir");
 		char pattern[512];
 		glob_t found;
