@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "store/open.h"
+#include "tests/support/directory.h"
 
 /* Replaces the function in store/open.c, see conf_bench.h. */
 bool store_settings_check(const struct store_settings *settings, char *why, size_t size)
@@ -117,10 +118,7 @@ void setup(void)
 
 void teardown(void)
 {
-	char command[128];
-
-	snprintf(command, sizeof(command), "rm -rf '%s'", dir);
-	ck_assert_int_eq(system(command), 0);
+	directory_remove(dir);
 }
 
 void with_directory(const char *text, char *out)

@@ -14,6 +14,7 @@
 
 #include "store/redis/tls.h"
 #include "store_bench.h"
+#include "tests/support/directory.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
 #include "util/alloc.h"
@@ -77,10 +78,7 @@ static void make_directory(void)
 
 static void remove_directory(void)
 {
-	char *command = xasprintf("rm -rf %s", dir);
-
-	ck_assert_int_eq(system(command), 0);
-	free(command);
+	directory_remove(dir);
 }
 
 enum { TLS_ARGS = 16 };
