@@ -67,14 +67,11 @@ static void restart(void)
 static void await_waiters(const char *name, int n)
 {
 	struct client *asker = client_connect(daemon_);
-	int64_t until_us = redmutex_now_us() + HARNESS_WAIT_MS * 1000;
 	char wanted[32];
 
 	snprintf(wanted, sizeof(wanted), "waiters=%d", n);
-	do {
-		ck_assert(redmutex_now_us() < until_us);
-		say(asker, "INFO %s", name);
-	} while (strstr(hear(asker), wanted) == NULL);
+	AWAIT(HARNESS_WAIT_MS, strstr(REPLY_TO(asker, "INFO %s", name), wanted), nap_ms(0),
+	      "%s never had %s", name, wanted);
 	client_close(asker);
 }
 

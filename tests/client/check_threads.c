@@ -223,19 +223,22 @@ static void *do_anything(void *arg)
 	return NULL;
 }
 
+static void poll_and_dispatch(void)
+{
+	struct pollfd poll_fd = {.fd = redmutex_fd(rm), .events = POLLIN};
+
+	poll(&poll_fd, 1, 10);
+	redmutex_dispatch(rm);
+}
+
 START_TEST(any_call_may_be_made_by_any_thread_at_any_time)
 	{
 		redmutex_on_lost(rm, on_lost, NULL);
 		redmutex_on_expiring(rm, on_expiring, NULL);
 		run_threads(do_anything, THREADS);
 		/* Each request gets exactly one outcome. */
-		for (int64_t until_us = redmutex_now_us() + 10000000; n_done < n_started;) {
-			struct pollfd poll_fd = {.fd = redmutex_fd(rm), .events = POLLIN};
-
-			ck_assert_msg(redmutex_now_us() < until_us, "%d of %d", n_done, n_started);
-			poll(&poll_fd, 1, 10);
-			redmutex_dispatch(rm);
-		}
+		AWAIT(10000, n_done >= n_started, poll_and_dispatch(), "%d of %d", n_done,
+		      n_started);
 		ck_assert_int_eq(n_done, n_started);
 		ck_assert_int_gt(n_expiring, 0);
 	}
@@ -317,7 +320,7 @@ START_TEST(a_wait_goes_on_when_the_daemon_starts_again)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT, waited_for = REDMUTEX_LOCK_INIT;
 		struct client *holder = client_connect(daemon_), *asker;
-		int64_t until_us = redmutex_now_us() + 5000000;
+		const long long until_ms = now_ms() + 5000;
 		pthread_t thread;
 
 		redmutex_close(rm);
@@ -327,10 +330,8 @@ START_TEST(a_wait_goes_on_when_the_daemon_starts_again)
 		free(acquire(holder, "m"));
 		pthread_create(&thread, NULL, wait_for_m, &waited_for);
 		asker = client_connect(daemon_);
-		do {
-			ck_assert(redmutex_now_us() < until_us);
-			say(asker, "INFO m");
-		} while (strstr(hear(asker), "waiters=1") == NULL);
+		AWAIT_BY(until_ms, strstr(REPLY_TO(asker, "INFO m"), "waiters=1"), nap_ms(0),
+			 "nobody waits");
 
 		daemon_kill(daemon_);
 		daemon_start(daemon_);

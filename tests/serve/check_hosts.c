@@ -67,18 +67,21 @@ static int64_t median_us(int64_t *samples, size_t n)
 	return samples[n / 2];
 }
 
-/* Waits until this number of daemons has subscribed to the mutex. */
-static void await_listeners(const char *key, int at_least)
+static int n_listeners(const char *key)
 {
-	long long until_ms = now_ms() + HARNESS_WAIT_MS;
 	char channel[64];
 	const char *count;
 
 	snprintf(channel, sizeof(channel), "{%s}:free", key);
-	do {
-		ck_assert_msg(now_ms() < until_ms, "nobody listens on %s", channel);
-		count = strrchr(redis_server_ask(&hosts.redis, "PUBSUB NUMSUB %s", channel), ' ');
-	} while (!count || atoi(count + 1) < at_least);
+	count = strrchr(redis_server_ask(&hosts.redis, "PUBSUB NUMSUB %s", channel), ' ');
+	return count ? atoi(count + 1) : -1;
+}
+
+/* Waits until this number of daemons has subscribed to the mutex. */
+static void await_listeners(const char *key, int at_least)
+{
+	AWAIT(HARNESS_WAIT_MS, n_listeners(key) >= at_least, nap_ms(0),
+	      "nobody listens on {%s}:free", key);
 }
 
 static void release(struct client *client, const char *name, char *lock)
@@ -395,24 +398,26 @@ END_TEST
 
 /* ------------------------------------------------------------------ lingering */
 
+static bool try_to_linger(int i)
+{
+	char name[16], key[64], *lock;
+
+	snprintf(name, sizeof(name), "linger-%d", i);
+	snprintf(key, sizeof(key), "red_mutex_lock:%s", name);
+	lock = acquire(x, "%s", name);
+	await_listeners(key, 1);
+	release(x, name, lock);
+	return redis_server_ask_integer(&hosts.redis, "EXISTS %s", key) != 0;
+}
+
 /*
  * Lets x linger on a mutex of its own: it stands in the store and nobody holds it. A mutex is good
  * for one time: after somebody else has asked for it x does not linger on it for a while.
  */
 static void linger(int i)
 {
-	long long until_ms = now_ms() + HARNESS_WAIT_MS;
-	char name[16], key[64], *lock;
-
-	snprintf(name, sizeof(name), "linger-%d", i);
-	snprintf(key, sizeof(key), "red_mutex_lock:%s", name);
-	do {
-		/* Not before x listens, lest it miss who asks: the first time may be too early. */
-		ck_assert_msg(now_ms() < until_ms, "%s is not kept", name);
-		lock = acquire(x, "%s", name);
-		await_listeners(key, 1);
-		release(x, name, lock);
-	} while (redis_server_ask_integer(&hosts.redis, "EXISTS %s", key) == 0);
+	/* Not before x listens, lest it miss who asks: the first time may be too early. */
+	AWAIT(HARNESS_WAIT_MS, try_to_linger(i), nap_ms(0), "linger-%d is not kept", i);
 }
 
 /*

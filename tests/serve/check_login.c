@@ -53,14 +53,10 @@ static void cut_connections(struct redis_server *server)
 /* Asserts that the lock is held. Tries fail until the daemon notices its closed connections. */
 static void expect_held(const char *name, const char *lock)
 {
-	const long long end_ms = now_ms() + HARNESS_WAIT_MS;
-	const char *line;
-
-	do {
-		say(c, "EXTEND %s %s", name, lock);
-		line = hear(c);
-	} while (fnmatch("ERR unavailable *", line, 0) == 0 && now_ms() < end_ms);
-	ck_assert_msg(fnmatch("OK ttl=*", line, 0) == 0, "%s: heard %s", name, line);
+	AWAIT(HARNESS_WAIT_MS,
+	      fnmatch("ERR unavailable *", REPLY_TO(c, "EXTEND %s %s", name, lock), 0) != 0,
+	      nap_ms(0), "%s: heard %s", name, c->line);
+	ck_assert_msg(fnmatch("OK ttl=*", c->line, 0) == 0, "%s: heard %s", name, c->line);
 }
 
 static int count_log(const char *text)

@@ -418,13 +418,8 @@ END_TEST
 /* Asks until the gauge has that value. */
 static void expect_soon(const char *gauge, double value)
 {
-	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
-
-	do {
-		ck_assert_msg(now_ms() < until_ms, "%s is %f", gauge, value_of(gauge));
-		usleep(10000);
-		scrape();
-	} while (value_of(gauge) != value);
+	AWAIT(HARNESS_WAIT_MS, (scrape(), value_of(gauge) == value), nap_ms(10), "%s is %f", gauge,
+	      value_of(gauge));
 }
 
 START_TEST(thousands_of_locks_are_counted_within_a_moment)

@@ -246,26 +246,27 @@ START_TEST(a_try_is_granted_or_refused_but_never_called_unavailable)
 	}
 END_TEST
 
+static bool can_share(struct client *client, const char *name)
+{
+	const char *line = REPLY_TO(client, "ACQUIRE %s mode=shared", name);
+	char lock[64];
+
+	if (strstr(line, "ERR already_locked") == line)
+		return false;
+	ck_assert_msg(strstr(line, "OK ") == line, "%s", line);
+	snprintf(lock, sizeof(lock), "%.*s", (int)strcspn(line + 3, " "), line + 3);
+	say(client, "RELEASE %s %s", name, lock);
+	expect(client, "OK");
+	return true;
+}
+
 /*
  * Shares it again and again, until the daemon has heard that an exclusive one waits elsewhere: it
  * looks every second, and not every 10 s only, as for other locks.
  */
 static void await_refusal(struct client *client, const char *name)
 {
-	for (long long until_ms = now_ms() + 5000;;) {
-		const char *line;
-		char lock[64];
-
-		say(client, "ACQUIRE %s mode=shared", name);
-		line = hear(client);
-		if (strstr(line, "ERR already_locked") == line)
-			break;
-		ck_assert_msg(strstr(line, "OK ") == line && now_ms() < until_ms, "%s", line);
-		snprintf(lock, sizeof(lock), "%.*s", (int)strcspn(line + 3, " "), line + 3);
-		say(client, "RELEASE %s %s", name, lock);
-		expect(client, "OK");
-		poll(NULL, 0, 20);
-	}
+	AWAIT(5000, !can_share(client, name), nap_ms(20), "%s can still be shared", name);
 }
 
 START_TEST(shared_holders_of_all_daemons_exclude_an_exclusive_one_which_has_its_turn)

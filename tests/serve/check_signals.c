@@ -68,16 +68,11 @@ static long long stat_of(const char *name)
 
 static void await_stat(const char *name, long long number)
 {
-	const long long until_ms = now_ms() + 2 * HARNESS_WAIT_MS;
 	long long found;
 
-	while ((found = stat_of(name)) != number) {
-		ck_assert_msg(found < number, "%s is %lld, and %lld was to come", name, found,
-			      number);
-		ck_assert_msg(now_ms() < until_ms, "%s stays %lld, and %lld was to come", name,
-			      found, number);
-		sleep_us(1000);
-	}
+	AWAIT(2LL * HARNESS_WAIT_MS, (found = stat_of(name)) >= number, nap_ms(1),
+	      "%s stays %lld, and %lld was to come", name, found, number);
+	ck_assert_msg(found == number, "%s is %lld, and %lld was to come", name, found, number);
 }
 
 /* Upgrades the daemon. Return: the time until the new program answers */

@@ -563,9 +563,10 @@ START_TEST(slots_that_linger_are_free_on_every_host)
 		char *locks[N_SLOTS];
 
 		take_all(c, "linger", locks);
-		while (strcmp(redis_server_ask(&servers[0], "PUBSUB NUMSUB {linger}:free"),
-			      "{linger}:free 0") == 0)
-			usleep(1000);
+		AWAIT_BY(end_ms,
+			 strcmp(redis_server_ask(&servers[0], "PUBSUB NUMSUB {linger}:free"),
+				"{linger}:free 0") != 0,
+			 nap_ms(1), "nobody listens");
 		say(c, "PING");
 		expect(c, "OK");
 		release(c, "linger", locks[1]);

@@ -102,18 +102,19 @@ unsigned count_log(const char *text, long *most)
 	return n;
 }
 
+static void expect_alive_and_nap(void)
+{
+	ck_assert_msg(kill(daemon_->pid, 0) == 0 && waitpid(daemon_->pid, NULL, WNOHANG) == 0,
+		      "the daemon has ended");
+	nap_ms(2);
+}
+
 void await_log_count(const char *text, unsigned n)
 {
-	const long long until_ms = now_ms() + 10000;
 	long most;
 
-	while (count_log(text, &most) < n) {
-		ck_assert_msg(now_ms() < until_ms, "the log does not say %u times: %s", n, text);
-		ck_assert_msg(kill(daemon_->pid, 0) == 0 &&
-				      waitpid(daemon_->pid, NULL, WNOHANG) == 0,
-			      "the daemon has ended");
-		poll(NULL, 0, 2);
-	}
+	AWAIT(10000, count_log(text, &most) >= n, expect_alive_and_nap(),
+	      "the log does not say %u times: %s", n, text);
 }
 
 void upgrade(void)

@@ -241,7 +241,6 @@ START_TEST(a_dead_master_costs_only_its_slots_and_its_replica_takes_over)
 	{
 		struct store_key dead, alive;
 		struct answer answer;
-		int64_t end_ms;
 		unsigned n_told, n_late = 0;
 
 		key_on(&dead, 1, "dead");
@@ -271,9 +270,8 @@ START_TEST(a_dead_master_costs_only_its_slots_and_its_replica_takes_over)
 			bench_turn_for(&bench, 10);
 		}
 		ck_assert_uint_le(n_late, 3); /* on a busy machine */
-		end_ms = now_ms() + AWAIT_MS;
-		AWAIT_BY(end_ms, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.status == STORE_OK,
-			 bench_turn_for(&bench, 20), "timed out");
+		AWAIT(AWAIT_MS, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.status == STORE_OK,
+		      bench_turn_for(&bench, 20), "timed out");
 		ck_assert_uint_gt(bench.n_changed, n_told);
 		/* Nobody has made sure of the one that died. */
 		ck_assert(!bench_do(&bench, STORE_CHECK, &dead, 'a')->op.settled);
@@ -281,9 +279,8 @@ START_TEST(a_dead_master_costs_only_its_slots_and_its_replica_takes_over)
 		/* It comes back, as another process: what it had is no more. */
 		redis_server_restart(&nodes[1]);
 		await_word(&nodes[1], "INFO replication", "role:slave", true);
-		end_ms = now_ms() + AWAIT_MS;
-		AWAIT_BY(end_ms, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.settled,
-			 bench_turn_for(&bench, 20), "timed out");
+		AWAIT(AWAIT_MS, bench_do(&bench, STORE_CHECK, &dead, 'a')->op.settled,
+		      bench_turn_for(&bench, 20), "timed out");
 		EXPECT_OK(STORE_RELEASE, &dead, 'a');
 		store_key_deinit(&dead);
 		store_key_deinit(&alive);

@@ -521,7 +521,6 @@ static void setup_with_replicas(void)
 
 static void expect_on_replica(int replica, char value)
 {
-	const int64_t end_ms = now_ms() + AWAIT_MS;
 	const char *found;
 
 	/*
@@ -535,9 +534,9 @@ static void expect_on_replica(int replica, char value)
 		return;
 	ck_assert_str_eq(redis_server_ask(&nodes[replica], "READONLY"), "OK");
 	/* Redis 6 tells replicas later who has the slot now. */
-	do
-		found = redis_server_ask(&nodes[replica], "GET %s", key.key);
-	while (strstr(found, "MOVED") && now_ms() < end_ms);
+	AWAIT(AWAIT_MS,
+	      !strstr(found = redis_server_ask(&nodes[replica], "GET %s", key.key), "MOVED"),
+	      nap_ms(0), "%s", found);
 	ck_assert_msg(*found == value, "%s", found);
 }
 

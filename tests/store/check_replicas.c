@@ -34,6 +34,12 @@ static void open_store(unsigned n_replicas, unsigned n_links)
 	bench_open(&bench, master.unix_url, tune);
 }
 
+static bool replicas_confirm_a_write(void)
+{
+	redis_server_ask(&master, "SET probe 1 PX 1");
+	return redis_server_ask_integer(&master, "WAIT 2 2000") == N_REPLICAS;
+}
+
 static void setup(void)
 {
 	char port[8];
@@ -49,12 +55,8 @@ static void setup(void)
 		redis_server_start(&replicas[i], true,
 				   (const char *[]){"--replicaof", "127.0.0.1", port, NULL});
 	/* Twice, since the first answer of a replica may be too early. */
-	for (int n_heard = 0; n_heard < 2;) {
-		ck_assert_msg(now_ms() < end_ms, "the replicas do not come");
-		redis_server_ask(&master, "SET probe 1 PX 1");
-		if (redis_server_ask_integer(&master, "WAIT 2 2000") == N_REPLICAS)
-			n_heard++;
-	}
+	for (int i = 0; i < 2; i++)
+		AWAIT_BY(end_ms, replicas_confirm_a_write(), nap_ms(0), "the replicas do not come");
 }
 
 static void teardown(void)

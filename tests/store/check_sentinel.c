@@ -53,17 +53,11 @@ static void sentinel_watch(struct redis_server *sentinel)
 /* Turns the loop until the answer to the command contains the text, for at most 30 s. */
 static void await_word(struct redis_server *server, const char *command, const char *text)
 {
-	const int64_t end_ms = now_ms() + 30000;
+	const char *answer;
 
-	for (;;) {
-		/* A sentinel that makes a server a replica closes its connections. */
-		const char *answer = redis_server_try(server, command);
-
-		if (answer && strstr(answer, text))
-			return;
-		ck_assert_msg(now_ms() < end_ms, "no %s in the answer to %s", text, command);
-		bench_turn_for(&bench, 20);
-	}
+	/* A sentinel that makes a server a replica closes its connections. */
+	AWAIT(30000, (answer = redis_server_try(server, command)) && strstr(answer, text),
+	      bench_turn_for(&bench, 20), "no %s in the answer to %s", text, command);
 }
 
 static void setup(void)
@@ -193,17 +187,18 @@ static bool has_role(struct redis_server *server, const char *wanted)
 	return role != NULL && strstr(role, wanted) != NULL;
 }
 
+static bool try_failover(void)
+{
+	redis_server_try(&sentinels[0], "SENTINEL FAILOVER mymaster");
+	bench_turn_for(&bench, 100);
+	return has_role(&replica, "master");
+}
+
 /* A sentinel gives a failover up that the machine was too busy for, and does not try again by
  * itself. */
 static void order_failover(void)
 {
-	const int64_t end_ms = now_ms() + 60000;
-
-	do {
-		ck_assert_msg(now_ms() < end_ms, "the sentinel does not follow the order");
-		redis_server_try(&sentinels[0], "SENTINEL FAILOVER mymaster");
-		bench_turn_for(&bench, 100);
-	} while (!has_role(&replica, "master"));
+	AWAIT(60000, try_failover(), nap_ms(0), "the sentinel does not follow the order");
 }
 
 /*
@@ -328,8 +323,9 @@ static void setup_replicas(void)
 	redis_server_ask(&second, "REPLICAOF 127.0.0.1 %d", master.port);
 	bench_open(&bench, url, with_replicas);
 	/* Twice: what a replica says first may stand before the stream of commands has begun. */
-	for (int n = 0; n < 2; n += redis_server_ask_integer(&master, "WAIT 2 2000") == 2)
-		ck_assert_msg(now_ms() < end_ms, "the replicas do not come");
+	for (int i = 0; i < 2; i++)
+		AWAIT_BY(end_ms, redis_server_ask_integer(&master, "WAIT 2 2000") == 2, nap_ms(0),
+			 "the replicas do not come");
 	for (int i = 0; i < N_SENTINELS; i++) {
 		await_word(&sentinels[i], "SENTINEL MASTER mymaster", "num-slaves 2");
 		await_word(&sentinels[i], "SENTINEL MASTER mymaster", "num-other-sentinels 2");

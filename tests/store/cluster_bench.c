@@ -54,8 +54,9 @@ void await_replica(struct redis_server *master)
 	int64_t end_ms = now_ms() + AWAIT_MS;
 
 	/* The first answer may be too early. */
-	for (int n = 0; n < 2; n += redis_server_ask_integer(master, "WAIT 1 2000") >= 1)
-		ck_assert_msg(now_ms() < end_ms, "the replica does not come");
+	for (int i = 0; i < 2; i++)
+		AWAIT_BY(end_ms, redis_server_ask_integer(master, "WAIT 1 2000") >= 1, nap_ms(0),
+			 "the replica does not come");
 }
 
 static void start_nodes(void)

@@ -471,18 +471,23 @@ void expect_nothing_yet(struct daemon *daemon, struct client *client)
 	expect_silence(client, 0);
 }
 
+/* @left_ms: in: the remaining time at the last call; out: that of now */
+static bool ttl_has_grown(struct client *client, const char *name, const char *lock,
+			  long long *left_ms)
+{
+	const long long before_ms = *left_ms;
+
+	say(client, "INFO %s %s", name, lock);
+	ck_assert_int_eq(sscanf(expect(client, "OK ttl=*"), "OK ttl=%lld", left_ms), 1);
+	return *left_ms > before_ms;
+}
+
 void expect_renewal(struct client *client, const char *name, const char *lock)
 {
-	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
-	long long left_ms = LLONG_MAX, before_ms;
+	long long left_ms = LLONG_MAX;
 
-	do {
-		ck_assert_msg(now_ms() < until_ms, "%s is not renewed", name);
-		nap();
-		before_ms = left_ms;
-		say(client, "INFO %s %s", name, lock);
-		ck_assert_int_eq(sscanf(expect(client, "OK ttl=*"), "OK ttl=%lld", &left_ms), 1);
-	} while (left_ms <= before_ms);
+	AWAIT(HARNESS_WAIT_MS, ttl_has_grown(client, name, lock, &left_ms), nap(),
+	      "%s is not renewed", name);
 }
 
 void expect_eof(struct client *client)
