@@ -95,7 +95,11 @@ def answer(verb: str, name: str) -> list[str]:
 def serve(listener: socket.socket, pids: list[int]) -> None:
     """Plays a daemon for one client after the other. An ACQUIRE is refused after the first INFO."""
     while True:
-        with listener.accept()[0] as peer, peer.makefile("r", encoding="ascii") as requests:
+        try:
+            peer = listener.accept()[0]
+        except OSError:  # the listener has been shut down
+            return
+        with peer, peer.makefile("r", encoding="ascii") as requests:
             refusal = []
             for request in requests:
                 tag, verb, name = [*request.split(), ""][:3]
@@ -179,12 +183,15 @@ class Golden(unittest.TestCase):
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(path)
             listener.listen()
-            threading.Thread(target=serve, args=(listener, pids), daemon=True).start()
+            server = threading.Thread(target=serve, args=(listener, pids), daemon=True)
+            server.start()
             env = {"HOME": os.path.realpath(self.directory), "REDMUTEX_SOCKET": path, "TERM": "dumb"}
             text = "\n".join(
                 f"$ redmutex {words}  # {columns} columns\n{at_terminal(shlex.split(words), columns, env)}"
                 for words, widths in SCREENS.items() for columns in widths
             )  # fmt: skip
+            listener.shutdown(socket.SHUT_RDWR)
+            server.join(WAIT_S)
         for pid, shown in zip(pids, ("21490", "21533")):
             text = re.sub(rf"\bpid {pid}\b", f"pid {shown}", text).replace(f"  {pid:<7}  ", f"  {shown:<7}  ")
         self.compare("screens.txt", re.sub(r"\d\d:\d\d:\d\d", "11:54:40", text))
