@@ -16,6 +16,7 @@ from typing import Any, Optional
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
+from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, end_all, end_daemons
 from world import SRCDIR, WAIT_S, Daemon, until
 
@@ -201,14 +202,8 @@ class Queue(Jobs):
         self.assertEqual(self.commands(), ["echo agent", "echo next"])
 
     def connect_as(self, uid: int) -> socket.socket:
-        peer = socket.socket(socket.AF_UNIX)
+        peer = Connection(self.socket, uid).socket
         self.addCleanup(peer.close)
-        os.seteuid(uid)
-        try:
-            peer.connect(self.socket)
-        finally:
-            os.seteuid(0)
-        peer.settimeout(WAIT_S)
         return peer
 
     @needs_root
@@ -266,9 +261,8 @@ class Slots(Jobs):
         until("the end of the daemon's parent", lambda: len(own_machine.daemons()) == 1)
         pid = own_machine.daemons()[0]
         os.kill(pid, signal.SIGSTOP)
-        with socket.socket(socket.AF_UNIX) as client:
-            client.connect(f"\0redmutexd-{os.getuid()}")
-            client.sendall(b"SLOTS build slots=3\n")
+        with Connection(f"\0redmutexd-{os.getuid()}") as client:
+            client.say("SLOTS build slots=3")
         os.kill(pid, signal.SIGCONT)
         until("the number", lambda: self.says("slots", "build") == "3\n")
 

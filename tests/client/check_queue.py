@@ -5,7 +5,6 @@
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -16,6 +15,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 from check_jobs import REDMUTEX, Jobs, needs_root
+from connection import Connection
 from own_machine import ALICE, MALLORY
 from world import WAIT_S, Daemon, until
 
@@ -268,19 +268,14 @@ class KeptPlaces(Queue):
     def keep(self, word: str, status: int = 1, **how: Any) -> str:
         return self.says("run", "-n", "--keep", "10m", "build", "--", "echo", word, status=status, **how)
 
-    def ask_with_group(self, uid: int, group: int, line: bytes) -> bytes:
+    def ask_with_group(self, uid: int, group: int, line: str) -> str:
         groups = os.getgroups()
         os.setgroups([group])
-        os.seteuid(uid)
         try:
-            peer = socket.socket(socket.AF_UNIX)
-            peer.connect(self.socket)
+            with Connection(self.socket, uid) as peer:
+                return peer.ask(line)
         finally:
-            os.seteuid(0)
             os.setgroups(groups)
-        with peer, peer.makefile("rb") as replies:
-            peer.sendall(line)
-            return replies.readline()
 
     @needs_root
     def test_places_count_towards_their_users_limits(self) -> None:
@@ -311,7 +306,7 @@ class KeptPlaces(Queue):
         daemon = self.service()
         self.hold()
         for uid, group in ((MALLORY, 4001), (ALICE, 4002)):
-            self.assertIn(b"already_locked", self.ask_with_group(uid, group, b"ACQUIRE build keep=600000\n"))
+            self.assertIn("already_locked", self.ask_with_group(uid, group, "ACQUIRE build keep=600000"))
         self.upgrade(daemon)
         self.reload(daemon, "allow_groups = 4002")
         self.assertEqual([place["uid"] for place in self.queue()], [ALICE])

@@ -14,7 +14,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -28,6 +27,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
+from connection import Connection
 from situations import (
     EVENTS, FLOCKS, HOLDERS, MAY_NOT_END, RELEASED, RUNS_OUT, STAYS_LOCKED, WORKS, Step, difference, exists, outcome,
 )
@@ -108,11 +108,9 @@ class Cell:
         os.environ["REDMUTEX_SOCKET"] = self.daemon.path
 
     def ask(self, request: str) -> str:
-        with socket.socket(socket.AF_UNIX) as peer:
-            peer.connect(self.daemon.path)
-            peer.sendall(request.encode() + b"\n")
-            with peer.makefile() as answers:
-                return answers.readline()
+        with Connection(self.daemon.path) as peer:
+            peer.say(request)
+            return peer.hear()
 
     def is_locked(self) -> bool:
         if self.holder not in FLOCKS.values():
@@ -198,7 +196,7 @@ class Cell:
 
     def disturb_daemon(self) -> None:
         if self.event_name == "break":
-            assert self.ask("BREAK m") == "OK\n"
+            assert self.ask("BREAK m") == "OK"
         elif self.event_name == "the store dies":
             self.redis.kill()
         elif self.event_name == "the daemon hangs":

@@ -16,6 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
+from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
 from user_case import CONTAINER, CRON, HOME, LOGIN, PRIVATE_NETWORK, PRIVATE_TMP, PYTHON, REDMUTEX, REDMUTEXD, UID, User
 from world import WAIT_S, until
@@ -328,11 +329,9 @@ class Commands(User):
     def test_the_service_cannot_be_stopped_by_a_client(self):
         path = self.write_conf("[redmutexd]\nsocket = /tmp/rmx/sock\n[mutex *]\nurl = local:\n", "/tmp/rmx")
         self.run_command(REDMUTEXD, "-c", path, "--background")
-        with socket.socket(socket.AF_UNIX) as peer, peer.makefile() as replies:
-            peer.connect("/tmp/rmx/sock")
-            peer.sendall(b"DAEMON stop\nHELLO\n")
-            self.assertRegex(replies.readline(), "^ERR unsupported ")
-            self.assertNotIn("config", replies.readline())
+        with Connection("/tmp/rmx/sock") as peer:
+            self.assertRegex(peer.ask("DAEMON stop"), "^ERR unsupported ")
+            self.assertNotIn("config", peer.ask("HELLO"))
 
     def test_they_point_to_systemctl_without_user(self):
         for command in ("start", "stop"):

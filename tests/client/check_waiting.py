@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+from connection import Connection  # noqa: E402
 from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
 
 SECTIONS = "[defaults]\nurl = local:\nkey = {name}\n[mutex m]\n[mutex n]\n[mutex two]\nslots = 2\n"
@@ -125,10 +126,8 @@ def a_nested_call_knows_the_slot(daemon: Daemon) -> None:
 
 
 def a_program_that_holds_the_lock_may_release_it_for_its_child(daemon: Daemon) -> None:
-    with socket.socket(socket.AF_UNIX) as holder:
-        holder.connect(daemon.path)
-        holder.sendall(b"ACQUIRE m\n")
-        assert holder.recv(1000).startswith(b"OK ")
+    with Connection(daemon.path) as holder:
+        holder.ok("ACQUIRE m")
         child = Job(daemon, "redmutex run --verbose m true")
         child.says(r"redmutex: waiting for m \(1 of 1, \w+\): held .*\n")
     child.end(0, "(?s).*executing true\n")

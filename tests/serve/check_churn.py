@@ -17,6 +17,7 @@ from typing import List
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
+from connection import Connection
 
 NAMES = ("a", "b", "slots", "elsewhere", "mine")
 REQUESTS = (
@@ -41,24 +42,17 @@ class Churn(unittest.TestCase):
         self.bystander = self.connect()
         self.token = self.ask("ACQUIRE mine wait=forever").split()[1]
 
-    def connect(self) -> socket.socket:
-        client = socket.socket(socket.AF_UNIX)
+    def connect(self) -> Connection:
+        client = Connection(self.daemon.path)
         self.addCleanup(client.close)
-        client.settimeout(world.WAIT_S)
-        client.connect(self.daemon.path)
         return client
 
     def ask(self, request: str) -> str:
         try:
-            self.bystander.sendall(f"{request}\n".encode())
-            with self.bystander.makefile() as replies:
-                lines = [replies.readline()]
-                while lines[-1].startswith("ITEM"):
-                    lines.append(replies.readline())
-        except OSError:
-            lines = [""]
-        self.assertTrue(lines[-1].startswith("OK"), lines[-1] or self.daemon.log_text()[-2000:])
-        return "".join(lines)
+            reply = self.bystander.ok(request)
+        except (OSError, AssertionError) as error:
+            self.fail(f"{error}\n{self.daemon.log_text()[-2000:]}")
+        return "\n".join([*self.bystander.items, reply])
 
     def n_upgrades(self) -> int:
         return int(self.ask("STATS").partition("redmutexd_upgrades_total ")[2].split()[0])
@@ -71,11 +65,11 @@ class Churn(unittest.TestCase):
     def test_a_waiter_with_an_open_info_disconnects_while_an_upgrade_waits_for_the_store(self) -> None:
         for n in range(5):
             waiter = self.connect()
-            waiter.sendall(b"@w ACQUIRE mine wait=forever\n")
+            waiter.say("@w ACQUIRE mine wait=forever")
             world.until("the waiter", lambda: "waiters=1" in self.ask("INFO mine"))
             self.redis.signal(signal.SIGSTOP)
-            waiter.sendall(b"@i INFO elsewhere\n@p PING\n")
-            waiter.recv(100)
+            waiter.say("@i INFO elsewhere\n@p PING")
+            waiter.hear()
             self.daemon.signal(signal.SIGUSR2)
             self.daemon.until_it_logs("upgrade: from ", n + 1)
             waiter.close()
@@ -89,20 +83,18 @@ class Churn(unittest.TestCase):
         clients = []
         for n in range(n_clients):
             clients.append(self.connect())
-            clients[-1].sendall(b"ACQUIRE local-%d\n" % n)
-            self.assertRegex(clients[-1].recv(200), b"^OK ")
+            clients[-1].ok(f"ACQUIRE local-{n}")
         self.daemon.signal(signal.SIGSTOP)
         for client in clients:
             client.close()
         requests = [f"@{n} ACQUIRE local-{n}\n" for n in (0, n_clients // 2, n_clients - 1)]
-        self.bystander.sendall("".join(["@s STATS\n", *requests, "PING\n"]).encode())
+        self.bystander.say("".join(["@s STATS\n", *requests, "PING"]))
         self.daemon.signal(signal.SIGCONT)
-        with self.bystander.makefile() as file:
-            replies = "".join(iter(file.readline, "OK\n"))
+        replies = "\n".join(iter(self.bystander.hear, "OK"))
         self.assertNotIn(" ERR ", replies)
         self.assertGreater(int(replies.partition("redmutexd_clients ")[2].split()[0]), 10)
 
-    def act(self, chance: random.Random, clients: List[socket.socket]) -> None:
+    def act(self, chance: random.Random, clients: List[Connection]) -> None:
         """One random action of a client, of the store or of the administrator."""
         draw = chance.random()
         if draw < 0.15 or not clients:
@@ -110,21 +102,21 @@ class Churn(unittest.TestCase):
         elif draw < 0.27:
             clients.pop(chance.randrange(len(clients))).close()
         elif draw < 0.29:
-            chance.choice(clients).shutdown(socket.SHUT_WR)
+            chance.choice(clients).socket.shutdown(socket.SHUT_WR)
         elif draw < 0.35:
             self.redis.signal(chance.choice((signal.SIGSTOP, signal.SIGCONT)))
         elif draw < 0.37:
             self.daemon.signal(signal.SIGHUP)
         else:
             request = chance.choice(REQUESTS).format(chance.choice(NAMES))
-            chance.choice(clients).sendall(f"@{chance.randrange(20)} {request}\n".encode())
+            chance.choice(clients).say(f"@{chance.randrange(20)} {request}")
 
     def test_random_clients_with_reloads_and_upgrades(self) -> None:
         first, _, last = os.environ.get("CHURN_SEEDS", "1-12").partition("-")
         for n, seed in enumerate(range(int(first), int(last or first) + 1)):
             print(f"seed {seed}", flush=True)
             chance = random.Random(seed)
-            clients: List[socket.socket] = []
+            clients: List[Connection] = []
             for step in range(400):
                 if step == 200:
                     self.daemon.signal(signal.SIGUSR2)

@@ -3,29 +3,25 @@
 """Groups that the system learns after the daemon has started, as from a company's directory."""
 
 import os
-import socket
 import subprocess
 import sys
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
+from connection import Connection
 
 UID, GID = 20001, 20002
 
 
 class Directory(unittest.TestCase):
-    def answer_for_member(self, path: str) -> bytes:
-        with socket.socket(socket.AF_UNIX) as peer:
-            os.setegid(GID)
-            os.seteuid(UID)
-            try:
-                peer.connect(path)
-            finally:
-                os.seteuid(0)
-                os.setegid(0)
-            peer.sendall(b"EXISTS staff\n")
-            return peer.recv(4096)
+    def answer_for_member(self, path: str) -> str:
+        os.setegid(GID)
+        try:
+            with Connection(path, UID) as peer:
+                return peer.ask("EXISTS staff")
+        finally:
+            os.setegid(0)
 
     def test_large_group_becomes_known_without_a_reload(self) -> None:
         sections = "[mutex staff]\nurl = local:\nallow_groups = late\n"
@@ -36,9 +32,9 @@ class Directory(unittest.TestCase):
                 daemon.before = ["unshare", "--mount", "sh", "-c",
                                  'mount --bind "$0" /etc/group && exec "$@"', groups]  # fmt: skip
                 daemon.start()
-                self.assertIn(b"ERR denied", self.answer_for_member(daemon.path))
+                self.assertIn("ERR denied", self.answer_for_member(daemon.path))
                 print(f"late:x:{GID}:" + ",".join(f"member{i}" for i in range(8000)), file=file)
-            world.until("the group", lambda: self.answer_for_member(daemon.path) == b"OK false\n")
+            world.until("the group", lambda: self.answer_for_member(daemon.path) == "OK false")
 
 
 if __name__ == "__main__":

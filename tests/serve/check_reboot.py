@@ -5,7 +5,6 @@
 import json
 import os
 import shutil
-import socket
 import subprocess
 import sys
 import unittest
@@ -13,6 +12,7 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
+from connection import Connection
 
 SOCKET = "/run/redmutexd/redmutexd.sock"
 BESIDE_SOCKET = f"{SOCKET}.held"
@@ -34,10 +34,8 @@ class Reboot(unittest.TestCase):
 
     def crash_with_a_lock(self) -> None:
         self.daemon.start()
-        with socket.socket(socket.AF_UNIX) as client:
-            client.connect(SOCKET)
-            client.sendall(b"ACQUIRE job wait=60000\n")
-            self.assertRegex(client.recv(4096), b"^OK")
+        with Connection(SOCKET) as client:
+            client.ok("ACQUIRE job wait=60000")
             self.daemon.kill()
         self.assertEqual(self.redis.ask("EXISTS", "job"), 1)
 

@@ -25,6 +25,12 @@ class Connection:
         finally:
             os.seteuid(own_uid)
 
+    def __enter__(self) -> "Connection":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
     def fileno(self) -> int:
         return self.socket.fileno()
 

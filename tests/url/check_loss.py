@@ -7,7 +7,6 @@ from __future__ import annotations
 import re
 import select
 import signal
-import socket
 import subprocess
 import time
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Any
 from unittest import mock
 
 from url_case import PORT, URL, UrlCase, environment, for_clients, key_of, main, world
+from connection import Connection
 import releases
 
 KEY = key_of("a")
@@ -27,24 +27,19 @@ GRACE_S = 2
 AT_ONCE_S = 6  # without a message, a lock is compared with the store after 7 to 10 s
 
 
-class Session:
+class Session(Connection):
     def __init__(self, daemon: Any) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.connect(daemon.path)
-        self.input = self.socket.makefile("rb", buffering=0)
-
-    def send(self, line: str) -> None:
-        self.socket.sendall(f"{line}\n".encode())
+        super().__init__(daemon.path)
 
     def expect(self, start: str, seconds: float = world.WAIT_S) -> str:
         self.socket.settimeout(seconds)
-        while (line := self.input.readline().decode()).startswith("EVENT CAUSE"):
+        while (line := self.hear()).startswith("EVENT CAUSE"):
             pass
         assert line.startswith(start), line
         return line
 
-    def ask(self, line: str, start: str = "OK") -> str:
-        self.send(line)
+    def ask(self, request: str, start: str = "OK") -> str:
+        self.say(request)
         return self.expect(start)
 
     def hold(self, options: str = "") -> str:
@@ -104,7 +99,7 @@ class LossCase(UrlCase):
     def assert_flush_is_heard_first(self, holder: Session, daemon: Any) -> None:
         waiter, start = Session(daemon), time.monotonic()
         self.redis.ask("FLUSHALL")
-        waiter.send("ACQUIRE a wait=forever")
+        waiter.say("ACQUIRE a wait=forever")
         holder.expect_loss()
         waiter.expect("OK")
         self.assertGreaterEqual(time.monotonic() - start, GRACE_S)
@@ -215,7 +210,7 @@ class Restart(LossCase):
         daemon, waiter = service(), Session(service())
         holder = self.listener(daemon)
         self.redis.ask("DEL", COUNTER)
-        waiter.send("ACQUIRE a wait=forever")
+        waiter.say("ACQUIRE a wait=forever")
         await_subscriber(self.redis, "free")
         daemon.signal(signal.SIGSTOP)
         start = time.monotonic()
@@ -350,7 +345,7 @@ class Cost(LossCase):
         token, log = holder.hold(), daemon.log_text()
 
         def was_refused() -> bool:
-            admin.send("INFO stats")
+            admin.say("INFO stats")
             return b"rejected_connections:0" not in self.redis.read(admin.socket.makefile("rb"))
 
         world.until("the refusal", was_refused)
