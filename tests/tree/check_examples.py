@@ -26,6 +26,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
+import world
 
 own_machine.enter()  # examples use `redmutex --user`
 
@@ -232,7 +233,7 @@ class Machine:
         self.log = open(os.path.join(tmp, "log"), "w", encoding="utf-8")
         self.process = subprocess.Popen([DAEMON, "-c", self.path], stderr=self.log)
         children.append(self.process)
-        await_("the daemon", answers)
+        await_("the daemon", lambda: world.accepts(SOCKET))
 
     def stop(self):
         if self.process:
@@ -240,15 +241,6 @@ class Machine:
             self.process.wait(WAIT_S)
             self.process = None
             self.log.close()
-
-
-def answers():
-    try:
-        with socket.socket(socket.AF_UNIX) as peer:
-            peer.connect(SOCKET)
-            return True
-    except OSError:
-        return False
 
 
 def executable(path, text):
