@@ -449,6 +449,7 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 		entry->position = 1;
 		break;
 	case STORE_MESSAGE_FORGOTTEN: /* only for listen.c */
+	case STORE_MESSAGE_BROKEN:
 		break;
 	case STORE_MESSAGE_FIRST:
 		entry->told_first_us = now_us;

@@ -3,6 +3,7 @@
 
 #include "core/job.h"
 
+#include "core/listen.h"
 #include "core/slot.h"
 
 void holder_set_command(const struct holder *session, pid_t pid)
@@ -38,6 +39,8 @@ enum lost_reason lock_expiry_reason(const struct lock *lock)
 
 const char *lock_loss_cause(const struct lock *lock, enum lost_reason reason)
 {
+	if (reason == LOST_REPLACED && listen_heard_break(lock->slot))
+		return "it was removed with 'redmutex break'";
 	if (reason == LOST_REPLACED)
 		return lock->slot->key_is_gone ? "its key has disappeared from the store"
 					       : "its key now belongs to another holder";

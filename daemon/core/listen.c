@@ -27,8 +27,11 @@ static void ready(struct store_watch *watch)
 
 static void heard(struct store_watch *watch, enum store_message message)
 {
-	container_of(watch, struct loss_listener, watch)->is_forgotten =
-		message == STORE_MESSAGE_FORGOTTEN;
+	struct loss_listener *listener = container_of(watch, struct loss_listener, watch);
+
+	listener->is_forgotten = message == STORE_MESSAGE_FORGOTTEN;
+	if (message == STORE_MESSAGE_BROKEN)
+		listener->broken_us = mutex_now_us(listener->mutex);
 	if (!CORE_MISTAKE(listen_message_ignored))
 		compare(watch);
 }
@@ -129,6 +132,13 @@ void listen_note_loss(struct slot *slot)
 	listener->session = mutex->n_locks == 1 ? TAILQ_FIRST(&slot->locks)->acquirer : NULL;
 	if (listener->session)
 		LIST_INSERT_HEAD(&mutex->table->losses, listener, entry);
+}
+
+bool listen_heard_break(const struct slot *slot)
+{
+	const struct loss_listener *listener = slot->mutex->listener;
+
+	return listener && listener->broken_us > slot->claim.confirmed_us;
 }
 
 void listen_forget_session(struct table *table, const struct holder *session)

@@ -20,6 +20,7 @@ struct loss_listener {
 	struct mutex *mutex;
 	struct store_watch watch;
 	bool is_forgotten;	/* the last message was STORE_MESSAGE_FORGOTTEN */
+	int64_t broken_us;	/* the time of the last STORE_MESSAGE_BROKEN; 0: none */
 	int64_t grace_until_us; /* after a loss, the holder may work until then; 0: no loss */
 	/* That holder's session, whose end shows that it has stopped; NULL: not known. */
 	const struct holder *session;
@@ -35,6 +36,8 @@ int64_t listen_start_due_us(const struct slot *slot);
 int64_t listen_grace_due_us(const struct mutex *mutex);
 /* Keeps listening for GRACE_US, since the store has lost the claim of this held slot. */
 void listen_note_loss(struct slot *slot);
+/* Was a BREAK heard since the store last confirmed the claim of this slot? */
+bool listen_heard_break(const struct slot *slot);
 /* Stops listening for the lost locks of a session that has ended. */
 void listen_forget_session(struct table *table, const struct holder *session);
 

@@ -481,6 +481,7 @@ static void take_message(struct mutex *mutex, enum store_message message)
 		mutex_try_again(mutex);
 		break;
 	case STORE_MESSAGE_FORGOTTEN: /* only for listen.c */
+	case STORE_MESSAGE_BROKEN:
 		break;
 	case STORE_MESSAGE_FIRST:
 		/* Look whether the previous host has taken its turn, and when its lease ends. */

@@ -450,6 +450,7 @@ enum store_message {
 	STORE_MESSAGE_FIRST, /* this daemon has become the first in the queue */
 	STORE_MESSAGE_GAP,   /* the mutex was released, and is left to programs outside the queue */
 	STORE_MESSAGE_FORGOTTEN, /* on a loss channel: an ACQUIRE found neither key nor counter */
+	STORE_MESSAGE_BROKEN,	 /* on a loss channel: a BREAK has removed the lock, or a slot */
 };
 
 /*
@@ -460,7 +461,7 @@ struct store_watch {
 	const struct store_key *key;
 	/*
 	 * Subscribe to the key's loss channel instead, where subscribers don't count as waiters.
-	 * Its messages are FORGOTTEN, and FREE after a BREAK or a foreign RELEASE. The daemon gets
+	 * Its messages are FORGOTTEN, BROKEN, and FREE after a foreign RELEASE. The daemon gets
 	 * its own messages, too.
 	 */
 	bool is_for_loss;

@@ -143,6 +143,13 @@ class Jobs(LogCase):
         self.assertIn("lock 'a' was lost", job.communicate()[1])
         self.assertEqual((job.returncode, self.results("a")), (76, ["replaced"]))
 
+    def test_break_through_another_daemon_is_named_as_the_cause(self) -> None:
+        job = self.start_job("a")
+        world.until("the listener", lambda: self.redis.ask("PUBSUB", "NUMSUB", f"{{{key_of('a')}}}:lost")[1])
+        self.command("break", "a", url=READER)
+        self.assertIn("(replaced): it was removed with 'redmutex break'", job.stderr.read())
+        self.assertRegex(self.command("log").stdout, r"lost \(replaced\) .*'redmutex break'")
+
     def test_loss_is_shown_with_its_reason_and_cause(self) -> None:
         job = self.start_job("a", url=f"{URL}?host_timeout_seconds=3")
         self.redis.ask("DEL", key_of("a"))

@@ -68,7 +68,8 @@ static void ear_message(struct store_watch *watch, enum store_message message)
 	/* A host that uses another member's queue waits outside the queue of this host. */
 	if (message == STORE_MESSAGE_ENTER && !is_advisor(ear))
 		message = STORE_MESSAGE_WANT;
-	if (message == STORE_MESSAGE_FREE || message == STORE_MESSAGE_GAP) {
+	if (message == STORE_MESSAGE_FREE || message == STORE_MESSAGE_GAP ||
+	    message == STORE_MESSAGE_BROKEN) {
 		const int64_t at_us = now_us(quorum);
 		unsigned n_heard = 0;
 

@@ -19,6 +19,6 @@ for i = 1, n do
   end
 end
 if not first then return refusal or {2} end
-redis.pcall('PUBLISH', loss_channel, 'free -')
+redis.pcall('PUBLISH', loss_channel, 'broken -')
 --include tell
 return {0, type(first) == 'string' and first or ''}
