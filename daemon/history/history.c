@@ -493,6 +493,10 @@ void history_correct(struct history *history, const struct history_record *recor
 	TAILQ_FOREACH_REVERSE (old, &history->entries, history_entries, entry)
 		if (old->added_id == record->lock_id)
 			break;
+	if (!old) {
+		history_add(history, record);
+		return;
+	}
 	entry = entry_parse((struct span){line, write_item(line, sizeof(line), record, old) - 1});
 	if (!entry)
 		return;

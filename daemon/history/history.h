@@ -109,7 +109,7 @@ void history_write_public(struct reply_writer *w, char *line, size_t size,
 void history_begin(struct history *history, const struct history_record *record);
 /* Adds the entry of a finished lock. Its earlier entry, if any, supplies a missing command. */
 void history_add(struct history *history, const struct history_record *record);
-/* Replaces the entry that history_add() has made of this record, and keeps its command. */
+/* Like history_add(), but replaces any entry that it has made of this lock, keeping its command. */
 void history_correct(struct history *history, const struct history_record *record);
 
 /* True if history_begin() was called for the lock, perhaps by an earlier process. */

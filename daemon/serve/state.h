@@ -89,12 +89,12 @@ struct session {
 	struct account *account;
 	struct owner *process; /* the client's own process, once it has been an owner; or NULL */
 	struct buffer in, out;
-	TAILQ_HEAD(, call) calls;    /* all calls that are not freed yet, answered or not */
-	TAILQ_HEAD(, call) listings; /* the calls for LISTs that have not ended */
-	struct call *barrier;	     /* unanswered request without a tag; later ones wait for it */
-	struct call *quit;	     /* the QUIT, after which no request is read; or NULL */
-	struct passed passed;	     /* descriptors that came with requests */
-	uint64_t line_at;	     /* offset of the current line in all input of the session */
+	TAILQ_HEAD(session_calls, call) calls; /* all that are not freed yet, answered or not */
+	TAILQ_HEAD(, call) listings;	       /* the calls for LISTs that have not ended */
+	struct call *barrier; /* unanswered request without a tag; later ones wait for it */
+	struct call *quit;    /* the QUIT, after which no request is read; or NULL */
+	struct passed passed; /* descriptors that came with requests */
+	uint64_t line_at;     /* offset of the current line in all input of the session */
 	struct event read_event, write_event;
 	/* Recent run time, when it last decayed, and the end of the time slice: see scheduler.h. */
 	int64_t used_us, used_from_us, slice_end_us;

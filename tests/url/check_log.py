@@ -319,6 +319,14 @@ class Service(LogCase):
         entries = json.loads(self.command("-s", self.daemon.path, "log", "--json").stdout)
         self.assertEqual([(entry["result"], entry["command"]) for entry in entries], [("replaced", "report")])
 
+    def test_loss_of_an_ordinary_lock_that_only_the_release_finds_is_in_both_histories(self) -> None:
+        client = Client(self.daemon.path)
+        token = client.send("ACQUIRE a note=brief")[0].split()[1]
+        self.redis.ask("DEL", key_of("a"))
+        self.assertRegex(client.send(f"RELEASE a {token}")[0], "^ERR unlock_fail")
+        self.until_results("a", "replaced")
+        self.assertEqual((self.log()[0]["note"], self.names()), ("brief", ["a"]))
+
     def test_user_sees_only_the_locks_that_are_allowed(self) -> None:
         self.require_root()
         subprocess.run(["chmod", "a+x", self.daemon.directory], check=True)

@@ -30,7 +30,8 @@ enum {
 /* The record of a lock whose RELEASE is open. Its other strings last as long as the call. */
 struct released_lock {
 	struct history_record record;
-	char note[PROTO_NOTE_MAX + 1];
+	bool is_shareable;
+	char note[];
 };
 
 void lock_log_configure(struct server *server, const char *state_file)
@@ -102,6 +103,9 @@ static struct history_record record_of(const struct server *server, const struct
 		.slot_mask = has_slots ? lock_slot_mask(lock) : 0,
 		.result = lock->owner->gone ? "owner_ended" : "released",
 		.status = HISTORY_NO_STATUS,
+		.ttl_ms = lock->lease.ttl_us / MS_US,
+		.is_job = lock->job,
+		.is_shared = lock->shared,
 		.note = lock->note,
 		.command = session ? session->job.command : NULL,
 		.dir = session ? session->job.dir : NULL,
@@ -128,56 +132,46 @@ static bool is_shared_from_grant(const struct lock *lock)
 	return (lock->job || lock->hold_until_us) && is_shareable(lock);
 }
 
-/* Adds what other hosts need to know to a record. */
-static void describe_for_hosts(struct server *server, const struct lock *lock,
-			       struct history_record *record)
+/* Adds the record to the shared history, with its holder. @session: the holder's; may be NULL */
+static void share(struct server *server, const struct mutex *mutex, struct session *session,
+		  struct history_record *record)
 {
-	struct account *account = account_find(&server->accounts, lock->credentials.uid);
-	struct session *session = session_of(lock);
+	struct account *account = account_find(&server->accounts, record->uid);
 
-	if (session && !lock->note &&
+	if (session && !record->note &&
 	    (*session->comm ||
 	     process_comm(session->peer.pid, session->comm, sizeof(session->comm))))
 		record->comm = session->comm;
 	record->host = server->report.host;
 	record->user = account ? account_name(account) : "";
-	record->ttl_ms = lock->lease.ttl_us / MS_US;
-	record->is_job = lock->job;
-	record->is_shared = lock->shared;
-}
-
-static void share(struct server *server, const struct lock *lock, struct history_record *record)
-{
-	struct session *session = session_of(lock);
-
-	describe_for_hosts(server, lock, record);
-	shared_log_add(server->report.shared_log, mutex_section(lock->mutex), record);
+	shared_log_add(server->report.shared_log, mutex_section(mutex), record);
 	if (session)
 		session->has_shared_lines = true;
 }
 
-/* Gives the record to the holder's RELEASE, which may yet find that the lock was lost. */
-static void await_release(const struct lock *lock, const struct history_record *record)
+/* Gives a record to the holder's RELEASE, which may yet find that the lock was lost. */
+static void await_release(const struct lock *lock)
 {
 	const struct session *session = session_of(lock);
-	struct call *call = session ? TAILQ_FIRST(&session->calls) : NULL;
+	/* The core ends a lock as soon as it gets the RELEASE, so that is the latest call. */
+	struct call *call = session ? TAILQ_LAST(&session->calls, session_calls) : NULL;
+	struct released_lock *released;
 
-	while (call &&
-	       (call->verb != VERB_RELEASE || strcmp(call->request.token, lock->token) != 0))
-		call = TAILQ_NEXT(call, entry);
-	if (!call || !call->mutex)
+	if (!call || call->verb != VERB_RELEASE || call->mutex != lock->mutex ||
+	    strcmp(call->request.token, lock->token) != 0)
 		return;
-	call->released = xcalloc(1, sizeof(*call->released));
-	call->released->record = *record;
-	call->released->record.command = call->released->record.dir = NULL;
-	call->released->record.note = call->released->note;
-	snprintf(call->released->note, sizeof(call->released->note), "%s",
-		 lock->note ? lock->note : "");
+	released = xcalloc(1, sizeof(*released) + (lock->note ? strlen(lock->note) + 1 : 0));
+	released->record = record_of(session->server, lock, NULL);
+	released->is_shareable = is_shareable(lock);
+	if (lock->note)
+		released->record.note = strcpy(released->note, lock->note);
+	if (job_session(lock) && session->job.has_status)
+		released->record.status = (int)session->job.status;
+	call->released = released;
 }
 
 void lock_log_release_failed(const struct call *call)
 {
-	const struct section *section = mutex_section(call->mutex);
 	struct history_record record = call->released->record;
 	struct server *server = call->session->server;
 
@@ -185,13 +179,10 @@ void lock_log_release_failed(const struct call *call)
 	record.cause = "its key was gone or taken at the release";
 	record.held_ms++; /* of two lines of one lock, readers take the one that ends later */
 	table_count_loss(server->table, LOST_REPLACED);
-	if (record.host && shared_log_covers(section)) {
-		shared_log_add(server->report.shared_log, section, &record);
-		call->session->has_shared_lines = true;
-	}
-	record.host = record.user = record.comm = NULL;
 	if (server->report.history)
 		history_correct(server->report.history, &record);
+	if (call->released->is_shareable && shared_log_covers(mutex_section(call->mutex)))
+		share(server, call->mutex, call->session, &record);
 }
 
 void lock_log_granted(struct session *session, const struct lock *lock)
@@ -200,7 +191,7 @@ void lock_log_granted(struct session *session, const struct lock *lock)
 		struct history_record record = record_of(session->server, lock, NULL);
 
 		record.result = "unknown";
-		share(session->server, lock, &record);
+		share(session->server, lock->mutex, session_of(lock), &record);
 	}
 	if (records_all(session) && session->server->report.history)
 		begin(session, lock);
@@ -247,9 +238,7 @@ static void note_end(struct server *server, const struct lock *lock, const struc
 	if (is_local)
 		history_add(server->report.history, &record);
 	if (is_shared)
-		share(server, lock, &record);
-	if (!lost && !mutex_store(lock->mutex)->in_process)
-		await_release(lock, &record);
+		share(server, lock->mutex, session_of(lock), &record);
 }
 
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost)
@@ -266,6 +255,8 @@ void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *
 		session_log_stop(session, lock, reason);
 	}
 	note_end(server, lock, session, lost);
+	if (!lost && !mutex_store(lock->mutex)->in_process)
+		await_release(lock);
 }
 
 int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock)
