@@ -164,6 +164,12 @@ static bool is_shared(struct redmutex *rm)
 	return poll(&end, 1, EXEC_MS) <= 0;
 }
 
+/* No child outlives pid 1. */
+static bool ends_with_process(struct redmutex *rm)
+{
+	return rm->pid == 1 || !is_shared(rm);
+}
+
 static bool has_other_threads(void)
 {
 	struct process self;
@@ -206,7 +212,7 @@ static void leave(struct redmutex *rm, int64_t until_us)
 	say_or_warn(rm, !is_shared(rm) && !has_other_threads(), until_us);
 }
 
-/* Calls @fn for the connections that end with this process. No child outlives pid 1. */
+/* Calls @fn for the connections that end with this process. */
 static void for_each_ending(void (*fn)(struct redmutex *, int64_t), int64_t until_us)
 {
 	struct redmutex *rm;
@@ -214,7 +220,7 @@ static void for_each_ending(void (*fn)(struct redmutex *, int64_t), int64_t unti
 	LIST_FOREACH (rm, &connections, goodbye.entry) {
 		if (rm->pid != getpid() || !lock_at_exit(&rm->mutex))
 			continue;
-		if (is_due(rm) && (rm->pid == 1 || !is_shared(rm)))
+		if (is_due(rm) && ends_with_process(rm))
 			fn(rm, until_us);
 		pthread_mutex_unlock(&rm->mutex);
 	}
@@ -280,7 +286,7 @@ void rm_goodbye_close(struct redmutex *rm)
 	if (rm_is_forked(rm))
 		return;
 	pthread_mutex_lock(&rm->mutex);
-	if (is_due(rm) && !is_shared(rm))
-		say_or_warn(rm, true, rm_time_after(PROTO_GOODBYE_MS));
+	if (is_due(rm) && ends_with_process(rm))
+		say_or_warn(rm, !is_shared(rm), rm_time_after(PROTO_GOODBYE_MS));
 	pthread_mutex_unlock(&rm->mutex);
 }

@@ -181,6 +181,12 @@ class C(GoodbyeCase):
         holder.exit()
         self.assertFalse(self.is_held("a"))
 
+    def test_close_as_pid_1_beside_a_forked_worker_cuts_the_lease(self) -> None:
+        holder = self.holder(before=CONTAINER)
+        holder.lock("a")
+        self.assertEqual([holder.ask("worker"), holder.ask("close")], ["ok", "ok"])
+        self.assertIn(self.left_ms("a"), range(1, GOODBYE_MS + 1))
+
     def test_child_that_takes_over_keeps_the_lock(self) -> None:
         holder = self.holder()
         holder.lock("a")

@@ -149,6 +149,9 @@ static int obey(struct holder *holder, const char *line)
 		if (fork() == 0)
 			exit(EXIT_SUCCESS);
 		wait(NULL);
+	} else if (strcmp(line, "worker\n") == 0) {
+		if (fork() == 0)
+			_exit(pause());
 	} else if (strcmp(line, "daemonize\n") == 0) {
 		if (fork() != 0)
 			exit(EXIT_SUCCESS);
