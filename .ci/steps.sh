@@ -74,10 +74,10 @@ other_pythons()
 			micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$spec"
 			touch "$prefix/installed"
 		fi
-		mkdir "$ci/$spec"
-		ln -s "$prefix/bin/python3" "$ci/$spec/python3"
-		"$ci/$spec/python3" --version
-		run_tests "${gcc_settings[@]}" PATH="$ci/$spec:$PATH" CHECK_TESTS="$tests"
+		mkdir "$ci/${prefix##*/}"
+		ln -s "$prefix/bin/python3" "$ci/${prefix##*/}/python3"
+		"$ci/${prefix##*/}/python3" --version
+		run_tests "${gcc_settings[@]}" PATH="$ci/${prefix##*/}:$PATH" CHECK_TESTS="$tests"
 	done
 }
 
