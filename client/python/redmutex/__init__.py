@@ -38,6 +38,7 @@ __all__ = [
 
 if "uwsgi" in _sys.modules:
     # It may fork while a thread imports one of these on demand, and its workers would hang in the same import.
+    import inspect as _inspect  # noqa: F401
     import logging as _logging  # noqa: F401
 
     from . import _info  # noqa: F401
