@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: MIT */
+/* What would stay in the store if the daemon ended together with its client. */
+#include "config.h"
+
+#include "core/leave.h"
+#include "core_world.h"
+#include "tests/support/suite.h"
+
+struct strays {
+	unsigned n;
+	int64_t until_us; /* of the last one */
+};
+
+static void count_stray(void *arg, const struct mutex *mutex, const char *value, int64_t until_us)
+{
+	struct strays *strays = arg;
+
+	ck_assert(mutex_doubts_value(mutex, value));
+	strays->n++;
+	strays->until_us = until_us;
+}
+
+static struct strays find_strays(void)
+{
+	struct strays strays = {0};
+
+	mutex_list_strays(world_mutex(), count_stray, &strays);
+	ck_assert_int_eq(mutex_has_strays(world_mutex()), strays.n > 0);
+	return strays;
+}
+
+/* Lets time pass until the core sends a RELEASE, and answers that the value is not there. */
+static void confirm_cleanup(bool settled)
+{
+	struct store_op *op;
+
+	for (int ms = 0; world_n_open() == 0 && ms < 10000; ms++)
+		world_pass_ms(1);
+	op = world_expect(STORE_RELEASE);
+	op->settled = settled;
+	world_answer(op, STORE_GONE);
+}
+
+START_TEST(a_lock_is_a_stray_from_its_end_until_the_store_confirms)
+	{
+		const int64_t end_us = world_now_us + 60 * SECOND_US;
+
+		world_hold_ttl(&ra, &a, 60000, false);
+		ck_assert_uint_eq(find_strays().n, 0);
+		ck_assert(!mutex_doubts_value(world_mutex(), ra.token));
+		ck_assert_int_eq(lock_stays_until_us(table_lock_of(table, &a.holder)), end_us);
+		world_pass_ms(1000);
+		lock_give_up(table_lock_of(table, &a.holder));
+		ck_assert_int_eq(find_strays().until_us, end_us);
+		world_reply(STORE_RELEASE, STORE_OK);
+		ck_assert_uint_eq(find_strays().n, 0);
+		ck_assert(!mutex_doubts_value(world_mutex(), ra.token));
+	}
+END_TEST
+
+START_TEST(a_handoff_may_leave_either_value)
+	{
+		world_hold(&ra, &a);
+		world_acquire(&rb, &b, 1000);
+		lock_give_up(table_lock_of(table, &a.holder));
+		ck_assert_uint_eq(find_strays().n, 2);
+		world_answer_ok(STORE_REPLACE, 8);
+		OUTCOME(rb, OUTCOME_OK);
+		ck_assert_uint_eq(find_strays().n, 0);
+	}
+END_TEST
+
+START_TEST(a_lost_acquire_is_a_stray_while_it_can_still_arrive)
+	{
+		world_acquire_ttl(&ra, &a, 0, 600000, false);
+		ck_assert_int_eq(find_strays().until_us, world_now_us + 600 * SECOND_US);
+		for (int ms = 0; !ra.done && ms < 10000; ms++) {
+			if (world_n_open() > 0)
+				world_reply(STORE_ACQUIRE, STORE_UNKNOWN);
+			world_pass_ms(1);
+		}
+		OUTCOME(ra, OUTCOME_UNAVAILABLE);
+		ck_assert_uint_eq(find_strays().n, 1);
+		ck_assert(!mutex_doubts_value(world_mutex(), "another value"));
+		confirm_cleanup(false);
+		ck_assert_uint_eq(find_strays().n, 1);
+		confirm_cleanup(true);
+		ck_assert_uint_eq(find_strays().n, 0);
+	}
+END_TEST
+
+START_TEST(a_later_request_gets_a_short_lease_that_covers_its_hold)
+	{
+		static const struct {
+			int64_t ttl_ms, hold_ms, cut_ms;
+		} rows[] = {{60000, 0, LEAVE_TTL_MS}, {60000, 30000, 30000}, {1000, 0, 1000}};
+		struct lock_request request = {
+			.options = {.ttl_ms = rows[_i].ttl_ms, .hold_ms = rows[_i].hold_ms},
+		};
+
+		request_cut_lease(world_mutex(), &request);
+		ck_assert_int_eq(request.options.ttl_ms, rows[_i].cut_ms);
+		ck_assert_int_eq(request.options.renew, rows[_i].cut_ms < rows[_i].ttl_ms);
+	}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("core/leave");
+	TCase *tc = tcase_create("leave");
+
+	tcase_add_checked_fixture(tc, world_begin, world_end);
+	tcase_add_test(tc, a_lock_is_a_stray_from_its_end_until_the_store_confirms);
+	tcase_add_test(tc, a_handoff_may_leave_either_value);
+	tcase_add_test(tc, a_lost_acquire_is_a_stray_while_it_can_still_arrive);
+	tcase_add_loop_test(tc, a_later_request_gets_a_short_lease_that_covers_its_hold, 0, 3);
+	suite_add_tcase(suite, tc);
+	return suite_run(suite);
+}
