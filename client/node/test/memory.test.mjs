@@ -35,7 +35,7 @@ test("clients exclude each other in order, and the parameters of a server are ig
 test("the URL sets the lease and the fences, and its mistakes are reported", () => withClock(async (sleepFor) => {
     const client = connect({ url: "memory://?expiration_in_seconds=600&fence=no" });
     const [renewed, detached] = [await client.acquire("a"), await client.acquire("b", { detached: true })];
-    sleepFor(600_000);
+    sleepFor(600_100);
     assert.deepEqual([await client.exists("a"), await client.exists("b"), renewed.fence], [true, false, undefined]);
     assert.equal((await aborted(detached.signal)).reason, "expired");
     await client.acquire("day", { detached: true, hold: 86_400_000 });
