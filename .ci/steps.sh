@@ -74,10 +74,11 @@ other_pythons()
 			micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$spec"
 			touch "$prefix/installed"
 		fi
-		mkdir "$ci/${prefix##*/}"
-		ln -s "$prefix/bin/python3" "$ci/${prefix##*/}/python3"
-		"$ci/${prefix##*/}/python3" --version
-		run_tests "${gcc_settings[@]}" PATH="$ci/${prefix##*/}:$PATH" CHECK_TESTS="$tests"
+		# Its other programs must not hide those of the system.
+		mkdir -p "$prefix/path"
+		ln -sf "$prefix/bin/python3" "$prefix/path/python3"
+		"$prefix/path/python3" --version
+		run_tests "${gcc_settings[@]}" PATH="$prefix/path:$PATH" CHECK_TESTS="$tests"
 	done
 }
 
