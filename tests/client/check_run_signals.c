@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/ptrace.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -174,6 +176,49 @@ START_TEST(a_signal_that_stops_run_stops_its_command_too)
 	}
 END_TEST
 
+/* Lets a traced process run until it enters or leaves kill(2). */
+static void run_until_kill(pid_t pid)
+{
+	char path[64];
+	long number = -1;
+
+	snprintf(path, sizeof(path), "/proc/%d/syscall", (int)pid);
+	while (number != SYS_kill) {
+		FILE *file;
+
+		ck_assert_int_eq(ptrace(PTRACE_SYSCALL, pid, NULL, NULL), 0);
+		ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+		file = fopen(path, "r");
+		ck_assert(file != NULL && fscanf(file, "%ld", &number) == 1);
+		fclose(file);
+	}
+}
+
+/* As with Ctrl-Z just after `fg`. In the second round, only `run` gets the SIGCONT. */
+START_TEST(a_late_sigcont_does_not_undo_the_next_stop)
+	{
+		const pid_t run = start_job("$R run m -- sh -c 'echo $$ > $D/pid; exec sleep 300'");
+		const pid_t command = await_pid("pid"), guard = guard_of(run);
+
+		if (ptrace(PTRACE_SEIZE, guard, NULL, NULL) < 0)
+			test_skip("ptrace is not allowed");
+		ck_assert_int_eq(ptrace(PTRACE_INTERRUPT, guard, NULL, NULL), 0);
+		ck_assert_int_eq(waitpid(guard, NULL, 0), guard);
+		kill(_i == 0 ? -run : run, SIGCONT);
+		run_until_kill(guard);
+		kill(-run, SIGTSTP);
+		await_stop(command, true);
+		run_until_kill(guard); /* the same call returns */
+		await_stop(command, false);
+		ck_assert_int_eq(ptrace(PTRACE_DETACH, guard, NULL, NULL), 0);
+
+		await_stop(run, true);
+		await_stop(command, true);
+		kill(-run, SIGKILL);
+		ck_assert_int_eq(status_of(run), 1000 + SIGKILL);
+	}
+END_TEST
+
 START_TEST(run_dies_of_what_ended_its_command_and_of_nothing_else)
 	{
 		static const int signals[] = {SIGINT, SIGQUIT, SIGTERM, SIGHUP};
@@ -257,6 +302,7 @@ int main(void)
 	tcase_add_test(run, a_stopped_guard_goes_on_at_once);
 	tcase_add_test(run, a_signal_to_the_whole_group_is_not_passed_on_a_second_time);
 	tcase_add_test(run, a_signal_that_stops_run_stops_its_command_too);
+	tcase_add_loop_test(run, a_late_sigcont_does_not_undo_the_next_stop, 0, 2);
 	tcase_add_test(run, run_dies_of_what_ended_its_command_and_of_nothing_else);
 	tcase_add_test(run, signals_ignored_at_the_start_are_not_forwarded);
 	tcase_add_loop_test(run, a_run_that_is_stopped_while_it_waits_does_not_hold_others_up, 0,

@@ -248,6 +248,23 @@ static void signal_children(struct guard *guard, int signo)
 		tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
 }
 
+/* Return: the process group that the command has made, as timeout(1) does; 0: none. */
+static pid_t own_group(const struct run *run)
+{
+	const pid_t group = getpgid(run->command);
+
+	return group > 0 && group != run->group ? group : 0;
+}
+
+static void signal_command(const struct run *run, int signo)
+{
+	kill(run->command, signo);
+	/* A late SIGCONT undoes a stop that the group has just got. Asking the witness makes it
+	 * forget that stop, which is then forwarded when the front relays it. */
+	if (signo == SIGCONT && own_group(run) == 0)
+		witness_saw(run, SIGTSTP);
+}
+
 /* Forwards a signal from the front to the command, unless its whole process group has got it. */
 static void forward_signal(struct guard *guard)
 {
@@ -271,14 +288,14 @@ static void forward_signal(struct guard *guard)
 	    redmutex_now_us() < guard->group_us + RUN_GROUP_MS * 1000)
 		return;
 	if (!witness_saw(run, signo)) {
-		kill(run->command, signo);
+		signal_command(run, signo);
 		return;
 	}
-	group = getpgid(run->command);
-	if (group > 0 && group != run->group) /* it made its own group, as timeout(1) does */
+	group = own_group(run);
+	if (group != 0)
 		kill(-group, signo);
 	else if (signo == SIGCONT) /* a relayed stop may have come after the group's SIGCONT */
-		kill(run->command, signo);
+		signal_command(run, signo);
 	guard->group_signo = signo;
 	guard->group_us = redmutex_now_us();
 }
