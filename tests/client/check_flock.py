@@ -17,7 +17,8 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import terminal  # noqa: E402
-from terminal import Terminal, until  # noqa: E402
+from terminal import Terminal  # noqa: E402
+from world import until  # noqa: E402
 
 if shutil.which("flock") is None:
     print("flock(1) is not installed")

@@ -11,7 +11,8 @@ import time
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import terminal  # noqa: E402
-from terminal import Terminal, redmutex, until  # noqa: E402
+from terminal import Terminal, redmutex  # noqa: E402
+from world import until  # noqa: E402
 
 PROMPT = r"READY> $"
 ESCAPE = "\033"

@@ -2,7 +2,6 @@
 """Certificates from openssl(1), and Redis servers that speak TLS with them."""
 
 import shutil
-import socket
 import subprocess
 import unittest
 from pathlib import Path
@@ -24,7 +23,7 @@ def make_certificate(directory: Path, name: str, *options: str, kind: str = "ec"
 
 
 def make_signed(ca: Path, name: str, kind: str = "ec") -> Path:
-    """Makes a certificate for 127.0.0.1, next to that of its authority."""
+    """Makes a certificate for 127.0.0.1, next to its authority's."""
     return make_certificate(ca.parent, name, "-CA", str(ca), "-addext", "subjectAltName=IP:127.0.0.1", kind=kind)
 
 
@@ -32,9 +31,7 @@ class TlsRedis(world.Redis):
     """A server with TLS on a free port of 127.0.0.1. It asks for no client certificate unless the arguments do."""
 
     def __init__(self, certificate: Path, *arguments: str) -> None:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
+        port = world.free_port()
         files = ["--tls-cert-file", str(certificate), "--tls-key-file", str(certificate)]
         super().__init__("--bind", "127.0.0.1", "--tls-port", str(port), *files, "--tls-auth-clients", "no", *arguments)
         self.address = f"127.0.0.1:{port}"

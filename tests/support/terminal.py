@@ -39,14 +39,6 @@ def clean_up():
 atexit.register(clean_up)
 
 
-def until(what, true):
-    end = time.monotonic() + WAIT_S
-    while not true():
-        if time.monotonic() > end:
-            raise AssertionError(f"{what} did not come in {WAIT_S} s")
-        time.sleep(0.02)
-
-
 def spawn_daemon():
     with open(os.path.join(directory, "log"), "a", encoding="utf-8") as log:
         return subprocess.Popen(["daemon/redmutexd", "-c", os.path.join(directory, "ini")], stderr=log).pid
@@ -70,7 +62,7 @@ def start_daemon(sections):
     os.environ["PATH"] = os.path.abspath("client") + ":" + os.environ["PATH"]
     os.environ["TERM"] = "xterm"
     os.environ.pop("NO_COLOR", None)
-    until("the daemon", lambda: redmutex("ping").returncode == 0)
+    world.until("the daemon", lambda: redmutex("ping").returncode == 0)
 
 
 def redmutex(*words):

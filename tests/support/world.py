@@ -82,6 +82,12 @@ def python_with(module):
     raise unittest.SkipTest(f"{module} is not installed")
 
 
+def free_port() -> int:
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return int(probe.getsockname()[1])
+
+
 def accepts(path):
     try:
         with socket.socket(socket.AF_UNIX) as peer:

@@ -72,14 +72,6 @@ atexit.register(clean_up)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
 
-def await_(what, true):
-    end = time.monotonic() + WAIT_S
-    while not true():
-        if time.monotonic() > end:
-            raise AssertionError(f"{what} did not come in {WAIT_S} s")
-        time.sleep(0.01)
-
-
 # ---------------------------------------------------------------------- examples in pages
 
 
@@ -168,7 +160,7 @@ def redis_server(host):
         command = ["redis-server", "--port", "0", "--unixsocket", path, "--save", "", "--dir", tmp]
         children.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
         ping = ["redis-cli", "-s", path, "ping"]
-        await_(path, lambda: subprocess.run(ping, capture_output=True, check=False).returncode == 0)
+        world.until(path, lambda: subprocess.run(ping, capture_output=True, check=False).returncode == 0, WAIT_S)
         servers[host] = path
     return servers[host]
 
@@ -233,7 +225,7 @@ class Machine:
         self.log = open(os.path.join(tmp, "log"), "w", encoding="utf-8")
         self.process = subprocess.Popen([DAEMON, "-c", self.path], stderr=self.log)
         children.append(self.process)
-        await_("the daemon", lambda: world.accepts(SOCKET))
+        world.until("the daemon", lambda: world.accepts(SOCKET), WAIT_S)
 
     def stop(self):
         if self.process:

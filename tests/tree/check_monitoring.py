@@ -13,7 +13,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import threading
@@ -25,7 +24,7 @@ sys.path.insert(0, os.path.join(os.environ.get("srcdir", "."), "tests/support"))
 sys.path.insert(0, os.path.join(os.environ.get("srcdir", "."), "client", "python"))
 
 import redmutex
-from world import SKIPPED, SRCDIR, Daemon, Process, Redis, spawn, until
+from world import SKIPPED, SRCDIR, Daemon, Process, Redis, free_port, spawn, until
 
 PROMETHEUS = os.environ.get("PROMETHEUS") or shutil.which("prometheus")
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
@@ -52,12 +51,6 @@ url = local:
 key = quorum
 url = {url} {others}
 """
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 class Prometheus(Process):
