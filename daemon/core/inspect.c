@@ -198,7 +198,7 @@ static bool has_only_data(const struct store_op *op, uint64_t taken)
 	return taken != 0;
 }
 
-/* Tells the requests what the key holds, if that is no lock. */
+/* Tells the requests what the key holds, if that is not a lock. */
 static void report_data(struct task *task)
 {
 	struct lock_request *request;

@@ -13,7 +13,7 @@ bool table_has_absent(const struct table *table);
 
 /* The reason for which the lock would be lost if its present lease ran out. */
 enum lost_reason lock_expiry_reason(const struct lock *lock);
-/* What the daemon knows beyond the reason, for people, while it reports a loss; NULL: nothing. */
+/* Details of a loss, for people, while the daemon reports it; NULL: none. */
 const char *lock_loss_cause(const struct lock *lock, enum lost_reason reason);
 /* Counts a lock that its holder has given up shortly before the loss. Callbacks may call this. */
 void table_count_loss(struct table *table, enum lost_reason reason);

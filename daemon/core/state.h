@@ -146,7 +146,7 @@ struct shared_lock {
 /* Why the store did not serve the mutex the last time. */
 struct failure {
 	bool any, lasting;
-	bool found_data; /* the store works, but the key is no lock; `any` is false */
+	bool found_data; /* the store works, but the key is not a lock; `any` is false */
 	char *text;	 /* error message; owned; NULL: no failure */
 };
 

@@ -76,7 +76,7 @@ enum store_verb {
 	/* Tells whether the key has any value. Answers: HELD (pttl_ms, look, receivers) | GONE */
 	STORE_LOOK,
 	/*
-	 * Deletes the lock, whoever holds it, and publishes that. A key that is no lock stays.
+	 * Deletes the lock, whoever holds it, and publishes that. A key that is not a lock stays.
 	 *
 	 * Answers: OK (broken) | GONE | HELD (STORE_KIND_OTHER)
 	 */

@@ -45,7 +45,7 @@ void shared_entries_deinit(struct shared_entries *entries);
 bool shared_entries_supersede(const struct shared_entries *entries,
 			      const struct shared_entry *entry);
 /*
- * True if the present holder of the entry's slot may be that of the entry, within its lease.
+ * True if the present holder of the entry's slot may be the entry's holder, within its lease.
  * @announced: the holder's description in the store; NULL: none
  */
 bool shared_entry_may_be_holder(const struct shared_entry *entry, const char *announced);

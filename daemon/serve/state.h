@@ -268,7 +268,7 @@ struct server_loop {
 	int64_t tick_from_us; /* when the first callback of this tick ran; 0: none has */
 };
 
-/* Whose sessions run next, for scheduler.c. */
+/* The order in which sessions run, for scheduler.c. */
 struct server_scheduler {
 	TAILQ_HEAD(, account) turns; /* the accounts with queued sessions, the next one first */
 	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */

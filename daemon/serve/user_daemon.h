@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_USER_DAEMON_H
 #define REDMUTEXD_SERVE_USER_DAEMON_H
-/* What only the user daemon does for clients: whom it admits, more of HELLO, and DAEMON. */
+/* The user daemon's additions: its access check, its part of HELLO, and DAEMON. */
 #include "proto/reply.h"
 #include "proto/request.h"
 #include "serve/state.h"

@@ -471,7 +471,7 @@ void expect_nothing_yet(struct daemon *daemon, struct client *client)
 	expect_silence(client, 0);
 }
 
-/* @left_ms: in: the remaining time at the last call; out: that of now */
+/* @left_ms: in: the remaining time at the last call; out: the remaining time now */
 static bool ttl_has_grown(struct client *client, const char *name, const char *lock,
 			  long long *left_ms)
 {

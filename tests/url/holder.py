@@ -63,7 +63,7 @@ async def serve(client: Any) -> None:
             elif verb == "fork":
                 if os.fork() == 0:
                     atexit._run_exitfuncs()
-                    os._exit(0)  # closing the event loop would break that of the parent
+                    os._exit(0)  # closing the event loop would break the parent's loop
                 os.wait()
             elif verb == "linger":
                 return lingers.set()

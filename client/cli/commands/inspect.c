@@ -104,7 +104,7 @@ static int read_list(redmutex_t *rm, const char *pattern, bool all_hosts, redmut
 			 : redmutex_list(rm, pattern, fn, arg);
 }
 
-/* What the daemon's sections say about the result of a LIST. */
+/* The settings of the daemon's sections that affect the result of a LIST. */
 struct list_scope {
 	bool is_pattern, is_any_name; /* the current section */
 	bool has_shared_pattern; /* other hosts may hold locks that this daemon does not know */

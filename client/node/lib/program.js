@@ -17,7 +17,7 @@ const LOADER_STATUS = 127;
  * @property {string} stderr
  */
 
-/** File tracers, such as that of Next.js, deploy the program only if they see this require() and these names. */
+/** File tracers, such as the one in Next.js, deploy the program only if they see this require() and these names. */
 function ownPath() {
     try {
         const { join } = require("node:path");

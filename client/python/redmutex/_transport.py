@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 READ_SIZE = 65536
 RETRY = 0.01  # seconds between two attempts to use a full socket
 
-#: What was read but not handled yet. As in the result of recvmsg(), each entry has the bytes and then ancillary data.
+#: Input that is not handled yet. As in the result of recvmsg(), each entry has the bytes and then ancillary data.
 Input = List[Tuple[Any, ...]]
 
 

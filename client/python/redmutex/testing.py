@@ -24,7 +24,7 @@ __all__ = ["Broker", "OtherHolder", "broker"]
 
 
 class OtherHolder:
-    """A lock that another host holds. It lasts until `release()`, the end of its `with` block, or that of the test."""
+    """A lock that another host holds. It lasts until `release()`, or until its `with` block or the test ends."""
 
     def __init__(self, store: _memory_broker.Broker, settings: UrlSettings, holder: _memory_broker.Holder) -> None:
         self._store, self._settings, self._holder = store, settings, holder

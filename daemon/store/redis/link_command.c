@@ -660,7 +660,7 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		link_follow_failover(link, op, error);
 		return;
 	}
-	/* Locks may work although the history does not, so that is no failure of the store. */
+	/* Locks may work although the history does not, so the store has not failed. */
 	if (op->verb == STORE_HISTORY && class != SERVER_ERROR_REPLICA &&
 	    class != SERVER_ERROR_LOGIN) {
 		link_answer_failure(link, op, STORE_REFUSED, class != SERVER_ERROR_BUSY, error);

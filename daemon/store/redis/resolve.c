@@ -258,7 +258,7 @@ void resolver_cancel(struct resolver *resolver)
 	resolver->lookup = NULL;
 }
 
-/* Return: false: the host is no numeric address. Otherwise done() was called. */
+/* Return: false: the host is not a numeric address. Otherwise done() was called. */
 static bool resolve_number(struct resolver *resolver, const char *host, int port)
 {
 	struct addresses *found = addresses_new(1);

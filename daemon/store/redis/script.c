@@ -82,7 +82,7 @@
 #include "store/slots.h"
 #include "util/alloc.h"
 
-/* No key has this name, so it is no auxiliary suffix, and other locks may have it. */
+/* No key has this name, so it is not an auxiliary suffix, and other locks may have it. */
 #define LOSS_SUFFIX ":lost"
 
 /* ------------------------------------------------------------------ words of a script */

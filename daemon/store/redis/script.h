@@ -57,7 +57,7 @@ enum script_id {
 };
 
 /*
- * The first member of the array that a script answers. SCRIPT_OTHER: the key is no lock. The next
+ * The first member of the array that a script answers. SCRIPT_OTHER: the key holds data. The next
  * members are what it holds, such as "list", and the key's remaining time in ms. SCRIPT_QUEUED: the
  * script has used the queue of hosts. The next member is the script's usual answer, followed by the
  * members of store_op.queued. SCRIPT_NOTED, which may be inside that: the usual answer of an

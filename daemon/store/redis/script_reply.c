@@ -154,7 +154,7 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 	return true;
 }
 
-/* Sets op->text: the key of this slot is no lock. @type: NULL: not known */
+/* Sets op->text: the key of this slot is not a lock. @type: NULL: not known */
 static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
 			    const char *type)
 {
