@@ -175,7 +175,7 @@ check-valgrind: all-am
 # For a build with --enable-sanitizers, which is several times slower. Random tests do a tenth of their
 # runs, and tests that cannot find further memory errors are left out. The quarantine is smaller than
 # the default, because every exit scans it for leaks. Tests that start no process run unforked, which
-# saves 0.1 s each. SANITIZED_ONLY in the environment is a pattern that selects among the others.
+# saves 0.1 s each. SANITIZED_ONLY in the environment is a pattern that selects tests by name.
 SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock -e tests/compat/ \
 	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python -e tests/node/
 UNFORKED_TESTS = \
@@ -188,9 +188,10 @@ UNFORKED_TESTS = \
 check-sanitized: all-am
 	@tests=`echo $(TESTS) | tr ' ' '\n' | grep -vE $(SANITIZED_NOT) | grep -E "$${SANITIZED_ONLY:-.}" | \
 		grep -vxF "$$(echo $(UNFORKED_TESTS) | tr ' ' '\n')" | tr '\n' ' '`; \
+	unforked=`echo $(UNFORKED_TESTS) | tr ' ' '\n' | grep -E "$${SANITIZED_ONLY:-.}" | tr '\n' ' '`; \
 	export SIM_SEEDS=1-200 SIM_NODES_SEEDS=1-30 CK_TIMEOUT_MULTIPLIER=4 \
 		ASAN_OPTIONS=quarantine_size_mb=16; status=0; \
-	CK_FORK=no $(MAKE) check TESTS="$(UNFORKED_TESTS)" || status=1; \
+	CK_FORK=no $(MAKE) check TESTS="$$unforked" || status=1; \
 	$(MAKE) check TESTS="$$tests" || status=1; \
 	exit $$status
 .PHONY: check-sanitized
