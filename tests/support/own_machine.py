@@ -34,6 +34,7 @@ while shift && [ "$1" != -- ]; do
 done
 umount -l /mnt/tmp
 [ ! -d /dev/shm ] || mount -t tmpfs -o mode=1777 none /dev/shm
+[ -d /run/user ] || mount -t tmpfs -o mode=755 none /run
 mkdir -p /run/user
 mount -t tmpfs -o mode=755 none /run/user
 cd "$PWD"
