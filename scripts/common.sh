@@ -75,6 +75,7 @@ check              pc  check
 g++                cmd g++
 binutils           cmd nm
 openssl            cmd openssl
+iproute2           cmd ip
 mandoc             cmd mandoc
 python3            cmd python3
 nodejs             cmd node
@@ -127,7 +128,6 @@ python3-pytest     py  pytest
 python3-yaml       py  yaml
 npm                cmd npm
 btrfs-progs        cmd mkfs.btrfs
-iproute2           cmd ip
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
 "
 packages_bench="$packages_quickstart

@@ -6,6 +6,7 @@ Without that, it would meet the daemon of whoever runs the test. All processes e
 """
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -21,7 +22,7 @@ ALICE, MALLORY = 1000, 1001
 # Arguments: the build directory, the directories that /tmp must not hide, --, the command.
 ENTER = """
 set -e
-ip link set lo up 2>/dev/null || true
+ip link set lo up
 mount -t tmpfs -o mode=755 none /mnt
 mkdir /mnt/build /mnt/tmp
 mount --rbind "$1" /mnt/build
@@ -48,6 +49,9 @@ def enter():
     if "OWN_MACHINE_UID" in os.environ:
         make_homes()
         return
+    if not shutil.which("ip"):
+        print("SKIP: iproute2 is not installed")
+        sys.exit(world.SKIPPED)
     unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     if os.getuid() != 0:
         unshare.append("--map-root-user")
