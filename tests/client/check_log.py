@@ -4,6 +4,7 @@
 
 import json
 import os
+import pwd
 import shutil
 import signal
 import subprocess
@@ -56,17 +57,19 @@ class Log(unittest.TestCase):
         return job
 
     def test_the_table_has_one_row_for_each_lock_newest_last(self) -> None:
+        uid = os.getuid()  # only root sees the commands of other users
+        user = pwd.getpwuid(uid).pw_name.ljust(len("USER"))
         self.start(
-            "build start=1700017201000 uid=0 waited=0 held=41000 result=released status=0"
+            f"build start=1700017201000 uid={uid} waited=0 held=41000 result=released status=0"
             f" command=make%20test dir={self.home}/src/app",
-            "build start=1700017242000 uid=0 waited=38000 held=123000 result=replaced command=make%1b[2J dir=/src",
-            "db start=1700017400000 uid=0 waited=1500 held=2000 result=owner_ended note=migration",
+            f"build start=1700017242000 uid={uid} waited=38000 held=123000 result=replaced command=make%1b[2J dir=/src",
+            f"db start=1700017400000 uid={uid} waited=1500 held=2000 result=owner_ended note=migration",
         )
         self.assertEqual(self.redmutex("log").splitlines(), [
-            "START            NAME   USER  WAITED  HELD  RESULT           COMMAND",
-            "Nov 15 03:00:01  build  root  0s      41s   exit 0           make test (~/src/app)",
-            "Nov 15 03:00:42  build  root  38s     2m3s  lost (replaced)  make<U+001B>[2J (/src)",
-            "Nov 15 03:03:20  db     root  1s      2s    ended            migration",
+            f"START            NAME   {'USER':{len(user)}}  WAITED  HELD  RESULT           COMMAND",
+            f"Nov 15 03:00:01  build  {user}  0s      41s   exit 0           make test (~/src/app)",
+            f"Nov 15 03:00:42  build  {user}  38s     2m3s  lost (replaced)  make<U+001B>[2J (/src)",
+            f"Nov 15 03:03:20  db     {user}  1s      2s    ended            migration",
         ])
 
     def test_run_records_command_directory_and_how_it_ended(self) -> None:
