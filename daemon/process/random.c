@@ -6,7 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
@@ -21,9 +22,10 @@ struct random {
 	size_t left;
 };
 
+/* Since glibc 2.41, getrandom() keeps its next bytes in memory, which a snapshot would copy. */
 static void read_kernel(void *buf, size_t size)
 {
-	if (getrandom(buf, size, 0) != (ssize_t)size) {
+	if (syscall(SYS_getrandom, buf, size, 0) != (long)size) {
 		log_error("getrandom: %s", strerror(errno));
 		abort();
 	}
