@@ -18,11 +18,12 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, end_all, end_daemons
+from user_case import UID
 from world import SRCDIR, WAIT_S, Daemon, until
 
 REDMUTEX = f"{PROGRAMS}/client/redmutex"
 HOME = f"{HOMES}/me"
-IS_ROOT = os.environ.get("OWN_MACHINE_UID") == "0"
+IS_ROOT = UID == 0
 needs_root = unittest.skipUnless(IS_ROOT, "only root can play other users")
 
 
@@ -261,7 +262,7 @@ class Slots(Jobs):
         until("the end of the daemon's parent", lambda: len(own_machine.daemons()) == 1)
         pid = own_machine.daemons()[0]
         os.kill(pid, signal.SIGSTOP)
-        with Connection(f"\0redmutexd-{os.getuid()}") as client:
+        with Connection(f"\0redmutexd-{UID}") as client:
             client.say("SLOTS build slots=3")
         os.kill(pid, signal.SIGCONT)
         until("the number", lambda: self.says("slots", "build") == "3\n")

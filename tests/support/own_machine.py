@@ -71,6 +71,8 @@ def make_homes():
             os.makedirs(f"{HOMES}/{name}")
             if os.environ["OWN_MACHINE_UID"] == "0":
                 os.chown(f"{HOMES}/{name}", int(uid), int(uid))
+        if os.environ["OWN_MACHINE_UID"] != "0":  # the user namespace shows the caller as uid 0
+            print(f"me:x:0:0::{HOMES}/me:/bin/sh", file=passwd)
     subprocess.run(["mount", "--bind", "/mnt/passwd", "/etc/passwd"], check=True)
 
 
