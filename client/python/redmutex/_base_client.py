@@ -50,7 +50,7 @@ class BaseClient(Generic[One, All]):
         """Pickle the client without its connections."""
         if self is getattr(sys.modules[type(self).__module__], "_shared", None):
             return "_shared"
-        times = {"timeout": self.timeout, "connect_timeout": self.connect_timeout, "reconnect": self.reconnect}
+        times = {name: getattr(self, name) for name in ("timeout", "connect_timeout", "reconnect")}
         if isinstance(self.socket, Url):
             return functools.partial(type(self), url=str(self.socket), **times), ()
         return functools.partial(type(self), self.socket, **times), ()
