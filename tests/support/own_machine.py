@@ -55,7 +55,7 @@ def enter():
     unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     if os.getuid() != 0:
         unshare.append("--map-root-user")
-    if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL).returncode != 0:
+    if subprocess.run([*unshare, "ip", "link", "set", "lo", "up"], stderr=subprocess.DEVNULL).returncode != 0:
         print("SKIP: namespaces are not allowed here")
         sys.exit(world.SKIPPED)
     os.environ["OWN_MACHINE_UID"] = str(os.getuid())
