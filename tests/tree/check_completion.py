@@ -22,7 +22,7 @@ CASES = (
     ("redmutex info o", {"orders:eu", "other"}),
     ("redmutex release back", {"backup"}),
     ("redmutex run -n ba", {"backup"}),
-    ("redmutex run --ren", {"--renew"}),
+    ("redmutex run --chil", {"--children"}),
     ("redmutex acquire --det", {"--detach"}),
     ("redmutex list --js", {"--json"}),
     ("redmutex run -s ba", {"backup"}),
