@@ -110,6 +110,7 @@ xz-utils           cmd xz
 codespell          cmd codespell
 gcovr              cmd gcovr
 spin               cmd spin
+tmux               cmd tmux
 zsh                cmd zsh
 fish               cmd fish
 prometheus         cmd prometheus
@@ -122,6 +123,7 @@ python3-redis      py  redis
 python3-django-redis py django_redis
 python3-gevent     py  gevent
 python3-eventlet   py  eventlet
+python3-uvloop     py  uvloop
 python3-freezegun  py  freezegun
 python3-prometheus-client py prometheus_client
 python3-pytest     py  pytest
