@@ -135,10 +135,6 @@ static void fill_clients_of_user(struct daemon *daemon)
 {
 	struct client *c, *d;
 
-	if (geteuid() != 0) {
-		suite_skip("max_clients_per_user", "needs root");
-		return;
-	}
 	c = client_connect_limited(daemon);
 	say(c, "PING");
 	expect(c, "OK");
@@ -590,9 +586,10 @@ static long long longest_wait_us(const struct limit *limit, const char *sections
 	before_kib = process_rss_kib(daemon->pid);
 	bystander_start(&other, daemon, mine);
 	limit->fill(daemon);
-	/* Closing the connections also takes time. A new one is accepted after that. */
+	/* Closing the connections also takes time. A new one is answered after that. Unless it is
+	 * root's, a limit may refuse it before it can send. */
 	late = client_connect(daemon);
-	say(late, "PING");
+	send(late->fd, "PING\n", strlen("PING\n"), MSG_NOSIGNAL);
 	hear(late);
 	client_close(late);
 	bystander_stop(&other);
@@ -610,6 +607,8 @@ START_TEST(filling_a_limit_costs_others_nothing)
 		char sections[300] = "[mutex other]\nkey = o\n[mutex fam-*]\nfence = no\n";
 		long long worst_us;
 
+		if (limit->fill == fill_clients_of_user)
+			test_skip_unless_root();
 		if (limit->redis) {
 			if (!redis_server_installed())
 				test_skip("redis-server is not installed");
