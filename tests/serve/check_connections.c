@@ -352,7 +352,8 @@ START_TEST(idle_connections_cost_little_memory_and_no_time)
 			fds[i] = one->fd;
 			free(one);
 		}
-		ck_assert_int_le(process_rss_kib(daemon->pid) - before, 2 * N);
+		if (IS_MEASURED)
+			ck_assert_int_le(process_rss_kib(daemon->pid) - before, 2 * N);
 		daemon_await_idle(daemon);
 		process_use(daemon->pid, &ticks, &switches);
 		usleep(500000);

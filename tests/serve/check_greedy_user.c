@@ -36,13 +36,6 @@ enum {
 	DESCRIPTORS_MAX = N_CLIENTS + 2 * 1024 + 50,
 };
 
-/* The sanitizer keeps freed memory, and is slow. */
-#ifdef __SANITIZE_ADDRESS__
-enum { IS_MEASURED = false };
-#else
-enum { IS_MEASURED = true };
-#endif
-
 static const char sections[] = "[mutex other]\nkey = o\n"
 			       "[mutex held]\nkey = h\n"
 			       "[mutex slots]\nkey = s\nslots = 64\n"

@@ -29,13 +29,6 @@ enum {
 	N_USING = 4, /* clients that hold MANY names each */
 };
 
-/* The sanitizer keeps freed memory, and is slow. */
-#ifdef __SANITIZE_ADDRESS__
-enum { IS_MEASURED = false };
-#else
-enum { IS_MEASURED = true };
-#endif
-
 static struct redis_server redis; /* for limits that need it */
 
 /* ------------------------------------------------------------------ reaching limits */

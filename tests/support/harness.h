@@ -99,6 +99,13 @@ pid_t sleeper_start(void);
 /* Kills the child with SIGKILL, and waits until it has ended. */
 void sleeper_kill(pid_t pid);
 
+/* Whether tests check time and memory. The sanitizer keeps freed memory, and is slow. */
+#ifdef __SANITIZE_ADDRESS__
+enum { IS_MEASURED = false };
+#else
+enum { IS_MEASURED = true };
+#endif
+
 /* The processor time that a process has used. */
 long long process_cpu_us(pid_t pid);
 /* The resident memory of a process; -1: there is no such process. */
