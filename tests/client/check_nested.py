@@ -155,7 +155,7 @@ class Situations(Base):
         self.need("make")
         self.write("step", "mkdir busy; sleep 0.05; rmdir busy && echo ok\n")
         self.write("Makefile", "all: 1 2 3 4\n1 2 3 4:\n\t@$(R) run a sh step\n")
-        self.check("$R run a -- make -j4 2>&1", "(ok\n){4}")
+        self.check("TMPDIR=$D $R run a -- make -j4 2>&1", "(ok\n){4}")
 
     def test_a_shared_pipeline_runs_inside_an_exclusive_lock(self) -> None:
         self.check("$R run a -c '$R run -s a seq 100000 | $R run -s a wc -l'", "100000\n")
