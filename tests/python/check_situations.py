@@ -463,8 +463,11 @@ async def main():
         assert lock.held and await redmutex.aio.exists("a")
         assert not await redmutex.aio.lock("a").acquire(timeout=0.01)
     await redmutex.aio.lock("a").acquire()
-uvloop.install()
-asyncio.run(main())
+if hasattr(uvloop, "run"):  # since 0.18
+    uvloop.run(main())
+else:
+    uvloop.install()
+    asyncio.run(main())
 """
         python = world.python_with("uvloop")
         env = dict(os.environ, PYTHONPATH=PACKAGE)
