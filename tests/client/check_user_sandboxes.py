@@ -133,9 +133,9 @@ class Sandboxes(User):
 
 
 class Homes(User):
-    def mount_home(self, *arguments):
-        if subprocess.run(["mount", *arguments, HOME], capture_output=True).returncode != 0:
-            self.skipTest(f"cannot mount {arguments}")
+    def mount_home(self, kind, *arguments):
+        if subprocess.run(["mount", "-t", kind, *arguments, HOME], capture_output=True).returncode != 0:
+            self.skipTest(f"cannot mount {kind}")
         self.addCleanup(subprocess.run, ["umount", "--lazy", HOME], check=True)
         self.addCleanup(end_all)
 
@@ -168,12 +168,12 @@ class Homes(User):
         self.assert_busy("second")
 
     def test_home_that_was_always_full(self):
-        self.mount_home("-t", "tmpfs", "-o", "size=1m,mode=755", "none")
+        self.mount_home("tmpfs", "-o", "size=1m,mode=755", "none")
         self.fill_home()
         self.assert_one_warning("is full")
 
     def test_home_fills_up(self):
-        self.mount_home("-t", "tmpfs", "-o", "size=2m,mode=755", "none")
+        self.mount_home("tmpfs", "-o", "size=2m,mode=755", "none")
         self.assert_locks_follow_the_state_file()
 
     def test_home_on_btrfs_fills_up(self):
@@ -183,11 +183,11 @@ class Homes(User):
         with open("/tmp/rmx/image", "wb") as image:
             image.truncate(120 << 20)
         subprocess.run(["mkfs.btrfs", "-q", "/tmp/rmx/image"], check=True, capture_output=True)
-        self.mount_home("-o", "loop", "/tmp/rmx/image")
+        self.mount_home("btrfs", "-o", "loop", "/tmp/rmx/image")
         self.assert_locks_follow_the_state_file()
 
     def test_job_survives_restarts_in_a_home_without_free_inodes(self):
-        self.mount_home("-t", "tmpfs", "-o", "nr_inodes=32,mode=755", "none")
+        self.mount_home("tmpfs", "-o", "nr_inodes=32,mode=755", "none")
         job = self.hold("gpu")
         for restart in range(5):
             with contextlib.suppress(OSError):
@@ -203,7 +203,7 @@ class Homes(User):
         return "redmutexd_clients 2\n" in self.user("stats")[0] and self.is_held(name, (), {})
 
     def test_job_keeps_its_lock_when_the_state_file_moves(self):
-        self.mount_home("-t", "tmpfs", "-o", "size=2m,mode=755", "none")
+        self.mount_home("tmpfs", "-o", "size=2m,mode=755", "none")
         job = self.hold("gpu")
         self.fill_home()
         end_daemons()
@@ -217,7 +217,7 @@ class Homes(User):
         self.assertIn(f"State file: {HOME}/", self.user("status")[0])
 
     def test_history_follows_the_state_file(self):
-        self.mount_home("-t", "tmpfs", "-o", "size=2m,mode=755", "none")
+        self.mount_home("tmpfs", "-o", "size=2m,mode=755", "none")
         self.user("run", "before", "--", "true")
         self.user("stop")
         self.fill_home()
