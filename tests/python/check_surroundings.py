@@ -142,6 +142,7 @@ with redmutex.Client() as other:
     if os.fork() == 0:
         for lock in locks:
             other.break_(lock.name)
+        other.exists("a")  # the daemon may answer a BREAK before it writes to the holder
         os._exit(0)
     os.wait()
     assert not locks[0].held
