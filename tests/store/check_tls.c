@@ -417,9 +417,12 @@ END_TEST
 START_TEST(a_server_without_tls_is_not_spoken_to)
 	{
 		struct redis_server plain;
+		char url[64];
 
 		redis_server_start(&plain, true, NULL);
-		open_at("127.0.0.1", plain.port);
+		snprintf(url, sizeof(url), "rediss://127.0.0.1:%d", plain.port);
+		/* Redis does not answer the handshake. */
+		bench_open(&bench, url, tune_with_a_second);
 		ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_REFUSED);
 		ck_assert_str_eq(redis_server_ask(&plain, "GET k"), "(nil)");
 		redis_server_stop(&plain);
