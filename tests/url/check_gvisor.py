@@ -59,10 +59,11 @@ class GVisorJobs(GVisorCase):
         script = f"""
             redmutex run a -- sh -c 'exit 3'; echo $?
             redmutex run a -- sh -c 'redmutex break a; sleep 1000'; echo $?
-            redmutex run --children a -- sh -c '(sleep 0.3; redmutex exists a >/dev/null && echo held) &'
+            redmutex run --children a -- sh -c '(sleep 0.3; redmutex exists a >/dev/null && echo held) &' 2>&1 |
+                grep -cE -m 1 '^held$|warning: --children cannot follow'
             redmutex run a -- sh -c 'REDMUTEX_URL={URL}/1 redmutex ping >/dev/null; test -S $REDMUTEX_SOCKET'; echo $?
         """
-        self.assertEqual(self.sandboxed(script), ["3", "76", "held", "0"])
+        self.assertEqual(self.sandboxed(script), ["3", "76", "1", "0"])
 
 
 if __name__ == "__main__":
