@@ -467,6 +467,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	server->env = *env;
 	server->base = base;
 	server->conf = conf;
+	server->loop.can_peek = sessions_can_peek();
 	accounts_init(&server->accounts, &server->conf, env->clock);
 	survivors_init(&server->holders.survivors, env->journal ? env->journal->path : NULL,
 		       env->journal ? env->journal->here.pid_namespace : 0);

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "core/table.h"
 #include "proto/line.h"
@@ -150,6 +151,21 @@ static bool session_buffered_lines(struct session *session)
 	return hungry;
 }
 
+bool sessions_can_peek(void)
+{
+	char bytes[2];
+	bool shows_both;
+	int fds[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
+		return false;
+	shows_both = send(fds[0], "a", 1, 0) == 1 && send(fds[0], "b", 1, 0) == 1 &&
+		     recv(fds[1], bytes, sizeof(bytes), MSG_PEEK) == 2;
+	close(fds[0]);
+	close(fds[1]);
+	return shows_both;
+}
+
 /*
  * Receives into server->input.
  *
@@ -167,7 +183,8 @@ static bool session_buffered_lines(struct session *session)
 static ssize_t session_peek(struct session *session, bool *had_any)
 {
 	struct server *server = session->server;
-	const int how = server->loop.crowded || server->loop.n_asking > 0 ? MSG_PEEK : 0;
+	const bool wants_peek = server->loop.crowded || server->loop.n_asking > 0;
+	const int how = wants_peek && server->loop.can_peek ? MSG_PEEK : 0;
 	ssize_t n;
 
 	do

@@ -262,6 +262,7 @@ struct server_loop {
 	uint64_t n_entries;   /* the number of callbacks that the loop has called */
 	unsigned n_heard;     /* the number of sessions that had input in this tick */
 	bool crowded;	      /* n_heard reached SERVER_CROWD in the last tick with input */
+	bool can_peek;	      /* see sessions_can_peek() */
 	unsigned n_asking;    /* ticks left in which requests are expected to need a store */
 	uint64_t n_written;   /* the number of commands to all stores, as of the last tick */
 	int64_t timed_us;     /* when the table ran timers in this tick; 0: not yet */

@@ -42,6 +42,7 @@ class GVisorCase(UrlCase):
             text=True, timeout=3 * world.WAIT_S,
         )  # fmt: skip
         self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertNotIn("no reply from the daemon", done.stderr)
         return done.stdout.splitlines()
 
 
