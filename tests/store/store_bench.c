@@ -14,7 +14,8 @@
 
 #include "util/alloc.h"
 
-enum { AWAIT_MS = 20000 };
+/* The timeouts are long, since a busy machine is slow. A test may wait for one to run out. */
+enum { STORE_TIMEOUT_MS = 20000, AWAIT_MS = STORE_TIMEOUT_MS + 10000 };
 
 static int64_t bench_now_us(struct clock *clock)
 {
@@ -80,9 +81,8 @@ static struct store *open_one(struct bench *bench, const char *url,
 	struct store_settings settings = {
 		.url = xstrdup(url),
 		.pool_size = 1,
-		/* Long timeouts, since a busy machine is slow. */
-		.connect_timeout_ms = 20000,
-		.command_timeout_ms = 20000,
+		.connect_timeout_ms = STORE_TIMEOUT_MS,
+		.command_timeout_ms = STORE_TIMEOUT_MS,
 	};
 	char why[256];
 
