@@ -18,11 +18,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, end_all, end_daemons
-from user_case import UID
+from user_case import HOME, UID
 from world import SRCDIR, WAIT_S, Daemon, until
 
 REDMUTEX = f"{PROGRAMS}/client/redmutex"
-HOME = f"{HOMES}/me"
 IS_ROOT = UID == 0
 needs_root = unittest.skipUnless(IS_ROOT, "only root can play other users")
 
