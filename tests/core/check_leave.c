@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What would stay in the store if the daemon ended together with its client. */
+/* Tests which values stay in the store if the daemon ends together with its client. */
 #include "config.h"
 
 #include "core/leave.h"
