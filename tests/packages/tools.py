@@ -40,7 +40,8 @@ def install(name: str, *command: str) -> Path:
 
 
 def from_conda(name: str, *arguments: str) -> Path:
-    return install(name, "micromamba", "create", "--quiet", "--yes", "--channel", "conda-forge", *arguments)
+    only_conda_forge = ("--override-channels", "--channel", "conda-forge")
+    return install(name, "micromamba", "create", "--quiet", "--yes", *only_conda_forge, *arguments)
 
 
 def from_npm(name: str, *packages: str) -> Path:
