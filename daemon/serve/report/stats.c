@@ -63,6 +63,7 @@ enum { WORD_MAX = 400, LABEL_SIZE = 2 * WORD_MAX + 48 };
 struct walk {
 	struct server *server;
 	const struct stats_reader *reader;
+	int64_t now_us;		/* for all ages, so that they can be compared */
 	const char *name;	/* of the current metric */
 	char label[LABEL_SIZE]; /* the label for the next numbers, as key="value"; or "" */
 	size_t n;		/* how many numbers the reader has got */
@@ -205,8 +206,7 @@ static void section_ages(struct walk *walk, const char *name, bool of_waiters, c
 		const struct section_access *mine = section->access;
 		const int64_t since_us =
 			of_waiters ? mine->gauges.waiting_since_us : mine->gauges.held_since_us;
-		const int64_t us =
-			since_us == CLOCK_NEVER ? 0 : server_now_us(walk->server) - since_us;
+		const int64_t us = since_us == CLOCK_NEVER ? 0 : walk->now_us - since_us;
 
 		emit_labelled(walk, "mutex", section->name, SECONDS(us));
 	}
@@ -362,14 +362,14 @@ static void walk_stores(struct walk *walk)
 
 size_t stats_walk(struct server *server, const struct stats_reader *reader)
 {
-	struct walk walk = {.server = server, .reader = reader};
+	struct walk walk = {.server = server, .reader = reader, .now_us = server_now_us(server)};
 
 	gauges_update(server);
 	begin(&walk, "gauge", "redmutexd_build_info",
 	      "Version of the daemon, as a label; the value is always 1.");
 	emit_labelled(&walk, "version", PACKAGE_VERSION, 1);
 	gauge(&walk, "redmutexd_uptime_seconds",
-	      SECONDS(server_now_us(server) - server->report.stats.started_us),
+	      SECONDS(walk.now_us - server->report.stats.started_us),
 	      "Time since the daemon started.");
 	walk_clients(&walk);
 	walk_gauges(&walk);
