@@ -321,7 +321,7 @@ distcheck()
 	} | sort | tr '\n' ' ')
 	# As in scripts/test: what is ignored here would be in the tests too.
 	env --default-signal=HUP,INT,QUIT,PIPE,TERM \
-		make -C "$ci/gcc" -s -j$((2 * $(jobs_here))) distcheck TESTS="$tests" \
+		make -C "$ci/gcc" -s -j$((2 * $(jobs_here))) distcheck TESTS="$tests" VERBOSE=yes \
 		DISTCHECK_CONFIGURE_FLAGS="--enable-werror --without-systemd CFLAGS=-O0"
 	! not_in_tarball "$ci/gcc"/redmutexd-*.tar.xz | grep .
 }
