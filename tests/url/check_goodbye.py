@@ -10,8 +10,9 @@ import subprocess
 import time
 from typing import Iterator
 
-from mocks import Proxy
 from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, main, world
+
+from mocks import Proxy  # url_case has added its directory to the path
 
 CLIENTS = ["command", "c", "python", "aio", "node"]
 LIBRARIES = [client for client in CLIENTS if client != "command"]

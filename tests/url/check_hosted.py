@@ -6,8 +6,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from mocks import NameServer, Proxy, configure_resolver
 from url_case import PORT, URL, WAIT_MS, UrlCase, key_of, main, world
+
+from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
 
 PATIENT = f"command_timeout_ms={WAIT_MS // 4}"
 NODE = ("--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1", "--repl-diskless-sync-delay", "0")

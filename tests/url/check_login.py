@@ -8,8 +8,9 @@ import os
 import shutil
 import subprocess
 
-from mocks import NameServer, Proxy, configure_resolver
 from url_case import HOLDERS, PORT, TOOLS, WAIT_MS, Holder, UrlCase, daemons, main, world
+
+from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
 
 CLIENTS = [client for client in HOLDERS if client != "node" or shutil.which("node")]
 LOADING = "LOADING Redis is loading the dataset in memory"

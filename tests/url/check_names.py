@@ -5,8 +5,9 @@
 import os
 import socket
 
-from mocks import NameServer, configure_resolver
 from url_case import PORT, UrlCase, main, world
+
+from mocks import NameServer, configure_resolver  # url_case has added its directory to the path
 
 HERE = ["127.0.0.1"]
 LONG_NAME = ".".join(["x" * 60] * 4)

@@ -12,7 +12,7 @@ import threading
 from pathlib import Path
 from typing import Callable, Optional
 
-from url_case import world
+import world
 
 TYPE_A, TYPE_AAAA, NO_SUCH_NAME = 1, 28, 3
 
