@@ -15,6 +15,7 @@ TESTS = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(TESTS / "support"))
 import world
 from certificates import TlsRedis, make_certificate, make_signed
+from mocks import NameServer
 from world import WAIT_S, until
 
 STRANGER = 7007  # not in /etc/passwd, like a user of LDAP
@@ -93,6 +94,9 @@ class Single(unittest.TestCase):
             self.assertEqual(daemon.wait(WAIT_S), 0)
 
     def test_unknown_host_is_named_with_the_cause(self) -> None:
+        name_server = NameServer({})
+        self.addCleanup(name_server.end)
+        self.write("etc/resolv.conf", f"{name_server.line}\n")
         self.write("etc/redmutexd.ini", "[mutex a]\nurl = redis://printer.local\n")
         self.start_daemon()
         until("the cause", lambda: "no NSS plugins" in self.ask("acquire", "-n", "--detach", "a")[1])
