@@ -176,6 +176,14 @@ START_TEST(a_signal_that_stops_run_stops_its_command_too)
 	}
 END_TEST
 
+static void trace_and_pause(pid_t pid)
+{
+	if (ptrace(PTRACE_SEIZE, pid, NULL, NULL) < 0)
+		test_skip("ptrace is not allowed");
+	ck_assert_int_eq(ptrace(PTRACE_INTERRUPT, pid, NULL, NULL), 0);
+	ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+}
+
 /* Lets a traced process run until it enters or leaves kill(2). */
 static void run_until_kill(pid_t pid)
 {
@@ -200,10 +208,7 @@ START_TEST(a_late_sigcont_does_not_undo_the_next_stop)
 		const pid_t run = start_job("$R run m -- sh -c 'echo $$ > $D/pid; exec sleep 300'");
 		const pid_t command = await_pid("pid"), guard = guard_of(run);
 
-		if (ptrace(PTRACE_SEIZE, guard, NULL, NULL) < 0)
-			test_skip("ptrace is not allowed");
-		ck_assert_int_eq(ptrace(PTRACE_INTERRUPT, guard, NULL, NULL), 0);
-		ck_assert_int_eq(waitpid(guard, NULL, 0), guard);
+		trace_and_pause(guard);
 		kill(_i == 0 ? -run : run, SIGCONT);
 		run_until_kill(guard);
 		kill(-run, SIGTSTP);
@@ -214,6 +219,38 @@ START_TEST(a_late_sigcont_does_not_undo_the_next_stop)
 
 		await_stop(run, true);
 		await_stop(command, true);
+		kill(-run, SIGKILL);
+		ck_assert_int_eq(status_of(run), 1000 + SIGKILL);
+	}
+END_TEST
+
+/* Waits until the guard has a witness in the job's process group. */
+static void await_witness(pid_t guard, pid_t group)
+{
+	char command[96];
+
+	snprintf(command, sizeof(command), "pgrep -P %d -g %d >/dev/null", (int)guard, (int)group);
+	AWAIT(HARNESS_WAIT_MS, sh(command) == 0, nap_ms(10), "the guard has no witness");
+}
+
+/* Both signals come before the guard has forwarded the first. */
+START_TEST(fg_just_after_ctrl_z_continues_the_group_of_the_command)
+	{
+		const pid_t run = start_job(
+			"$R run m -- timeout 300 sh -c 'echo $$ > $D/pid; exec sleep 300'");
+		const pid_t worker = await_pid("pid"), guard = guard_of(run);
+
+		await_witness(guard, run);
+		trace_and_pause(guard);
+		kill(-run, SIGTSTP);
+		await_stop(run, true);
+		kill(-run, SIGCONT);
+		run_until_kill(guard);
+		run_until_kill(guard); /* the same call returns */
+		await_stop(worker, true);
+		ck_assert_int_eq(ptrace(PTRACE_DETACH, guard, NULL, NULL), 0);
+
+		await_stop(worker, false);
 		kill(-run, SIGKILL);
 		ck_assert_int_eq(status_of(run), 1000 + SIGKILL);
 	}
@@ -303,6 +340,7 @@ int main(void)
 	tcase_add_test(run, a_signal_to_the_whole_group_is_not_passed_on_a_second_time);
 	tcase_add_test(run, a_signal_that_stops_run_stops_its_command_too);
 	tcase_add_loop_test(run, a_late_sigcont_does_not_undo_the_next_stop, 0, 2);
+	tcase_add_test(run, fg_just_after_ctrl_z_continues_the_group_of_the_command);
 	tcase_add_test(run, run_dies_of_what_ended_its_command_and_of_nothing_else);
 	tcase_add_test(run, signals_ignored_at_the_start_are_not_forwarded);
 	tcase_add_loop_test(run, a_run_that_is_stopped_while_it_waits_does_not_hold_others_up, 0,

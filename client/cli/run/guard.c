@@ -258,10 +258,14 @@ static pid_t own_group(const struct run *run)
 
 static void signal_command(const struct run *run, int signo)
 {
-	kill(run->command, signo);
+	const pid_t group = own_group(run);
+
+	/* If a stop and SIGCONT come together, the witness reports only the stop. That has gone to
+	 * the command's whole group, so SIGCONT has to go there, too. */
+	kill(signo == SIGCONT && group != 0 ? -group : run->command, signo);
 	/* A late SIGCONT undoes a stop that the group has just got. Asking the witness makes it
 	 * forget that stop, which is then forwarded when the front relays it. */
-	if (signo == SIGCONT && own_group(run) == 0)
+	if (signo == SIGCONT && group == 0)
 		witness_saw(run, SIGTSTP);
 }
 
