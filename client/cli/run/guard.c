@@ -296,10 +296,10 @@ static void forward_signal(struct guard *guard)
 		return;
 	}
 	group = own_group(run);
-	if (group != 0)
-		kill(-group, signo);
-	else if (signo == SIGCONT) /* a relayed stop may have come after the group's SIGCONT */
+	if (signo == SIGCONT) /* a relayed stop may have come after the group's SIGCONT */
 		signal_command(run, signo);
+	else if (group != 0)
+		kill(-group, signo);
 	guard->group_signo = signo;
 	guard->group_us = redmutex_now_us();
 }
