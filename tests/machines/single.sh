@@ -175,10 +175,9 @@ not_emulated=(
 	:killing_by_the_name_of_run_spares_the_guard:
 	# qemu takes SIGABRT and SIGSEGV for itself.
 	:a_signal_to_run_reaches_the_command:{3,5}:
-	# The guard has no witness under qemu.
-	'the guard has no witness'
-	# These tests need answers within milliseconds.
+	# This test needs answers within milliseconds.
 	:a_lock_that_comes_too_late_goes_back_without_a_rest:
+	# This one's signal may come before the witness, which starts just after the command under qemu.
 	:a_signal_to_the_whole_group_is_not_passed_on_a_second_time:
 )
 

@@ -55,6 +55,17 @@ static int be_witness(void *arg)
 	return run->command > 0 && kill(run->command, SIGKILL) < 0;
 }
 
+/* Starts the witness where processes cannot share memory, as under qemu. It starts just after the
+ * command, so a signal that the group gets in between reaches the command twice. */
+static void fork_witness(struct run *run)
+{
+	run->witness = fork();
+	if (run->witness == 0)
+		_exit(be_witness(run));
+	if (run->witness > 0 && run->group != 0)
+		setpgid(run->witness, run->group);
+}
+
 bool witness_saw(const struct run *run, int signo)
 {
 	struct pollfd fd = {.fd = run->witness_fds[0], .events = POLLIN};
@@ -151,6 +162,8 @@ int child_start(struct run *run)
 		return report_failure(run, error);
 	}
 	run->command = pid;
+	if (run->witness_fds[0] >= 0 && run->witness == 0)
+		fork_witness(run);
 	return 0;
 }
 
