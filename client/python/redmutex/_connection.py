@@ -153,6 +153,11 @@ class Connection(ABC):
                 self._tick()
                 raise
 
+    def tick_until_idle(self) -> None:
+        """Called with the mutex held."""
+        while self.needs_tick() and self.tick():
+            pass
+
     def _tick(self) -> bool:
         session, size, got_proof = self.session, -1, False
         try:
@@ -229,26 +234,29 @@ class Connection(ABC):
     async def ask(self, call: Call, timeout: Optional[float]) -> None:
         """Send a request and wait for its outcome, which may be `call.error`."""
         try:
-            while not self._send(call):
-                await self.wait(lambda: False, RETRY)
-            waited, pause = 0.0, LONG_WAIT
-            while call.options.get("wait", "0") != "0" and (timeout is None or waited + pause < timeout):
-                if await self.wait(lambda: call.done, pause, call):
-                    return
-                if call.on_long_wait is not None and not waited:
-                    call.on_long_wait(pause)
-                self.check_store(call.words[0])
-                waited = pause = waited + pause
-            while not await self.wait(lambda: call.done, timeout and timeout - waited, call):
-                if not call.has_progressed:
-                    raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
-                call.has_progressed = False
+            await self._send_and_wait(call, timeout)
         except BaseException:
             with self.mutex:
                 self.session.abandon(call)
                 self.flush()
                 self.keep_reading()
             raise
+
+    async def _send_and_wait(self, call: Call, timeout: Optional[float]) -> None:
+        while not self._send(call):
+            await self.wait(lambda: False, RETRY)
+        waited, pause = 0.0, LONG_WAIT
+        while call.options.get("wait", "0") != "0" and (timeout is None or waited + pause < timeout):
+            if await self.wait(lambda: call.done, pause, call):
+                return
+            if call.on_long_wait is not None and not waited:
+                call.on_long_wait(pause)
+            self.check_store(call.words[0])
+            waited = pause = waited + pause
+        while not await self.wait(lambda: call.done, timeout and timeout - waited, call):
+            if not call.has_progressed:
+                raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
+            call.has_progressed = False
 
     def check_store(self, name: str) -> None:
         """Log a warning if a wait is long because the store is failing. This does not wait for the reply."""
@@ -312,7 +320,7 @@ class Connection(ABC):
     def withdraw_waiters(self) -> list[Call]:
         """Cancel the waiting requests, and return them. Their callers are not told, and never get a lock."""
         with self.mutex:
-            calls = [call for call in self.session.calls.values() if call.is_waiting()]
+            calls = [*filter(Call.is_waiting, self.session.calls.values())]
             for call in calls:
                 self.session.withdraw(call)
             self.flush()

@@ -69,21 +69,8 @@ async def release(
 
     leaving: skip the locks that were released inside their block, and those of the parent process.
     """
-    first = None
     try:
-        for lock in reversed(locks):
-            lock.block = None
-            lock.connection.catch_up()
-            was_held = lock.left() > 0
-            if lock.gone is None or not leaving or lock.loss:
-                try:
-                    await _release_one(lock, was_held, rest)
-                except ignored:
-                    pass
-                except Error as error:
-                    if first is None:
-                        first = error
-                        lock.is_end_reported |= isinstance(error, LockLost)
+        first = await _release_each(locks, rest, ignored, leaving)
     except BaseException:
         for lock in locks:
             lock.connection.give_up(lock, rest)
@@ -95,6 +82,27 @@ async def release(
                 lock.announce_end()
     if first is not None:
         raise first
+
+
+async def _release_each(
+    locks: Sequence[LockState], rest: bool, ignored: tuple[type[Error], ...], leaving: bool
+) -> Optional[Error]:
+    """Return the first error."""
+    first = None
+    for lock in reversed(locks):
+        lock.block = None
+        lock.connection.catch_up()
+        was_held = lock.left() > 0
+        if lock.gone is None or not leaving or lock.loss:
+            try:
+                await _release_one(lock, was_held, rest)
+            except ignored:
+                pass
+            except Error as error:
+                if first is None:
+                    first = error
+                    lock.is_end_reported |= isinstance(error, LockLost)
+    return first
 
 
 async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:

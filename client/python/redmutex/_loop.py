@@ -137,11 +137,14 @@ class LoopConnection(Connection):
         """The loop has stopped, or runs in another thread and may be blocked."""
         deadline = monotonic() + timeout
         with self.mutex:
-            while not done() and (left := deadline - monotonic()) > 0:
-                self.transport.wait_for_input(self.next_tick(left))
-                super().tick()
+            self.block_until(done, deadline)
         self.read_events()  # wakes such a loop for the other replies that were read here
         return bool(done())
+
+    def block_until(self, done: Callable[[], object], deadline: float) -> None:
+        while not done() and (left := deadline - monotonic()) > 0:
+            self.transport.wait_for_input(self.next_tick(left))
+            super().tick()
 
     def _update(self, lock: LockState) -> None:
         if lock.until_ns <= now_ns():  # the loop was blocked
@@ -160,8 +163,7 @@ class LoopConnection(Connection):
         if self.loop is asyncio.get_running_loop() and self.realm.pid == os.getpid():
             # A block that never yields has missed the events about its lock.
             with self.mutex:
-                while self.needs_tick() and self.tick():
-                    pass
+                self.tick_until_idle()
 
     def _close_transport(self) -> None:
         if self.timer is not None and not self.deadlines:

@@ -86,6 +86,9 @@ class Mutex:
     def holders_of(self, slot: int) -> list[Holder]:
         return [holder for holder in self.holders.values() if holder.slot == slot]
 
+    def local_holders(self) -> list[Holder]:
+        return [holder for holder in self.holders.values() if holder.terms.owner]
+
     def taken(self) -> list[int]:
         return sorted({*self.cooldowns, *(holder.slot for holder in self.holders.values())})
 
@@ -191,12 +194,15 @@ class Broker:
             if self._alarm is not None:
                 self._alarm.ring()
 
+    def _due_mutexes(self) -> list[Mutex]:
+        now = now_ns()
+        return [mutex for mutex in self.mutexes.values() if mutex.due_ns <= now]
+
     def _keep_time(self) -> None:
         while self._alarm is not None:
             self._alarm.wait(max(0, self._alarm_ns - now_ns()) / 1e9)
             with self.guard:
-                now = now_ns()
-                for mutex in [mutex for mutex in self.mutexes.values() if mutex.due_ns <= now]:
+                for mutex in self._due_mutexes():
                     self.settle(mutex)
                 self._alarm_ns = min((mutex.due_ns for mutex in self.mutexes.values()), default=NEVER_NS)
                 if self._alarm_ns == NEVER_NS:

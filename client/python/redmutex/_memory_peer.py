@@ -99,15 +99,18 @@ class Peer:
         with self._broker.guard:
             for prefix in [*self._open]:
                 self._cancel(prefix)
-            for mutex in [*self._broker.mutexes.values()]:
-                for holder in [*mutex.holders.values()]:
-                    if holder.terms.owner is self and not holder.terms.is_detached:
-                        mutex.end(holder)
-                self._broker.settle(mutex)
+            self._release_bound_locks()
             if quit is not None:
                 self._reply(quit, "OK")
             self.is_closed = True
             self._write(b"")
+
+    def _release_bound_locks(self) -> None:
+        for mutex in [*self._broker.mutexes.values()]:
+            for holder in [*mutex.holders.values()]:
+                if holder.terms.owner is self and not holder.terms.is_detached:
+                    mutex.end(holder)
+            self._broker.settle(mutex)
 
     def _send(self, text: str) -> None:
         if not self.is_closed:
@@ -211,7 +214,7 @@ class Peer:
         only = line.number("slot", 1, SLOTS_MAX)
         self._require_store()
         with self._mutex(line) as mutex:
-            slots = [slot for slot in mutex.taken() if only in (0, slot)]
+            slots = {only}.intersection(mutex.taken()) if only else mutex.taken()
             if not slots:
                 raise UnlockFail("the lock is not held")
             for slot in slots:

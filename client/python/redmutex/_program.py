@@ -8,7 +8,7 @@ import errno
 import os
 import socket
 import sys
-from typing import Mapping, Optional
+from typing import Iterable, Iterator, Mapping, Optional
 
 from ._errors import ConnectFailed, Denied, Invalid
 from ._log import logger
@@ -69,6 +69,14 @@ def explain_exec_error(program: str, error: OSError) -> str:
     return problem
 
 
+def lines_through_answer(output: Iterable[bytes]) -> Iterator[bytes]:
+    """Stop after the answer. The end of the output may never come, if another thread has forked meanwhile."""
+    for line in output:
+        yield line
+        if line.startswith((b"socket ", b"error ")):
+            return
+
+
 def communicate(argv: list[str], request: Optional[str], variables: Mapping[str, str]) -> tuple[int, list[str]]:
     """Return the exit status, and the lines of standard error and of the answer to a request.
 
@@ -89,10 +97,8 @@ def communicate(argv: list[str], request: Optional[str], variables: Mapping[str,
                 ours.sendall(os.fsencode(request or ""), socket.MSG_NOSIGNAL)
             ours.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionError), ours.makefile("rb") as output:
-                for line in output:
+                for line in lines_through_answer(output):
                     lines.append(os.fsdecode(line).rstrip("\n"))
-                    if line.startswith((b"socket ", b"error ")):
-                        break  # the end may never come, if another thread has forked meanwhile
         except BaseException:  # the caller was interrupted, and a login can take minutes
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, SIGKILL)
@@ -134,13 +140,14 @@ def start_user_daemon() -> None:
 
 def user_daemon_sockets() -> list[str]:
     """The socket files of the user daemon, if the command finds one running."""
+    sockets = []
     with contextlib.suppress(ConnectFailed, ValueError, LookupError):
         _, status, lines = run_program("the user daemon", ["--user", "status", "--json"], request="")
         if status == 0:
             import json
 
-            return [path for path in json.loads("".join(lines))["sockets"] if path.startswith("/")]
-    return []
+            sockets = json.loads("".join(lines))["sockets"]
+    return [path for path in sockets if path.startswith("/")]
 
 
 def start_url_daemon(url: str, wait: Optional[float]) -> str:

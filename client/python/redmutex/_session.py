@@ -5,7 +5,8 @@ A `Session` tags requests, matches replies to them, and tracks the granted locks
 in `received` and appends the bytes to send to `out`. The caller serializes access to it.
 
 A signal handler can raise an exception, such as KeyboardInterrupt, in any function. A line therefore stays in
-`received` until it has been handled, and handling it twice is harmless.
+`received` until it has been handled, and handling it twice is harmless. Throughout the package, some loops have a
+function of their own, because Python 3.13 would skip a `finally` around them; see tests/python/check_bytecode.py.
 """
 
 from __future__ import annotations
@@ -237,16 +238,19 @@ class Session:
             buffer += message[0]
         self.received = [(buffer, ())]
         try:
-            while buffer and (end := buffer.find(b"\n")) >= 0:
-                if end > 0:
-                    self._handle(Reply(buffer[:end].decode("ascii")))
-                del buffer[: end + 1]
+            self._handle_lines(buffer)
             if not buffer:
                 self.received = []
             if len(buffer) >= REPLY_MAX:
                 raise ValueError(f"line longer than {REPLY_MAX} bytes")
         except ValueError as error:
             raise Internal(f"invalid reply from redmutexd: {error}") from None
+
+    def _handle_lines(self, buffer: bytearray) -> None:
+        while buffer and (end := buffer.find(b"\n")) >= 0:
+            if end > 0:
+                self._handle(Reply(buffer[:end].decode("ascii")))
+            del buffer[: end + 1]
 
     def _handle(self, reply: Reply) -> None:
         """Raises the daemon's error if it refuses the whole connection."""

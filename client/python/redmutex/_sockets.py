@@ -178,10 +178,10 @@ def is_in_other_namespace(sock: socket.socket) -> bool:
         if daemon == 0:
             return True
         with open(f"/proc/{daemon}/status", encoding="utf-8", errors="replace") as status:
-            numbers = [line for line in status if line.startswith("NSpid:")]
+            lines = status.readlines()
     except OSError:
         return False  # the daemon has exited or the socket is closed, and the request will fail
-    return bool(numbers) and len(numbers[0].split()) > 2
+    return any(line.startswith("NSpid:") and len(line.split()) > 2 for line in lines)
 
 
 def pidfd_open(pid: int) -> int:

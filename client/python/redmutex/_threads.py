@@ -109,22 +109,25 @@ class ThreadConnection(Connection):
             self.session.waiters[bell] = bell.ring
             if call is not None:
                 call.wake = functools.partial(self.wake_caller, bell)
-            while not done():
-                left = None if deadline is None else deadline - monotonic()
-                if left is not None and left <= 0:
-                    return False
-                if self.leader in (None, bell) and self.take_lead(bell):
-                    if not done():  # the previous leader may have read the reply
-                        self.lead(bell, self.next_tick(left))
-                else:
-                    bell.wait(left)
-            return True
+            return self.lead_or_follow(bell, done, deadline)
         finally:
             try:
                 self.resign(bell)
             except BaseException:  # raised by a signal handler; the other threads still need a leader
                 self.resign(bell)
                 raise
+
+    def lead_or_follow(self, bell: Bell, done: Callable[[], object], deadline: Optional[float]) -> bool:
+        while not done():
+            left = None if deadline is None else deadline - monotonic()
+            if left is not None and left <= 0:
+                return False
+            if self.leader in (None, bell) and self.take_lead(bell):
+                if not done():  # the previous leader may have read the reply
+                    self.lead(bell, self.next_tick(left))
+            else:
+                bell.wait(left)
+        return True
 
     async def wait_without_reading(self, call: Call, timeout: Optional[float]) -> bool:
         bell = Bell()  # a leader would not hear it while it polls
@@ -171,8 +174,8 @@ class ThreadConnection(Connection):
 
     def read_events(self) -> None:
         with self.mutex:
-            while self.leader is None and self.needs_tick() and self.tick():
-                pass
+            if self.leader is None:
+                self.tick_until_idle()
 
     def _update(self, lock: LockState) -> None:
         self.read_events()

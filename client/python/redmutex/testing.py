@@ -66,7 +66,7 @@ class Broker:
         if reason not in LOSS_CAUSES:
             raise Invalid(f"reason must be one of {', '.join(LOSS_CAUSES)}, not {reason!r}")
         with self._store.use(name, self._settings) as mutex:
-            holders = [holder for holder in mutex.holders.values() if holder.terms.owner]
+            holders = mutex.local_holders()
             if not holders:
                 raise UnlockFail(f"cannot lose lock {name!r}: the code under test does not hold it")
             for holder in holders:
