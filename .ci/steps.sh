@@ -66,7 +66,7 @@ other_pythons()
 
 	command -v micromamba >/dev/null || skip "micromamba is not installed"
 	tests=$(cd "$src" && echo tests/python/check_*.py tests/conformance/check_python.sh)
-	for spec in python=3.9 python; do
+	for spec in python=3.9 python=3.13 python; do
 		prefix=$cache_dir/pythons/${spec/=/-}
 		# A cached "newest" version must not get old.
 		if [ -z "$(find "$prefix/installed" -mtime -30 2>/dev/null)" ]; then
