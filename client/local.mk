@@ -17,7 +17,8 @@ lib_LTLIBRARIES += client/libredmutex.la
 # 0.5.0		5:0:5		libredmutex.so.0
 # 0.6.0		6:0:6		libredmutex.so.0
 # 0.7.0		7:0:7		libredmutex.so.0
-REDMUTEX_VERSION_INFO = 7:0:7
+# 0.8.0		8:0:8		libredmutex.so.0
+REDMUTEX_VERSION_INFO = 8:0:8
 
 library_sources = \
 	client/lib/errors.def \
