@@ -54,10 +54,10 @@ library_sources = \
 	client/lib/nesting.h \
 	client/lib/output.c \
 	client/lib/output.h \
-	client/lib/private_address.c \
-	client/lib/private_address.h \
-	client/lib/private_search.c \
-	client/lib/private_search.h \
+	client/lib/url_address.c \
+	client/lib/url_address.h \
+	client/lib/url_search.c \
+	client/lib/url_search.h \
 	client/lib/reply.c \
 	client/lib/reply.h \
 	client/lib/request.c \

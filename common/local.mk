@@ -5,8 +5,8 @@ common_libcommon_a_SOURCES = \
 	common/getent.h \
 	common/input.c \
 	common/input.h \
-	common/private_control.c \
-	common/private_control.h \
+	common/url_control.c \
+	common/url_control.h \
 	common/process.c \
 	common/process.h \
 	common/secrets.c \

@@ -19,18 +19,18 @@ daemon_libs = \
 sbin_PROGRAMS += daemon/redmutexd
 daemon_redmutexd_SOURCES = \
 	daemon/main.c \
-	daemon/private/control.c \
-	daemon/private/control.h \
-	daemon/private/doorbell.c \
-	daemon/private/doorbell.h \
-	daemon/private/first_login.c \
-	daemon/private/first_login.h \
-	daemon/private/outer_job.c \
-	daemon/private/outer_job.h \
-	daemon/private/private_daemon.c \
-	daemon/private/private_daemon.h \
-	daemon/private/socket_files.c \
-	daemon/private/socket_files.h \
+	daemon/url/control.c \
+	daemon/url/control.h \
+	daemon/url/doorbell.c \
+	daemon/url/doorbell.h \
+	daemon/url/first_login.c \
+	daemon/url/first_login.h \
+	daemon/url/outer_job.c \
+	daemon/url/outer_job.h \
+	daemon/url/url_daemon.c \
+	daemon/url/url_daemon.h \
+	daemon/url/socket_files.c \
+	daemon/url/socket_files.h \
 	daemon/process/background.c \
 	daemon/process/background.h \
 	daemon/process/clock.c \

@@ -12,8 +12,7 @@
 #include <unistd.h>
 
 #include "common/input.h"
-#include "common/private_control.h"
-#include "private/private_daemon.h"
+#include "common/url_control.h"
 #include "process/background.h"
 #include "process/clock.h"
 #include "process/impersonate.h"
@@ -22,6 +21,7 @@
 #include "process/reload.h"
 #include "process/self_path.h"
 #include "process/service_manager.h"
+#include "url/url_daemon.h"
 #include "user/config_choice.h"
 #include "user/singleton.h"
 #include "user/user_config.h"
@@ -117,7 +117,7 @@ static void parse_options(int argc, char **argv, struct options *options)
 		{"background", no_argument, &options->background, true},
 		{"exit-idle-time", required_argument, NULL, OPTION_EXIT_IDLE},
 		{UPGRADE_OPTION, no_argument, &options->upgrade_check, true},
-		{PRIVATE_OPTION, no_argument, &options->for_url, true},
+		{URL_DAEMON_OPTION, no_argument, &options->for_url, true},
 		{"help", no_argument, NULL, 'h'},
 		{"version", no_argument, NULL, 'V'},
 		{0},
@@ -301,7 +301,7 @@ int main(int argc, char **argv)
 	seed_hashes();
 	log_open();
 	if (options.for_url)
-		return private_daemon_run();
+		return url_daemon_run();
 	if (options.test || options.dump)
 		return check_config(&program, &options);
 	program.upgrade = (struct upgrade_env){.path = self_path(argv[0]), .argv = argv};

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "client/lib/error.h"
-#include "client/lib/private_search.h"
 #include "client/lib/system.h"
+#include "client/lib/url_search.h"
 #include "common/url_text.h"
 #include "proto/error_texts.h"
 
@@ -41,7 +41,7 @@ bool rm_url_init(struct redmutex *rm, const char *url,
 				      ? INT64_MAX
 				      : rm_max(options->login_wait_ms, options->connect_timeout_ms);
 	rm->url->text = url_make_absolute(url);
-	rm->path = calloc(1, PRIVATE_PATH_SIZE);
+	rm->path = calloc(1, URL_DAEMON_PATH_SIZE);
 	return rm->url->text != NULL && rm->path != NULL;
 }
 
@@ -62,22 +62,23 @@ void rm_url_deinit(struct redmutex *rm)
 
 /* ---- connecting ---- */
 
-static int use_reply(struct redmutex *rm, const struct private_reply *reply)
+static int use_reply(struct redmutex *rm, const struct url_daemon_reply *reply)
 {
-	if (reply->verdict == PRIVATE_INVALID) {
+	if (reply->verdict == URL_DAEMON_INVALID) {
 		errno = EINVAL;
 		return rm_error_note(rm, REDMUTEX_EINVAL, "%s", reply->text);
 	}
-	if (reply->verdict != PRIVATE_READY) {
+	if (reply->verdict != URL_DAEMON_READY) {
 		rm->start_us = rm_time_after(START_PAUSE_MS);
-		errno = reply->verdict == PRIVATE_DELAYED && rm->url->delayed_ms > 0 ? ETIMEDOUT
-										     : ECONNREFUSED;
+		errno = reply->verdict == URL_DAEMON_DELAYED && rm->url->delayed_ms > 0
+				? ETIMEDOUT
+				: ECONNREFUSED;
 		return rm_error_note(rm, REDMUTEX_ECONNECT, "%s", reply->text);
 	}
 	if (reply->warnings[0] != '\0' && rm->url->warnings == NULL)
 		rm->url->warnings = strdup(reply->warnings);
 	rm->url->delayed_ms = rm->url->failing_ms = 0; /* they are for the first login only */
-	snprintf(rm->path, PRIVATE_PATH_SIZE, "%.*s", PRIVATE_PATH_SIZE - 1, reply->text);
+	snprintf(rm->path, URL_DAEMON_PATH_SIZE, "%.*s", URL_DAEMON_PATH_SIZE - 1, reply->text);
 	rm->fd = rm_open_socket(rm->path, strlen(rm->path));
 	return rm->fd < 0 ? rm_connect_failed(rm) : 0;
 }
@@ -89,12 +90,12 @@ static int not_started(const struct redmutex *rm)
 }
 
 /* True if this is a notice, and the options of the connection allow more time. */
-static bool has_patience(const struct rm_url *url, const struct private_reply *reply)
+static bool has_patience(const struct rm_url *url, const struct url_daemon_reply *reply)
 {
 	const int64_t waited_ms = (redmutex_now_us() - url->begun_us) / 1000;
 
-	return (reply->verdict == PRIVATE_DELAYED && waited_ms < url->delayed_ms) ||
-	       (reply->verdict == PRIVATE_FAILING && waited_ms < url->failing_ms);
+	return (reply->verdict == URL_DAEMON_DELAYED && waited_ms < url->delayed_ms) ||
+	       (reply->verdict == URL_DAEMON_FAILING && waited_ms < url->failing_ms);
 }
 
 int rm_url_connect(struct redmutex *rm, bool block, int64_t wanted_us)
@@ -122,7 +123,7 @@ int rm_url_connect(struct redmutex *rm, bool block, int64_t wanted_us)
 	if (rm->client != 0 && rm->pause_ms != 0 && redmutex_now_us() < rm->start_us)
 		return not_started(rm);
 	for (int i = 0; i < ATTEMPTS && has_exited; i++) {
-		const struct private_reply *reply;
+		const struct url_daemon_reply *reply;
 		int saved;
 
 		if (url->search == NULL) {
@@ -137,11 +138,11 @@ int rm_url_connect(struct redmutex *rm, bool block, int64_t wanted_us)
 		} while (block && !url->is_overdue && !(reply != NULL && rm->interrupted));
 		if (!url->is_overdue)
 			return not_started(rm);
-		if (reply->verdict == PRIVATE_DELAYED && redmutex_now_us() < wanted_us)
+		if (reply->verdict == URL_DAEMON_DELAYED && redmutex_now_us() < wanted_us)
 			return rm_error_note(rm, REDMUTEX_ECONNECT, "%s", reply->text);
 		error = use_reply(rm, reply);
 		saved = errno;
-		has_exited = reply->verdict == PRIVATE_READY && error == REDMUTEX_ECONNECT;
+		has_exited = reply->verdict == URL_DAEMON_READY && error == REDMUTEX_ECONNECT;
 		rm_url_give_up(rm);
 		errno = saved;
 	}

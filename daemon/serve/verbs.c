@@ -425,7 +425,7 @@ static void copy_job(struct call *call)
 	call->request.dir = call->dir = job->dir ? xstrdup(job->dir) : NULL;
 }
 
-/* URL daemons also name a job's guard to each other: see private/outer_job.h. */
+/* URL daemons also name a job's guard to each other: see url/outer_job.h. */
 static char *announce(const struct call *call, const struct request *request, pid_t job_pid)
 {
 	struct session *session = call->session;

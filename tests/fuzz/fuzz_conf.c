@@ -157,7 +157,7 @@ static void count_error(void *arg, const char *file, int line, const char *text)
 	*(unsigned *)arg += text[0] != '\0';
 }
 
-static void try_private_daemon(const char *text)
+static void try_url_daemon(const char *text)
 {
 	char *absolute = url_make_absolute(text), *again = url_make_absolute(absolute), why[256];
 	char *decoded = xstrdup(text);
@@ -190,7 +190,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		const char *value = strchr(line, '=');
 
 		try_url(line);
-		try_private_daemon(line);
+		try_url_daemon(line);
 		if (value)
 			try_url(value + 1 + strspn(value + 1, " "));
 	}

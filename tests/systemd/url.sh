@@ -12,8 +12,8 @@ has_key()
 	[ "$(inside redis-cli -p 6390 exists "red_mutex_lock:$1" 2>/dev/null)" = 1 ]
 }
 
-# has_private_daemons N
-has_private_daemons()
+# has_url_daemons N
+has_url_daemons()
 {
 	[ "$(inside pgrep -cfx 'redmutexd --private')" = "$1" ]
 }
@@ -33,14 +33,14 @@ begin_url_service()
 begin_url_service one
 begin_url_service two
 begin_url_service three ProtectSystem=strict ProtectHome=yes
-has_private_daemons 3 || fail "the services don't have a daemon each"
+has_url_daemons 3 || fail "the services don't have a daemon each"
 ok "each service has its own daemon for a URL"
 
 inside systemctl stop url-one.service
 is_state url-one.service inactive || fail "the job lost its lock while its service was stopping"
 ! has_key one || fail "the lock of a service that was stopped remains"
 inside systemctl kill --signal=SIGKILL url-three.service
-await "the other daemons end" has_private_daemons 1
+await "the other daemons end" has_url_daemons 1
 if ! is_state url-two.service active || ! has_key two; then
 	fail "the end of a service has cost another its lock"
 fi

@@ -17,7 +17,7 @@ import own_machine
 import world
 from job_judge import Judge, Kill, Violation
 from job_plans import SLOT_COUNTS
-from job_setups import LONG_LEASE_S, Host, PrivateHost
+from job_setups import LONG_LEASE_S, Host, UrlHost
 
 SYSTEM_CALLS = (
     "all", "sendto,sendmsg", "sendto,sendmsg", "write,writev", "pwrite64", "read,recvmsg,recvfrom", "close", "accept4",
@@ -57,7 +57,7 @@ class Faults:
     def inject(self, host: Host, hurts_state: bool) -> Iterator[None]:
         """Inject one random fault, and wait until the daemon is back."""
         crashes = [self.crash, *[self.crash_in_system_call] * (3 * self.can_trace)]
-        if isinstance(host, PrivateHost):
+        if isinstance(host, UrlHost):
             # After a crash, everybody waits for the leases to end.
             menu = crashes if self.chance.random() < 0.04 else [self.pause, self.kill_process, self.kill_process]
         else:
@@ -75,7 +75,7 @@ class Faults:
         yield
         for job in self.judge.since(start, host):
             job.saw_outage = True
-            if isinstance(host, PrivateHost):
+            if isinstance(host, UrlHost):
                 job.kills.append(Kill(start, ends_supervision=True))
 
     def replace_daemon(self, host: Host, pid: int, number: int) -> Iterator[None]:
@@ -105,7 +105,7 @@ class Faults:
             with subprocess.Popen(argv, stderr=subprocess.PIPE) as strace:
                 assert strace.stderr
                 strace.stderr.readline()  # it has attached
-                if not isinstance(host, PrivateHost) and self.chance.random() < 0.25:
+                if not isinstance(host, UrlHost) and self.chance.random() < 0.25:
                     number = self.chance.choice((signal.SIGUSR1, signal.SIGUSR2))
                     self.note(number.name)
                     send(pid, number)

@@ -60,7 +60,7 @@ class Host:
         return ""
 
 
-class PrivateHost(Host):
+class UrlHost(Host):
     def __init__(self, redis: world.Redis, number: int) -> None:
         # Each URL has its own daemon.
         parameters = f"slots.{SLOTTED}=3&host_timeout_seconds={SHORT_LEASE_S}&command_timeout_ms={10000 + number}"
@@ -115,4 +115,4 @@ def start_hosts(setup: str) -> list[Host]:
     if setup == "service":
         return [ServiceHost("local:", 0)]
     redis = world.Redis()
-    return [ServiceHost(redis.url, n) if setup == "hosts" else PrivateHost(redis, n) for n in range(2)]
+    return [ServiceHost(redis.url, n) if setup == "hosts" else UrlHost(redis, n) for n in range(2)]

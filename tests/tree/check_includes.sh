@@ -58,8 +58,8 @@ own_allowed()
 	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
 	user) echo "user/*|journal/*|$serve" ;;
 	process) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
-	private) echo "private/*|process/*|server.h|$serve" ;;
-	main) echo "private/*|process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
+	url) echo "url/*|process/*|server.h|$serve" ;;
+	main) echo "url/*|process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
 	public) echo '' ;;
 	cli) echo 'client/lib/redmutex.h|client/cli/*|common/*|proto/error_texts.h' ;;
 	lib) echo 'client/lib/*|common/*|proto/*' ;;
@@ -76,7 +76,7 @@ order_of()
 		echo span error_texts lock_options proto chars line name reply request
 		;;
 	common)
-		echo input suggest url_text secrets getent process private_control
+		echo input suggest url_text secrets getent process url_control
 		echo user_socket user_alias user_files user_client
 		;;
 	util)
@@ -145,13 +145,13 @@ order_of()
 		echo clock random self_path impersonate background unknown_users state_path state_watch
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
-	private)
-		echo first_login socket_files control doorbell outer_job private_daemon
+	url)
+		echo first_login socket_files control doorbell outer_job url_daemon
 		;;
 	lib)
 		echo internal error system structs
 		# the URL daemon
-		echo spawn private_address private_search url
+		echo spawn url_address url_search url
 		echo threads output resume
 		# from calls to lines, and from lines to structs
 		echo nesting encode decode
@@ -181,7 +181,7 @@ order_of()
 		;;
 	esac
 }
-ordered_layers='proto common util lib cli core store conf journal history serve upgrade user process private'
+ordered_layers='proto common util lib cli core store conf journal history serve upgrade user process url'
 
 # The position of each file in the order of its layer, by path without the suffix.
 declare -A rank
@@ -209,7 +209,7 @@ system_forbidden()
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;
 	journal | history) echo "$world|$sockets" ;;
 	serve | server | upgrade) echo "hiredis/*|ini.h" ;;
-	user | process | private | main) echo "hiredis/*|ini.h" ;;
+	user | process | url | main) echo "hiredis/*|ini.h" ;;
 	public) echo "$world|$sockets" ;;
 	cli | lib | single) echo "$world|uthash.h" ;;
 	esac
@@ -242,7 +242,7 @@ sources()
 }
 
 declare -A own system
-for layer in proto common util core store conf journal history serve server upgrade user process private main public cli lib single; do
+for layer in proto common util core store conf journal history serve server upgrade user process url main public cli lib single; do
 	own[$layer]=$(own_allowed "$layer")
 	system[$layer]=$(system_forbidden "$layer")
 done

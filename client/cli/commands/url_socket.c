@@ -11,7 +11,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/message.h"
-#include "common/private_control.h"
+#include "common/url_control.h"
 
 enum { REAP_MS = 1000 };
 
@@ -33,7 +33,7 @@ static void reap_daemon(void)
 static int url_socket_main(struct invocation *inv)
 {
 	/* One byte more than the longest URL, so that a longer one is refused rather than cut. */
-	static char url[sizeof(((struct private_target *)0)->url) + 1];
+	static char url[sizeof(((struct url_target *)0)->url) + 1];
 	const char *wait_ms = getenv("REDMUTEX_WAIT_MS");
 	const struct redmutex_connect_options options = {
 		.size = sizeof(options),

@@ -18,7 +18,7 @@
 
 #include "client/cli/message.h"
 #include "client/cli/text.h"
-#include "common/private_control.h"
+#include "common/url_control.h"
 #include "common/user_client.h"
 
 enum {
@@ -70,16 +70,16 @@ static bool grow_members(void)
  * has started them. */
 static bool is_shared_daemon(const struct process *process)
 {
-	static const char private_arguments[] = "redmutexd\0--" PRIVATE_OPTION;
-	char arguments[sizeof(private_arguments) + 2];
+	static const char url_daemon_arguments[] = "redmutexd\0--" URL_DAEMON_OPTION;
+	char arguments[sizeof(url_daemon_arguments) + 2];
 	struct user_client client;
 	bool is_serving;
 
 	if (strcmp(process->comm, "redmutexd") != 0)
 		return false;
 	if (process_file(process->pid, "cmdline", arguments, sizeof(arguments)) ==
-		    sizeof(private_arguments) &&
-	    memcmp(arguments, private_arguments, sizeof(private_arguments)) == 0)
+		    sizeof(url_daemon_arguments) &&
+	    memcmp(arguments, url_daemon_arguments, sizeof(url_daemon_arguments)) == 0)
 		return true;
 	is_serving = user_client_open(&client, 0) == USER_FOUND && client.peer_pid == process->pid;
 	user_client_close(&client);

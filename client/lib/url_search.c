@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "client/lib/private_search.h"
+#include "client/lib/url_search.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -15,9 +15,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "client/lib/private_address.h"
 #include "client/lib/spawn.h"
 #include "client/lib/system.h"
+#include "client/lib/url_address.h"
 #include "common/user_socket.h"
 
 enum {
@@ -28,9 +28,9 @@ enum {
 };
 
 struct rm_search {
-	struct private_request request;
-	struct private_reply reply; /* PRIVATE_OTHER, or a notice: the search continues */
-	char prefix[PRIVATE_PATH_SIZE];
+	struct url_daemon_request request;
+	struct url_daemon_reply reply; /* URL_DAEMON_OTHER, or a notice: the search continues */
+	char prefix[URL_DAEMON_PATH_SIZE];
 	int fd; /* the connection to the daemon that was asked last; -1: none */
 	int64_t give_up_us;
 	bool has_asked_job, has_started;
@@ -38,7 +38,7 @@ struct rm_search {
 };
 
 __attribute__((format(printf, 3, 4))) static void fail(struct rm_search *search,
-						       enum private_verdict verdict,
+						       enum url_daemon_verdict verdict,
 						       const char *format, ...)
 {
 	va_list args;
@@ -94,7 +94,7 @@ static bool is_free(struct rm_search *search, const struct sockaddr_un *address)
 {
 	if (errno == ENOENT || errno == ECONNREFUSED || errno == ECONNRESET || errno == EPIPE)
 		return true;
-	fail(search, PRIVATE_FAILED, "cannot connect to %s: %s", address->sun_path,
+	fail(search, URL_DAEMON_FAILED, "cannot connect to %s: %s", address->sun_path,
 	     strerror(errno));
 	return false;
 }
@@ -104,17 +104,17 @@ static bool read_reply(struct rm_search *search, bool block)
 {
 	struct pollfd input = {.fd = search->fd, .events = POLLIN};
 	const int64_t left_ms = (search->give_up_us - redmutex_now_us()) / 1000;
-	struct private_reply *reply = &search->reply;
+	struct url_daemon_reply *reply = &search->reply;
 
 	if (poll(&input, 1, block && left_ms > 0 ? (int)left_ms : 0) <= 0 && left_ms > 0)
 		return false;
 	if (recv(search->fd, reply, sizeof(*reply), 0) != sizeof(*reply))
-		*reply = (struct private_reply){.verdict = PRIVATE_OTHER};
+		*reply = (struct url_daemon_reply){.verdict = URL_DAEMON_OTHER};
 	reply->text[sizeof(reply->text) - 1] = reply->warnings[sizeof(reply->warnings) - 1] = '\0';
-	if (reply->verdict == PRIVATE_OTHER && search->has_started)
-		fail(search, PRIVATE_FAILED, "cannot start redmutexd: it %s",
+	if (reply->verdict == URL_DAEMON_OTHER && search->has_started)
+		fail(search, URL_DAEMON_FAILED, "cannot start redmutexd: it %s",
 		     left_ms > 0 ? "exited without a message" : "does not reply");
-	if (reply->verdict >= PRIVATE_TRYING)
+	if (reply->verdict >= URL_DAEMON_TRYING)
 		search->give_up_us = rm_time_after(REPLY_MS);
 	else
 		rm_close_fd(&search->fd);
@@ -141,7 +141,7 @@ static int listen_and_ask(struct rm_search *search, const struct sockaddr_un *ad
 /* Runs the daemon, and waits until it has detached. */
 static void run_daemon(struct rm_search *search, int listen_fd)
 {
-	char *const argv[] = {"redmutexd", "--" PRIVATE_OPTION, NULL};
+	char *const argv[] = {"redmutexd", "--" URL_DAEMON_OPTION, NULL};
 	char *variables[2] = {NULL, NULL}, why[256];
 	int error, status = 0;
 	pid_t pid;
@@ -153,14 +153,14 @@ static void run_daemon(struct rm_search *search, int listen_fd)
 	error = rm_spawn_daemon(&(struct rm_spawn){argv, variables, listen_fd, -1}, &pid);
 	if (error != 0) {
 		rm_spawn_explain(error, "", why, sizeof(why));
-		fail(search, PRIVATE_FAILED, "cannot start a daemon for the URL: %s", why);
+		fail(search, URL_DAEMON_FAILED, "cannot start a daemon for the URL: %s", why);
 		return;
 	}
 	/* The caller may reap all of its children by itself. The status then stays 0. */
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		continue;
 	if (WIFEXITED(status) && WEXITSTATUS(status) == EX_USAGE)
-		fail(search, PRIVATE_FAILED,
+		fail(search, URL_DAEMON_FAILED,
 		     "the installed redmutexd is too old for a URL" PROTO_TEXT_HINT
 		     "install release 0.6.0 or later");
 	search->has_started = true;
@@ -170,7 +170,7 @@ static void run_daemon(struct rm_search *search, int listen_fd)
 static void start(struct rm_search *search)
 {
 	const struct sockaddr_un address = address_of(search, search->first_free);
-	const int lock_fd = private_directory_lock(address.sun_path);
+	const int lock_fd = url_directory_lock(address.sun_path);
 	int listen_fd = -1;
 
 	search->next = search->first_free + 1;
@@ -178,10 +178,10 @@ static void start(struct rm_search *search)
 	if (!ask(search, &address) && is_free(search, &address)) {
 		listen_fd = listen_and_ask(search, &address);
 		if (listen_fd < 0)
-			fail(search, PRIVATE_FAILED, "cannot create the socket %s: %s",
+			fail(search, URL_DAEMON_FAILED, "cannot create the socket %s: %s",
 			     address.sun_path, strerror(errno));
 	}
-	private_directory_unlock(lock_fd);
+	url_directory_unlock(lock_fd);
 	if (listen_fd >= 0) {
 		run_daemon(search, listen_fd);
 		close(listen_fd);
@@ -196,7 +196,7 @@ static bool ask_job(struct rm_search *search)
 	const bool is_first = !search->has_asked_job;
 
 	search->has_asked_job = true;
-	return is_first && rm_private_of_job(address.sun_path) && ask(search, &address);
+	return is_first && rm_url_daemon_of_job(address.sun_path) && ask(search, &address);
 }
 
 /* Sends the request to the next daemon, which may be a new one, or fails. */
@@ -204,8 +204,8 @@ static void ask_next(struct rm_search *search)
 {
 	if (ask_job(search))
 		return;
-	if (search->prefix[0] == '\0' && !rm_private_prefix(&search->request, search->prefix)) {
-		fail(search, PRIVATE_FAILED,
+	if (search->prefix[0] == '\0' && !rm_url_daemon_prefix(&search->request, search->prefix)) {
+		fail(search, URL_DAEMON_FAILED,
 		     "cannot create a socket: neither /tmp nor /dev/shm is writable" PROTO_TEXT_HINT
 		     "mount a tmpfs on one of them, or set TMPDIR to a short, writable path");
 		return;
@@ -215,7 +215,7 @@ static void ask_next(struct rm_search *search)
 		const struct sockaddr_un address = address_of(search, number);
 
 		if (number == NUMBERS_MAX) {
-			fail(search, PRIVATE_FAILED,
+			fail(search, URL_DAEMON_FAILED,
 			     "too many daemons with different URLs of this server (limit %d)",
 			     NUMBERS_MAX);
 			return;
@@ -228,18 +228,18 @@ static void ask_next(struct rm_search *search)
 	start(search);
 }
 
-const struct private_reply *rm_search_run(struct rm_search *search, bool block)
+const struct url_daemon_reply *rm_search_run(struct rm_search *search, bool block)
 {
-	const struct private_reply *reply = &search->reply;
+	const struct url_daemon_reply *reply = &search->reply;
 
-	while (reply->verdict == PRIVATE_OTHER || reply->verdict >= PRIVATE_TRYING) {
+	while (reply->verdict == URL_DAEMON_OTHER || reply->verdict >= URL_DAEMON_TRYING) {
 		if (search->fd < 0)
 			ask_next(search);
 		else if (read_reply(search, block))
-			block &=
-				reply->verdict == PRIVATE_OTHER; /* the reply may follow a notice */
+			block &= reply->verdict ==
+				 URL_DAEMON_OTHER; /* the reply may follow a notice */
 		else if (!block)
-			return reply->verdict > PRIVATE_TRYING ? reply : NULL;
+			return reply->verdict > URL_DAEMON_TRYING ? reply : NULL;
 	}
 	return reply;
 }
@@ -272,13 +272,13 @@ static void copy_held(char *out, size_t size)
 struct rm_search *rm_search_new(const char *url)
 {
 	struct rm_search *search = calloc(1, sizeof(*search));
-	struct private_target *target;
+	struct url_target *target;
 
 	if (search == NULL)
 		return NULL;
 	search->fd = search->first_free = -1;
-	search->reply.verdict = PRIVATE_OTHER;
-	search->request.fate = rm_private_fate();
+	search->reply.verdict = URL_DAEMON_OTHER;
+	search->request.fate = rm_url_daemon_fate();
 	copy_held(search->request.held, sizeof(search->request.held));
 	target = &search->request.target;
 	strcpy(target->release, PACKAGE_VERSION);
@@ -287,7 +287,7 @@ struct rm_search *rm_search_new(const char *url)
 	if (strlen(url) < sizeof(target->url))
 		strcpy(target->url, url);
 	else
-		fail(search, PRIVATE_INVALID, "the URL is too long (limit %zu bytes)",
+		fail(search, URL_DAEMON_INVALID, "the URL is too long (limit %zu bytes)",
 		     sizeof(target->url) - 1);
 	return search;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_PRIVATE_OUTER_JOB_H
-#define REDMUTEXD_PRIVATE_OUTER_JOB_H
+#ifndef REDMUTEXD_URL_OUTER_JOB_H
+#define REDMUTEXD_URL_OUTER_JOB_H
 /*
  * Refuses a client that waits for the lock of its own job, if another daemon has granted that lock.
  *

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "private/outer_job.h"
+#include "url/outer_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>

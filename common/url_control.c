@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "common/private_control.h"
+#include "common/url_control.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 
 enum { LOCK_PATIENCE_MS = 1000 };
 
-socklen_t private_doorbell_address(const char *clients_path, struct sockaddr_un *address)
+socklen_t url_doorbell_address(const char *clients_path, struct sockaddr_un *address)
 {
 	const size_t len = strnlen(clients_path, sizeof(address->sun_path) - 1);
 
@@ -23,9 +23,9 @@ socklen_t private_doorbell_address(const char *clients_path, struct sockaddr_un 
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + len);
 }
 
-int private_directory_lock(const char *path)
+int url_directory_lock(const char *path)
 {
-	char directory[PRIVATE_PATH_SIZE];
+	char directory[URL_DAEMON_PATH_SIZE];
 	int fd;
 
 	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
@@ -43,7 +43,7 @@ int private_directory_lock(const char *path)
 	return -1;
 }
 
-void private_directory_unlock(int fd)
+void url_directory_unlock(int fd)
 {
 	const int saved = errno;
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_PRIVATE_DOORBELL_H
-#define REDMUTEXD_PRIVATE_DOORBELL_H
-/* Restores the daemon's sockets when a job misses them: see private_doorbell_address(). */
-#include "private/control.h"
+#ifndef REDMUTEXD_URL_DOORBELL_H
+#define REDMUTEXD_URL_DOORBELL_H
+/* Restores the daemon's sockets when a job misses them: see url_doorbell_address(). */
+#include "url/control.h"
 
 struct doorbell {
 	struct control *control;

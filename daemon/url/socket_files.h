@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_PRIVATE_SOCKET_FILES_H
-#define REDMUTEXD_PRIVATE_SOCKET_FILES_H
+#ifndef REDMUTEXD_URL_SOCKET_FILES_H
+#define REDMUTEXD_URL_SOCKET_FILES_H
 /* The two socket files of a URL daemon, which are all that it writes. */
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "common/private_control.h"
+#include "common/url_control.h"
 #include "core/clock.h"
 
 struct socket_files {
-	char control[PRIVATE_PATH_SIZE]; /* empty: removed */
+	char control[URL_DAEMON_PATH_SIZE]; /* empty: removed */
 	ino_t control_inode;
-	char clients[PRIVATE_PATH_SIZE]; /* empty: not created, or removed */
+	char clients[URL_DAEMON_PATH_SIZE]; /* empty: not created, or removed */
 };
 
 /* Return: false: @control_fd is not a control socket. */
@@ -25,7 +25,7 @@ void socket_files_sweep(const struct socket_files *files);
 /* Removes both files. May be called again. */
 void socket_files_remove(struct socket_files *files);
 
-/* Creates both sockets again: see private_doorbell_address(). */
+/* Creates both sockets again: see url_doorbell_address(). */
 bool socket_files_restore(struct socket_files *files, int *control_fd, int *clients_fd);
 
 /* Return: a listening socket that does not block, or a negative errno. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_LIB_PRIVATE_SEARCH_H
-#define REDMUTEX_LIB_PRIVATE_SEARCH_H
+#ifndef REDMUTEX_LIB_URL_SEARCH_H
+#define REDMUTEX_LIB_URL_SEARCH_H
 /*
  * The starter: finds the URL daemon, or starts one. All clients use this code.
  *
@@ -9,7 +9,7 @@
  */
 #include <stdbool.h>
 
-#include "common/private_control.h"
+#include "common/url_control.h"
 
 struct rm_search;
 
@@ -22,9 +22,9 @@ void rm_search_free(struct rm_search *search);
  * rm_search_run - continue a search
  * @block: wait for the final reply, or for the next notice
  *
- * Return: the final reply, which belongs to the search and is never PRIVATE_OTHER; NULL: call
- * again. After PRIVATE_DELAYED or PRIVATE_FAILING, the caller may also call again.
+ * Return: the final reply, which belongs to the search and is never URL_DAEMON_OTHER; NULL: call
+ * again. After URL_DAEMON_DELAYED or URL_DAEMON_FAILING, the caller may also call again.
  */
-const struct private_reply *rm_search_run(struct rm_search *search, bool block);
+const struct url_daemon_reply *rm_search_run(struct rm_search *search, bool block);
 
 #endif

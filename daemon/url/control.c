@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "private/control.h"
+#include "url/control.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -13,9 +13,9 @@
 
 #include "common/user_socket.h"
 #include "core/view.h"
-#include "private/first_login.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
+#include "url/first_login.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -42,9 +42,9 @@ static int accept_own(int listen_fd)
 	return -1;
 }
 
-static bool receive_request(int fd, struct private_request *request)
+static bool receive_request(int fd, struct url_daemon_request *request)
 {
-	struct private_target *target = &request->target;
+	struct url_target *target = &request->target;
 
 	if (recv(fd, request, sizeof(*request), MSG_TRUNC) != sizeof(*request))
 		return false;
@@ -54,7 +54,7 @@ static bool receive_request(int fd, struct private_request *request)
 	       !request->held[sizeof(request->held) - 1];
 }
 
-static void send_reply(int fd, const struct private_reply *reply)
+static void send_reply(int fd, const struct url_daemon_reply *reply)
 {
 	if (send(fd, reply, sizeof(*reply), MSG_NOSIGNAL) < 0)
 		log_debug("a starter has gone before its reply: %s", strerror(errno));
@@ -93,7 +93,7 @@ static bool is_in_job(struct server *server, const char *held)
 	return is_inside;
 }
 
-static bool serves(const struct control *control, const struct private_request *request)
+static bool serves(const struct control *control, const struct url_daemon_request *request)
 {
 	if (memcmp(&request->target, &control->first.target, sizeof(request->target)) != 0)
 		return false;
@@ -115,7 +115,7 @@ static void notice_cb(evutil_socket_t fd, short what, void *arg)
 	struct starter *starter = arg;
 	const struct control *control = starter->control;
 	const bool knows_notices = strcmp(control->first.target.release, "0.6.0") != 0;
-	struct private_reply notice = {0};
+	struct url_daemon_reply notice = {0};
 
 	server_tick(control->server);
 	first_login_describe(control->login, starter->since_us, &notice);
@@ -123,8 +123,8 @@ static void notice_cb(evutil_socket_t fd, short what, void *arg)
 		starter_free(starter);
 	} else if (knows_notices && !has_unread_notice(starter)) {
 		send_reply(fd, &notice);
-	} else if (!knows_notices && notice.verdict != PRIVATE_TRYING) {
-		notice.verdict = PRIVATE_FAILED;
+	} else if (!knows_notices && notice.verdict != URL_DAEMON_TRYING) {
+		notice.verdict = URL_DAEMON_FAILED;
 		send_reply(fd, &notice);
 		starter_free(starter);
 	}
@@ -132,7 +132,7 @@ static void notice_cb(evutil_socket_t fd, short what, void *arg)
 
 static void starter_wait(struct starter *starter)
 {
-	const struct timeval interval = {.tv_usec = PRIVATE_NOTICE_MS * MS_US};
+	const struct timeval interval = {.tv_usec = URL_DAEMON_NOTICE_MS * MS_US};
 	struct server *server = starter->control->server;
 
 	starter->is_waiting = true;
@@ -146,7 +146,7 @@ static void starter_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct starter *starter = arg;
 	const struct control *control = starter->control;
-	struct private_request request;
+	struct url_daemon_request request;
 	bool is_served;
 
 	server_tick(control->server);
@@ -154,7 +154,7 @@ static void starter_cb(evutil_socket_t fd, short what, void *arg)
 	explicit_bzero(&request, sizeof(request));
 	if (!is_served)
 		starter_free(starter);
-	else if (control->reply.verdict != PRIVATE_OTHER)
+	else if (control->reply.verdict != URL_DAEMON_OTHER)
 		starter_answer(starter);
 	else
 		starter_wait(starter);
@@ -195,7 +195,7 @@ bool control_init(struct control *control, int fd)
 {
 	control->fd = fd;
 	control->first_fd = -1;
-	control->reply.verdict = PRIVATE_OTHER;
+	control->reply.verdict = URL_DAEMON_OTHER;
 	TAILQ_INIT(&control->starters);
 	return socket_files_init(&control->files, fd);
 }
@@ -230,10 +230,10 @@ void control_replace_socket(struct control *control, int fd)
 	watch_socket(control);
 }
 
-void control_decide(struct control *control, enum private_verdict verdict, const char *text,
+void control_decide(struct control *control, enum url_daemon_verdict verdict, const char *text,
 		    const char *warnings)
 {
-	struct private_reply *reply = &control->reply;
+	struct url_daemon_reply *reply = &control->reply;
 	struct starter *starter, *next;
 
 	reply->verdict = verdict;
@@ -253,7 +253,7 @@ void control_decide(struct control *control, enum private_verdict verdict, const
 
 bool control_is_abandoned(const struct control *control)
 {
-	return control->reply.verdict == PRIVATE_OTHER && TAILQ_EMPTY(&control->starters);
+	return control->reply.verdict == URL_DAEMON_OTHER && TAILQ_EMPTY(&control->starters);
 }
 
 void control_close(struct control *control)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_PRIVATE_PRIVATE_DAEMON_H
-#define REDMUTEXD_PRIVATE_PRIVATE_DAEMON_H
+#ifndef REDMUTEXD_URL_URL_DAEMON_H
+#define REDMUTEXD_URL_URL_DAEMON_H
 /*
  * `redmutexd --private`: the daemon that a client starts for a URL.
  *
@@ -10,6 +10,6 @@
  */
 
 /* Detaches, and serves until the daemon is no longer needed. Return: the exit status */
-int private_daemon_run(void);
+int url_daemon_run(void);
 
 #endif

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_PRIVATE_CONTROL_H
-#define REDMUTEXD_PRIVATE_CONTROL_H
-/* The daemon's end of the control socket: answers starters. See common/private_control.h. */
+#ifndef REDMUTEXD_URL_CONTROL_H
+#define REDMUTEXD_URL_CONTROL_H
+/* The daemon's end of the control socket: answers starters. See common/url_control.h. */
 #include <event2/event_struct.h>
 #include <sys/queue.h>
 
-#include "private/socket_files.h"
+#include "url/socket_files.h"
 
 struct first_login;
 struct server;
@@ -13,11 +13,11 @@ struct server;
 struct control {
 	int fd;
 	struct socket_files files;
-	struct private_request first; /* says what this daemon serves, and for whom */
+	struct url_daemon_request first; /* says what this daemon serves, and for whom */
 	int first_fd; /* the connection that sent it; -1: answered, or in `starters` */
-	/* The reply to requests like the first. PRIVATE_OTHER: not known yet, so they wait. */
-	struct private_reply reply;
-	uint64_t n_served; /* starters that have got PRIVATE_READY */
+	/* The reply to requests like the first. URL_DAEMON_OTHER: not known yet, so they wait. */
+	struct url_daemon_reply reply;
+	uint64_t n_served; /* starters that have got URL_DAEMON_READY */
 
 	struct server *server; /* NULL: control_start() was not called */
 	const struct first_login *login;
@@ -37,10 +37,10 @@ bool control_is_abandoned(const struct control *control);
 void control_replace_socket(struct control *control, int fd);
 /*
  * control_decide - answer the first request, and all like it from now on
- * @text: as in struct private_reply
+ * @text: as in struct url_daemon_reply
  * @warnings: only for the starter that has waited longest
  */
-void control_decide(struct control *control, enum private_verdict verdict, const char *text,
+void control_decide(struct control *control, enum url_daemon_verdict verdict, const char *text,
 		    const char *warnings);
 /* Removes the socket files, and sends remaining starters elsewhere. May be called again. */
 void control_close(struct control *control);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "private/first_login.h"
+#include "url/first_login.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -98,14 +98,15 @@ void first_login_start(struct first_login *login, struct server *server)
 }
 
 void first_login_describe(const struct first_login *login, int64_t since_us,
-			  struct private_reply *notice)
+			  struct url_daemon_reply *notice)
 {
 	const int64_t recent_us = server_now_us(login->server) - login->usual_us;
 
 	if (since_us > recent_us || evtimer_pending(&login->finish, NULL))
-		notice->verdict = PRIVATE_TRYING;
+		notice->verdict = URL_DAEMON_TRYING;
 	else
-		notice->verdict = login->delayed_us > recent_us ? PRIVATE_DELAYED : PRIVATE_FAILING;
+		notice->verdict =
+			login->delayed_us > recent_us ? URL_DAEMON_DELAYED : URL_DAEMON_FAILING;
 	snprintf(notice->text, sizeof(notice->text),
 		 "%s%sto wait longer, set connect_timeout_ms in the URL, or run 'redmutex ping "
 		 "--wait 60' first",

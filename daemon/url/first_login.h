@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_PRIVATE_FIRST_LOGIN_H
-#define REDMUTEXD_PRIVATE_FIRST_LOGIN_H
+#ifndef REDMUTEXD_URL_FIRST_LOGIN_H
+#define REDMUTEXD_URL_FIRST_LOGIN_H
 /*
  * Finds out whether the store of a new URL daemon works. A mistake in a URL then fails the
  * first call, instead of looking like an outage, which waiters would sit out.
  */
 #include <event2/event_struct.h>
 
-#include "common/private_control.h"
+#include "common/url_control.h"
 #include "core/store.h"
 
 struct server;
@@ -33,7 +33,7 @@ struct first_login {
 void first_login_start(struct first_login *login, struct server *server);
 /* Writes the notice for a starter that has been waiting since @since_us. */
 void first_login_describe(const struct first_login *login, int64_t since_us,
-			  struct private_reply *notice);
+			  struct url_daemon_reply *notice);
 /* Has done() called soon, with the last failure. */
 void first_login_give_up(struct first_login *login);
 /* To be called before the server is freed, which may answer a command. done() is not called. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "client/lib/private_address.h"
+#include "client/lib/url_address.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -49,7 +49,7 @@ static uint64_t hash_file(uint64_t hash, const char *path)
 	return hash;
 }
 
-uint64_t rm_private_fate(void)
+uint64_t rm_url_daemon_fate(void)
 {
 	static const char *const namespaces[] = {"/proc/self/ns/pid", "/proc/self/ns/mnt",
 						 "/proc/self/ns/net", "/proc/self/ns/cgroup"};
@@ -140,7 +140,8 @@ static uint64_t hash_server(uint64_t hash, const char *url)
 	return server < query ? hash_bytes(hash, server, (size_t)(query - server)) : hash;
 }
 
-bool rm_private_prefix(const struct private_request *request, char prefix[PRIVATE_PATH_SIZE])
+bool rm_url_daemon_prefix(const struct url_daemon_request *request,
+			  char prefix[URL_DAEMON_PATH_SIZE])
 {
 	const char *const parents[] = {"/tmp", "/dev/shm", secure_getenv("XDG_RUNTIME_DIR"),
 				       secure_getenv("TMPDIR")};
@@ -149,7 +150,7 @@ bool rm_private_prefix(const struct private_request *request, char prefix[PRIVAT
 
 	for (size_t i = 0; i < sizeof(parents) / sizeof(*parents); i++) {
 		if (make_directory(parents[i], directory)) {
-			snprintf(prefix, PRIVATE_PATH_SIZE, "%s/%016" PRIx64, directory, hash);
+			snprintf(prefix, URL_DAEMON_PATH_SIZE, "%s/%016" PRIx64, directory, hash);
 			return true;
 		}
 	}
@@ -159,7 +160,7 @@ bool rm_private_prefix(const struct private_request *request, char prefix[PRIVAT
 static void ring_doorbell(const char *clients_path)
 {
 	struct sockaddr_un address;
-	const socklen_t size = private_doorbell_address(clients_path, &address);
+	const socklen_t size = url_doorbell_address(clients_path, &address);
 	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	if (fd < 0)
@@ -169,19 +170,20 @@ static void ring_doorbell(const char *clients_path)
 	close(fd);
 }
 
-bool rm_private_of_job(char path[PRIVATE_PATH_SIZE])
+bool rm_url_daemon_of_job(char path[URL_DAEMON_PATH_SIZE])
 {
-	const size_t tail_len = 1 + PRIVATE_RANDOM_LEN + strlen(PRIVATE_SOCKET_SUFFIX);
+	const size_t tail_len = 1 + URL_DAEMON_RANDOM_LEN + strlen(URL_DAEMON_SOCKET_SUFFIX);
 	const char *socket = secure_getenv("REDMUTEX_SOCKET");
 	const size_t len = socket != NULL ? strlen(socket) : 0;
-	char directory[PRIVATE_PATH_SIZE];
+	char directory[URL_DAEMON_PATH_SIZE];
 
-	if (secure_getenv("REDMUTEX_HELD") == NULL || len <= tail_len || len >= PRIVATE_PATH_SIZE ||
-	    socket[0] != '/' || strstr(socket, "/redmutex-url-") == NULL)
+	if (secure_getenv("REDMUTEX_HELD") == NULL || len <= tail_len ||
+	    len >= URL_DAEMON_PATH_SIZE || socket[0] != '/' ||
+	    strstr(socket, "/redmutex-url-") == NULL)
 		return false;
 	if (access(socket, F_OK) < 0)
 		ring_doorbell(socket);
-	snprintf(path, PRIVATE_PATH_SIZE, "%.*s", (int)(len - strlen(PRIVATE_SOCKET_SUFFIX)),
+	snprintf(path, URL_DAEMON_PATH_SIZE, "%.*s", (int)(len - strlen(URL_DAEMON_SOCKET_SUFFIX)),
 		 socket);
 	if (access(path, F_OK) < 0)
 		path[len - tail_len] = '\0';

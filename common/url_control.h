@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_COMMON_PRIVATE_CONTROL_H
-#define REDMUTEX_COMMON_PRIVATE_CONTROL_H
+#ifndef REDMUTEX_COMMON_URL_CONTROL_H
+#define REDMUTEX_COMMON_URL_CONTROL_H
 /*
  * The control socket of a URL daemon, which serves one URL.
  *
@@ -21,50 +21,52 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#define PRIVATE_OPTION "private"
+#define URL_DAEMON_OPTION "private"
 /* The socket for clients is CONTROL.RANDOM.sock, so that a path never leads to another URL. */
-#define PRIVATE_SOCKET_SUFFIX ".sock"
+#define URL_DAEMON_SOCKET_SUFFIX ".sock"
 
 enum {
-	PRIVATE_NOTICE_MS = 250, /* between two notices */
-	PRIVATE_PATH_SIZE = 108, /* of sockaddr_un.sun_path */
-	PRIVATE_RANDOM_LEN = 12,
+	URL_DAEMON_NOTICE_MS = 250, /* between two notices */
+	URL_DAEMON_PATH_SIZE = 108, /* of sockaddr_un.sun_path */
+	URL_DAEMON_RANDOM_LEN = 12,
 };
 
 /* The URL and the certificates that a daemon serves. Unused bytes are 0. */
-struct private_target {
+struct url_target {
 	char release[32];
 	char url[8192];
 	char cert_file[4096], cert_dir[4096]; /* SSL_CERT_FILE and SSL_CERT_DIR; empty: not set */
 };
 
-struct private_request {
+struct url_daemon_request {
 	uint64_t fate; /* a hash of the starter's cgroup and namespaces */
-	struct private_target target;
+	struct url_target target;
 	/* The end of REDMUTEX_HELD: a daemon serves its own jobs, whatever their fate. */
 	char held[1024];
 };
 
-enum private_verdict {
-	PRIVATE_READY,
-	PRIVATE_OTHER,	 /* ask another daemon */
-	PRIVATE_INVALID, /* the URL has an error */
-	PRIVATE_FAILED,	 /* the daemon could not log in, and exits */
-	/* The notices. Starters of 0.6.0 get none, but PRIVATE_FAILED when the usual time is over.
+enum url_daemon_verdict {
+	URL_DAEMON_READY,
+	URL_DAEMON_OTHER,   /* ask another daemon */
+	URL_DAEMON_INVALID, /* the URL has an error */
+	URL_DAEMON_FAILED,  /* the daemon could not log in, and exits */
+	/* The notices. Starters of 0.6.0 get none, but URL_DAEMON_FAILED when the usual time is
+	 * over.
 	 */
-	PRIVATE_TRYING,	 /* the usual time for a login is not over yet */
-	PRIVATE_DELAYED, /* it is over, but a look-up is running, or the server has asked to wait */
-	PRIVATE_FAILING, /* it is over, and there is no such sign */
+	URL_DAEMON_TRYING,  /* the usual time for a login is not over yet */
+	URL_DAEMON_DELAYED, /* it is over, but a look-up is running, or the server has asked to wait
+			     */
+	URL_DAEMON_FAILING, /* it is over, and there is no such sign */
 };
 
-struct private_reply {
+struct url_daemon_reply {
 	uint32_t verdict;
 	char text[1000];     /* READY: the socket for clients; otherwise the reason */
 	char warnings[2048]; /* lines, only for the starter of this daemon */
 };
 
 /*
- * private_doorbell_address - the abstract socket of the daemon whose clients use @clients_path
+ * url_doorbell_address - the abstract socket of the daemon whose clients use @clients_path
  *
  * A job can nest only through its own daemon. So if that daemon's files were removed, as by a
  * cleanup of /tmp, the starter connects here. The daemon creates its sockets again, and hangs up;
@@ -72,17 +74,17 @@ struct private_reply {
  * CONTROL.RANDOM.
  * Return: the size of the address
  */
-socklen_t private_doorbell_address(const char *clients_path, struct sockaddr_un *address);
+socklen_t url_doorbell_address(const char *clients_path, struct sockaddr_un *address);
 
 /*
- * private_directory_lock - keep other processes from creating or removing sockets in a directory
+ * url_directory_lock - keep other processes from creating or removing sockets in a directory
  * @path: of any socket in it
  *
  * Gives up after a second, since the holder may be stopped. A race then costs a second daemon.
- * Return: a descriptor for private_directory_unlock(); -1: not locked.
+ * Return: a descriptor for url_directory_unlock(); -1: not locked.
  */
-int private_directory_lock(const char *path);
+int url_directory_lock(const char *path);
 /* Accepts -1, and leaves errno unchanged. */
-void private_directory_unlock(int fd);
+void url_directory_unlock(int fd);
 
 #endif

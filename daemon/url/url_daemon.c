@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "private/private_daemon.h"
+#include "url/url_daemon.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -17,10 +17,6 @@
 
 #include "core/leave.h"
 #include "core/view.h"
-#include "private/control.h"
-#include "private/doorbell.h"
-#include "private/first_login.h"
-#include "private/outer_job.h"
 #include "process/background.h"
 #include "process/clock.h"
 #include "process/random.h"
@@ -29,12 +25,16 @@
 #include "serve/state.h"
 #include "server.h"
 #include "store/open.h"
+#include "url/control.h"
+#include "url/doorbell.h"
+#include "url/first_login.h"
+#include "url/outer_job.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
 enum { IDLE_S = 10 };
 
-struct private_daemon {
+struct url_daemon {
 	struct control control;
 	struct doorbell doorbell;
 	struct first_login login;
@@ -76,10 +76,10 @@ static bool has_strays(struct server *server)
 	return has_any;
 }
 
-static bool is_needed(const struct private_daemon *daemon)
+static bool is_needed(const struct url_daemon *daemon)
 {
 	struct server *server = daemon->server;
-	const bool is_logging_in = daemon->control.reply.verdict == PRIVATE_OTHER;
+	const bool is_logging_in = daemon->control.reply.verdict == URL_DAEMON_OTHER;
 
 	if (server->n_sessions > 0 || server->holders.owners || is_logging_in)
 		return true;
@@ -87,7 +87,7 @@ static bool is_needed(const struct private_daemon *daemon)
 	return !daemon->is_terminating && has_locks(server);
 }
 
-static void stop(struct private_daemon *daemon)
+static void stop(struct url_daemon *daemon)
 {
 	control_close(&daemon->control);
 	server_stop(daemon->server);
@@ -95,7 +95,7 @@ static void stop(struct private_daemon *daemon)
 
 static void exit_cb(evutil_socket_t fd, short what, void *arg)
 {
-	struct private_daemon *daemon = arg;
+	struct url_daemon *daemon = arg;
 
 	(void)fd;
 	(void)what;
@@ -105,7 +105,7 @@ static void exit_cb(evutil_socket_t fd, short what, void *arg)
 }
 
 /* After a signal, cleanups get as much time as in a client's goodbye. */
-static struct timeval exit_delay(struct private_daemon *daemon)
+static struct timeval exit_delay(struct url_daemon *daemon)
 {
 	const int64_t now_us = server_now_us(daemon->server);
 	int64_t left_us = 0;
@@ -119,7 +119,7 @@ static struct timeval exit_delay(struct private_daemon *daemon)
 	return (struct timeval){left_us / SECOND_US, left_us % SECOND_US};
 }
 
-static void plan_exit(struct private_daemon *daemon)
+static void plan_exit(struct url_daemon *daemon)
 {
 	const uint64_t n_visits = server_n_accepted(daemon->server) + daemon->control.n_served;
 
@@ -137,7 +137,7 @@ static void plan_exit(struct private_daemon *daemon)
 
 static void signal_cb(evutil_socket_t fd, short what, void *arg)
 {
-	struct private_daemon *daemon = arg;
+	struct url_daemon *daemon = arg;
 	struct signalfd_siginfo info;
 
 	(void)what;
@@ -162,7 +162,7 @@ static int open_signals(void)
 /* ------------------------------------------------------------------ the start */
 
 struct warnings {
-	char lines[sizeof(((struct private_reply *)0)->warnings)];
+	char lines[sizeof(((struct url_daemon_reply *)0)->warnings)];
 };
 
 static void add_warning(struct warnings *warnings, const char *text)
@@ -181,13 +181,13 @@ static void add_store_warning(void *arg, enum store_warning kind, const char *te
 
 static void logged_in(struct first_login *login, const char *failure)
 {
-	struct private_daemon *daemon = container_of(login, struct private_daemon, login);
+	struct url_daemon *daemon = container_of(login, struct url_daemon, login);
 	struct control *control = &daemon->control;
 	const struct conf *conf = daemon->server->conf;
 	struct warnings warnings = {""};
 
 	if (failure) {
-		control_decide(control, PRIVATE_FAILED, failure, "");
+		control_decide(control, URL_DAEMON_FAILED, failure, "");
 		stop(daemon);
 		return;
 	}
@@ -196,7 +196,7 @@ static void logged_in(struct first_login *login, const char *failure)
 	if (*daemon->log_warning)
 		add_warning(&warnings, daemon->log_warning);
 	store_warnings(login->store, add_store_warning, &warnings);
-	control_decide(control, PRIVATE_READY, control->files.clients, warnings.lines);
+	control_decide(control, URL_DAEMON_READY, control->files.clients, warnings.lines);
 }
 
 /* Answers the starter with the first error of the URL. An earlier warning with a remedy is the
@@ -218,7 +218,7 @@ static void report_invalid(void *arg, const char *file, int line, const char *te
 	if (strncmp(text, "url: ", strlen("url: ")) == 0)
 		text += strlen("url: ");
 	message = xasprintf("invalid URL: %s", text);
-	control_decide(control, PRIVATE_INVALID, message, "");
+	control_decide(control, URL_DAEMON_INVALID, message, "");
 	free(message);
 }
 
@@ -227,14 +227,14 @@ static void report_no_socket(struct control *control, int error)
 	char *message = xasprintf("cannot create a socket beside %s: %s", control->files.control,
 				  strerror(error));
 
-	control_decide(control, PRIVATE_FAILED, message, "");
+	control_decide(control, URL_DAEMON_FAILED, message, "");
 	free(message);
 }
 
 /* server_env.after_tick */
 static void plan(void *arg)
 {
-	struct private_daemon *daemon = arg;
+	struct url_daemon *daemon = arg;
 
 	if (control_is_abandoned(&daemon->control))
 		first_login_give_up(&daemon->login);
@@ -244,7 +244,7 @@ static void plan(void *arg)
 }
 
 /* @conf, @listen_fd, @signal_fd: taken over */
-static void serve(struct private_daemon *daemon, struct conf *conf, int listen_fd, int signal_fd)
+static void serve(struct url_daemon *daemon, struct conf *conf, int listen_fd, int signal_fd)
 {
 	const struct server_env env = {
 		.clock = boot_clock(),
@@ -287,7 +287,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 }
 
 /* Locks matter more than their log, so a failure is only a warning. */
-static void open_log(struct private_daemon *daemon, const char *path)
+static void open_log(struct url_daemon *daemon, const char *path)
 {
 	/* The daemon outlives the client that starts it, and so must not keep that client's output.
 	 */
@@ -309,10 +309,10 @@ static void open_log(struct private_daemon *daemon, const char *path)
 }
 
 /* Return: the exit status */
-static int configure_and_serve(struct private_daemon *daemon, int signal_fd)
+static int configure_and_serve(struct url_daemon *daemon, int signal_fd)
 {
 	struct control *control = &daemon->control;
-	const struct private_target *target = &control->first.target;
+	const struct url_target *target = &control->first.target;
 	struct conf *conf;
 	int listen_fd;
 
@@ -333,17 +333,17 @@ static int configure_and_serve(struct private_daemon *daemon, int signal_fd)
 		return EX_OSERR;
 	}
 	serve(daemon, conf, listen_fd, signal_fd);
-	return control->reply.verdict == PRIVATE_READY ? EXIT_SUCCESS : EX_UNAVAILABLE;
+	return control->reply.verdict == URL_DAEMON_READY ? EXIT_SUCCESS : EX_UNAVAILABLE;
 }
 
-int private_daemon_run(void)
+int url_daemon_run(void)
 {
-	static struct private_daemon daemon;
+	static struct url_daemon daemon;
 	int signal_fd, status = EX_OSERR;
 
 	signals_block();
 	if (!control_init(&daemon.control, STDIN_FILENO)) {
-		fputs("redmutexd: --" PRIVATE_OPTION
+		fputs("redmutexd: --" URL_DAEMON_OPTION
 		      " is for clients, which start it by themselves\n"
 		      "hint: set REDMUTEX_URL, and use redmutex or a library\n",
 		      stderr);

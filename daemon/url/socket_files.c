@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "private/socket_files.h"
+#include "url/socket_files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -64,14 +64,14 @@ static int listen_at_path(const char *path, int type)
 
 int socket_files_listen(struct socket_files *files, struct entropy *entropy)
 {
-	unsigned char bytes[PRIVATE_RANDOM_LEN / 2];
-	char random[PRIVATE_RANDOM_LEN + 1], path[PRIVATE_PATH_SIZE];
+	unsigned char bytes[URL_DAEMON_RANDOM_LEN / 2];
+	char random[URL_DAEMON_RANDOM_LEN + 1], path[URL_DAEMON_PATH_SIZE];
 
 	entropy->fill(entropy, bytes, sizeof(bytes));
 	for (size_t i = 0; i < sizeof(bytes); i++)
 		snprintf(random + 2 * i, 3, "%02x", bytes[i]);
-	if (snprintf(path, sizeof(path), "%s.%s" PRIVATE_SOCKET_SUFFIX, files->control, random) >=
-	    PRIVATE_PATH_SIZE)
+	if (snprintf(path, sizeof(path), "%s.%s" URL_DAEMON_SOCKET_SUFFIX, files->control,
+		     random) >= URL_DAEMON_PATH_SIZE)
 		return -ENAMETOOLONG;
 	strcpy(files->clients, path);
 	return listen_at_path(path, SOCK_STREAM);
@@ -79,7 +79,7 @@ int socket_files_listen(struct socket_files *files, struct entropy *entropy)
 
 static bool restore_directory(const struct socket_files *files)
 {
-	char path[PRIVATE_PATH_SIZE];
+	char path[URL_DAEMON_PATH_SIZE];
 	const char *directory = dirname(strcpy(path, files->clients));
 
 	if (mkdir(directory, 0700) == 0)
@@ -89,12 +89,12 @@ static bool restore_directory(const struct socket_files *files)
 
 bool socket_files_restore(struct socket_files *files, int *control_fd, int *clients_fd)
 {
-	char path[PRIVATE_PATH_SIZE];
+	char path[URL_DAEMON_PATH_SIZE];
 
 	if (!restore_directory(files))
 		return false;
 	strcpy(path, files->clients);
-	path[strlen(path) - strlen(PRIVATE_SOCKET_SUFFIX)] = '\0';
+	path[strlen(path) - strlen(URL_DAEMON_SOCKET_SUFFIX)] = '\0';
 	*control_fd = listen_at_path(path, SOCK_SEQPACKET);
 	if (*control_fd < 0)
 		return false;
@@ -118,7 +118,7 @@ bool socket_files_exist(const struct socket_files *files)
  */
 static bool is_stale(const struct sockaddr_un *address)
 {
-	const bool is_stream = strstr(strrchr(address->sun_path, '/'), PRIVATE_SOCKET_SUFFIX);
+	const bool is_stream = strstr(strrchr(address->sun_path, '/'), URL_DAEMON_SOCKET_SUFFIX);
 	const int type = is_stream ? SOCK_SEQPACKET : SOCK_STREAM;
 	struct stat st;
 	bool is_refused;
@@ -147,7 +147,7 @@ static void remove_stale(const char *directory)
 		const int len = snprintf(address.sun_path, sizeof(address.sun_path), "%s/%s",
 					 directory, entry->d_name);
 
-		if (len < PRIVATE_PATH_SIZE && is_stale(&address))
+		if (len < URL_DAEMON_PATH_SIZE && is_stale(&address))
 			unlink(address.sun_path);
 	}
 	closedir(dir);
@@ -155,13 +155,13 @@ static void remove_stale(const char *directory)
 
 void socket_files_sweep(const struct socket_files *files)
 {
-	const int lock_fd = private_directory_lock(files->control);
-	char path[PRIVATE_PATH_SIZE];
+	const int lock_fd = url_directory_lock(files->control);
+	char path[URL_DAEMON_PATH_SIZE];
 
 	strcpy(path, files->control);
 	if (lock_fd >= 0)
 		remove_stale(dirname(path));
-	private_directory_unlock(lock_fd);
+	url_directory_unlock(lock_fd);
 }
 
 void socket_files_remove(struct socket_files *files)

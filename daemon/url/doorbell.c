@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "private/doorbell.h"
+#include "url/doorbell.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -40,7 +40,7 @@ static void ring_cb(evutil_socket_t listen_fd, short what, void *arg)
 void doorbell_open(struct doorbell *doorbell, struct control *control)
 {
 	struct sockaddr_un address;
-	const socklen_t size = private_doorbell_address(control->files.clients, &address);
+	const socklen_t size = url_doorbell_address(control->files.clients, &address);
 
 	doorbell->control = control;
 	doorbell->fd = socket_listen_at(&address, size, SOCK_STREAM);
