@@ -42,8 +42,8 @@ core_sources = \
 	daemon/core/keys.c \
 	daemon/core/keys.h \
 	daemon/core/lease.h \
-	daemon/core/leave.c \
-	daemon/core/leave.h \
+	daemon/core/goodbye.c \
+	daemon/core/goodbye.h \
 	daemon/core/ledger.h \
 	daemon/core/listen.c \
 	daemon/core/listen.h \

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/leave.h"
+#include "core/goodbye.h"
 #include "util/alloc.h"
 
 static void note(void *arg, const struct mutex *mutex, const char *value, int64_t until_us)

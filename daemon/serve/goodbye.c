@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/input.h"
-#include "core/leave.h"
+#include "core/goodbye.h"
 #include "proto/name.h"
 #include "serve/doubts.h"
 #include "serve/report/shared_log.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "common/input.h"
-#include "core/leave.h"
+#include "core/goodbye.h"
 #include "core/mistake.h"
 #include "core/placeholder.h"
 #include "core/resume.h"

@@ -15,7 +15,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "core/leave.h"
+#include "core/goodbye.h"
 #include "core/view.h"
 #include "process/background.h"
 #include "process/clock.h"

@@ -16,7 +16,7 @@ core_tests = \
 	tests/core/check_regressions \
 	tests/core/check_host_queue \
 	tests/core/check_leases \
-	tests/core/check_leave \
+	tests/core/check_goodbye \
 	tests/core/check_load \
 	tests/core/check_loss \
 	tests/core/check_mutex \
@@ -43,7 +43,7 @@ tests_core_check_fairness_LDADD = $(core_world_libs)
 tests_core_check_regressions_LDADD = $(core_world_libs)
 tests_core_check_host_queue_LDADD = $(core_world_libs)
 tests_core_check_leases_LDADD = $(core_world_libs)
-tests_core_check_leave_LDADD = $(core_world_libs)
+tests_core_check_goodbye_LDADD = $(core_world_libs)
 tests_core_check_load_LDADD = $(core_world_libs)
 tests_core_check_loss_LDADD = $(core_world_libs)
 tests_core_check_mutex_LDADD = $(core_world_libs)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/leave.h"
+#include "core/goodbye.h"
 #include "fleet.h"
 #include "restart.h"
 #include "util/alloc.h"

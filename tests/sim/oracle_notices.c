@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/leave.h"
+#include "core/goodbye.h"
 #include "nodes.h"
 #include "restart.h"
 
@@ -105,7 +105,7 @@ static void check_cut_lease(const struct sim_lock *held)
 	const struct sim_key *key = &world->server.keys[held->at_key];
 	const struct lock *lock = held->lock;
 	const int64_t needed_us =
-		max_us(LEAVE_TTL_MS * MS, lock->hold_until_us - local_now(held->daemon));
+		max_us(GOODBYE_TTL_MS * MS, lock->hold_until_us - local_now(held->daemon));
 	int64_t left_us;
 
 	if (!held->is_cut || held->was_extended || lock_claim(lock)->internal ||

@@ -101,7 +101,7 @@ order_of()
 		# its holder, and the next one
 		echo job nest grant
 		# requests of clients
-		echo renew acquire inspect leave
+		echo renew acquire inspect goodbye
 		# one mutex
 		echo mutex
 		# all mutexes, and the state that outlives the process

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "core/leave.h"
+#include "core/goodbye.h"
 
 #include <string.h>
 
@@ -22,12 +22,12 @@ static bool may_cut(const struct lock *lock)
 
 	if (lock->parent || lock_has_children(lock) || lock->dead || left_us == 0)
 		return false;
-	return (lock->renew ? lock->lease.ttl_us : left_us) > LEAVE_TTL_MS * MS_US;
+	return (lock->renew ? lock->lease.ttl_us : left_us) > GOODBYE_TTL_MS * MS_US;
 }
 
 void lock_cut_lease(struct lock *lock)
 {
-	struct lease lease = lease_make(mutex_now_us(lock->mutex), LEAVE_TTL_MS * MS_US);
+	struct lease lease = lease_make(mutex_now_us(lock->mutex), GOODBYE_TTL_MS * MS_US);
 
 	if (!may_cut(lock))
 		return;
@@ -42,7 +42,7 @@ void lock_cut_lease(struct lock *lock)
 
 void request_cut_lease(const struct mutex *mutex, struct lock_request *request)
 {
-	const int64_t ttl_ms = max_us(LEAVE_TTL_MS, request_hold_ms(mutex, request));
+	const int64_t ttl_ms = max_us(GOODBYE_TTL_MS, request_hold_ms(mutex, request));
 
 	if (request_ttl_ms(mutex, request) <= ttl_ms)
 		return;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_CORE_LEAVE_H
-#define REDMUTEXD_CORE_LEAVE_H
+#ifndef REDMUTEXD_CORE_GOODBYE_H
+#define REDMUTEXD_CORE_GOODBYE_H
 /*
  * For a client that is about to exit, perhaps together with the daemon: ends its locks or cuts
  * their leases, and shows which values would stay in the store if the daemon died now.
@@ -8,13 +8,13 @@
 #include "core/lock_request.h"
 
 /* The lease of a lock whose holder is about to exit. */
-#define LEAVE_TTL_MS INT64_C(5000)
+#define GOODBYE_TTL_MS INT64_C(5000)
 
 /* Releases the lock as if its owner had ended. */
 void lock_give_up(struct lock *lock);
 /*
- * Cuts the lease to LEAVE_TTL_MS, in the store too, and renews it from now on. A hold stays. So do
- * the leases of nested locks, on which other clients rely.
+ * Cuts the lease to GOODBYE_TTL_MS, in the store too, and renews it from now on. A hold stays. So
+ * do the leases of nested locks, on which other clients rely.
  */
 void lock_cut_lease(struct lock *lock);
 /* Does the same to the lock that an ACQUIRE is about to ask for. */

@@ -2,7 +2,7 @@
 /* Tests which values stay in the store if the daemon ends together with its client. */
 #include "config.h"
 
-#include "core/leave.h"
+#include "core/goodbye.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 
@@ -93,7 +93,7 @@ START_TEST(a_later_request_gets_a_short_lease_that_covers_its_hold)
 	{
 		static const struct {
 			int64_t ttl_ms, hold_ms, cut_ms;
-		} rows[] = {{60000, 0, LEAVE_TTL_MS}, {60000, 30000, 30000}, {1000, 0, 1000}};
+		} rows[] = {{60000, 0, GOODBYE_TTL_MS}, {60000, 30000, 30000}, {1000, 0, 1000}};
 		struct lock_request request = {
 			.options = {.ttl_ms = rows[_i].ttl_ms, .hold_ms = rows[_i].hold_ms},
 		};
@@ -106,8 +106,8 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("core/leave");
-	TCase *tc = tcase_create("leave");
+	Suite *suite = suite_create("core/goodbye");
+	TCase *tc = tcase_create("goodbye");
 
 	tcase_add_checked_fixture(tc, world_begin, world_end);
 	tcase_add_test(tc, a_lock_is_a_stray_from_its_end_until_the_store_confirms);
