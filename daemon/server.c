@@ -25,7 +25,7 @@
 #include "serve/report/gauges.h"
 #include "serve/report/lock_log.h"
 #include "serve/report/metrics.h"
-#include "serve/report/shared_log.h"
+#include "serve/report/shared_history.h"
 #include "serve/resume.h"
 #include "serve/scheduler.h"
 #include "serve/server_sections.h"
@@ -139,7 +139,7 @@ static bool stop_step(struct server *server)
 	}
 	if (server->phase == SERVER_RELEASING &&
 	    (over || (table_stopped(server->table) && !any_session(server, false) &&
-		      !shared_log_is_writing(server->report.shared_log)))) {
+		      !shared_history_is_writing(server->report.shared_history)))) {
 		if (!table_stopped(server->table))
 			log_warning("stopping with unconfirmed releases; the remaining locks will "
 				    "expire or be removed at the next start");
@@ -169,7 +169,7 @@ static void begin_stop(struct server *server, bool is_restart)
 	if (server->is_restarting)
 		sessions_part(server);
 	table_stop(server->table);
-	shared_log_flush(server->report.shared_log);
+	shared_history_flush(server->report.shared_history);
 	server->phase = SERVER_GRACE;
 	server->phase_end_us = server_now_us(server) + GRACE_US;
 }
@@ -487,7 +487,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	TAILQ_INIT(&server->dead);
 	server->report.stats.started_us = server_now_us(server);
 	timer_open(server);
-	server->report.shared_log = shared_log_new(server);
+	server->report.shared_history = shared_history_new(server);
 	server->table = table_new(&table_env);
 	server_configure(server, NULL);
 	lock_log_configure(server, server->env.journal ? server->env.journal->path : NULL);
@@ -610,7 +610,7 @@ void server_free(struct server *server)
 		store_free(store->store);
 		store->store = NULL;
 	}
-	shared_log_free(server->report.shared_log);
+	shared_history_free(server->report.shared_history);
 	gauges_stop(server);
 	table_free(server->table);
 	accounts_deinit(&server->accounts);

@@ -10,7 +10,7 @@
 #include "core/goodbye.h"
 #include "proto/name.h"
 #include "serve/doubts.h"
-#include "serve/report/shared_log.h"
+#include "serve/report/shared_history.h"
 #include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
@@ -86,7 +86,7 @@ static bool is_confirmed(struct session *session)
 		if (call_may_leave_stray(call))
 			return false;
 	}
-	return !doubts_first(session) && !shared_log_delays_exit(session);
+	return !doubts_first(session) && !shared_history_delays_exit(session);
 }
 
 /* Writes the warning for the user. Return: false: no lock may stay */

@@ -50,8 +50,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/log_query.h \
 	daemon/serve/report/metrics.c \
 	daemon/serve/report/metrics.h \
-	daemon/serve/report/shared_log.c \
-	daemon/serve/report/shared_log.h \
+	daemon/serve/report/shared_history.c \
+	daemon/serve/report/shared_history.h \
 	daemon/serve/report/slots_warning.c \
 	daemon/serve/report/slots_warning.h \
 	daemon/serve/report/stats.c \

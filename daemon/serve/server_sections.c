@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "serve/report/shared_log.h"
+#include "serve/report/shared_history.h"
 #include "store/open.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -52,7 +52,7 @@ static void store_event(struct store_listener *listener, struct store *store,
 	struct server_store *mine = container_of(listener, struct server_store, listener);
 
 	table_store_event(mine->server->table, store, event);
-	shared_log_flush(mine->server->report.shared_log);
+	shared_history_flush(mine->server->report.shared_history);
 }
 
 struct server_store *server_use_store(struct server *server, const struct store_settings *settings)

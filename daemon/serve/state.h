@@ -29,7 +29,7 @@ struct log_query;
 struct metrics;
 struct owner;
 struct released_lock;
-struct shared_log;
+struct shared_history;
 
 /* ------------------------------------------------------------------ a client */
 
@@ -296,7 +296,7 @@ struct server_report {
 	unsigned n_losses;
 	struct metrics *metrics;
 	struct history *history; /* NULL: it is turned off */
-	struct shared_log *shared_log;
+	struct shared_history *shared_history;
 	LIST_HEAD(, log_query) queries;
 	char host[65]; /* the host name */
 };

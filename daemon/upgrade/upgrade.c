@@ -23,7 +23,7 @@
 #include "history/history.h"
 #include "serve/fd_passing.h"
 #include "serve/report/log_query.h"
-#include "serve/report/shared_log.h"
+#include "serve/report/shared_history.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
 #include "store/open.h"
@@ -513,7 +513,7 @@ static bool is_calm(struct upgrade *upgrade, unsigned n_commands)
 static bool awaits_stores(const struct server *server, unsigned n_commands)
 {
 	return n_commands > table_n_checks(server->table) || !LIST_EMPTY(&server->report.queries) ||
-	       shared_log_is_writing(server->report.shared_log);
+	       shared_history_is_writing(server->report.shared_history);
 }
 
 static bool upgrade_step(struct server *server, bool has_more)
@@ -556,7 +556,7 @@ static bool upgrade_step(struct server *server, bool has_more)
 		upgrade->since_us = server_now_us(server);
 		upgrade->until_us = upgrade->since_us + DRAIN_US;
 		server_drain(server, true);
-		shared_log_flush(server->report.shared_log);
+		shared_history_flush(server->report.shared_history);
 		if (upgrade->release < RELEASE(0, 3)) {
 			end_waits(server);
 			return true; /* the next tick delivers the answers of the core */

@@ -16,7 +16,7 @@
 #include "core/job.h"
 #include "history/history.h"
 #include "serve/report/log_query.h"
-#include "serve/report/shared_log.h"
+#include "serve/report/shared_history.h"
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
 #include "serve/state.h"
@@ -123,7 +123,7 @@ static void begin(const struct session *session, const struct lock *lock)
 /* A nested lock is part of its parent's job, and would only displace that from the last ten. */
 static bool is_shareable(const struct lock *lock)
 {
-	return shared_log_covers(mutex_section(lock->mutex)) && !lock->parent;
+	return shared_history_covers(mutex_section(lock->mutex)) && !lock->parent;
 }
 
 /* True if the shared history has the lock even if it is not lost. */
@@ -144,7 +144,7 @@ static void share(struct server *server, const struct mutex *mutex, struct sessi
 		record->comm = session->comm;
 	record->host = server->report.host;
 	record->user = account ? account_name(account) : "";
-	shared_log_add(server->report.shared_log, mutex_section(mutex), record);
+	shared_history_add(server->report.shared_history, mutex_section(mutex), record);
 	if (session)
 		session->has_shared_lines = true;
 }
@@ -181,7 +181,7 @@ void lock_log_release_failed(const struct call *call)
 	table_count_loss(server->table, LOST_REPLACED);
 	if (server->report.history)
 		history_correct(server->report.history, &record);
-	if (call->released->is_shareable && shared_log_covers(mutex_section(call->mutex)))
+	if (call->released->is_shareable && shared_history_covers(mutex_section(call->mutex)))
 		share(server, call->mutex, call->session, &record);
 }
 

@@ -9,7 +9,7 @@
 #include "history/shared_entries.h"
 #include "proto/error_texts.h"
 #include "serve/call.h"
-#include "serve/report/shared_log.h"
+#include "serve/report/shared_history.h"
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
 #include "util/alloc.h"
@@ -112,9 +112,9 @@ static struct query_command *command_new(struct log_query *query, enum store_ver
 
 static void read_history(struct log_query *query, const struct section *section)
 {
-	for (enum shared_log_part part = 0; part < N_SHARED_LOG_PARTS; part++) {
+	for (enum shared_history_part part = 0; part < N_SHARED_HISTORY_PARTS; part++) {
 		struct query_command *command =
-			command_new(query, STORE_HISTORY, shared_log_key(section, part));
+			command_new(query, STORE_HISTORY, shared_history_key(section, part));
 
 		command->history.name = query->name;
 		command->op.history = &command->history;
@@ -127,7 +127,7 @@ static void take_history(const struct query_command *command)
 	const struct store_history *history = &command->history;
 
 	shared_entries_parse(&command->query->entries, span_of(history->lines));
-	shared_log_note_failure(command->key->section, history->unwritable);
+	shared_history_note_failure(command->key->section, history->unwritable);
 }
 
 static void look_up(struct log_query *query, struct section *section,
@@ -154,7 +154,7 @@ static bool is_running(const struct shared_entry *entry, const struct store_op *
 /* @section: may be NULL */
 static bool is_readable(const struct section *section, struct session *session)
 {
-	return section && shared_log_covers(section) && server_allows(section, session);
+	return section && shared_history_covers(section) && server_allows(section, session);
 }
 
 static void choose_page(struct log_query *query)
@@ -187,7 +187,7 @@ static void command_done(struct store_op *op)
 	struct log_query *query = command->query;
 
 	if (op->verb == STORE_HISTORY && !op_is_answered(op) && op->lasting)
-		shared_log_note_failure(command->key->section, op->text);
+		shared_history_note_failure(command->key->section, op->text);
 	if (!op_is_answered(op))
 		fail(query, op->text);
 	else if (op->verb == STORE_HISTORY)
@@ -227,7 +227,7 @@ static size_t find_histories(struct session *session, struct span name,
 		bool is_new = (name.len == 0 || section == named) && is_readable(section, session);
 
 		for (size_t k = 0; k < n && is_new; k++)
-			is_new = !shared_log_is_same(found[k], section);
+			is_new = !shared_history_is_same(found[k], section);
 		if (is_new)
 			found[n++] = section;
 	}
@@ -281,7 +281,7 @@ void log_query_start(struct session *session, const struct request *request)
 	} else {
 		struct log_query *query = query_new(session, request, name);
 
-		shared_log_flush(server->report.shared_log);
+		shared_history_flush(server->report.shared_history);
 		for (size_t i = 0; i < n_sections; i++)
 			read_history(query, sections[i]);
 	}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_REPORT_SHARED_LOG_H
-#define REDMUTEXD_SERVE_REPORT_SHARED_LOG_H
+#ifndef REDMUTEXD_SERVE_REPORT_SHARED_HISTORY_H
+#define REDMUTEXD_SERVE_REPORT_SHARED_HISTORY_H
 /*
  * Writes the history that daemons share through their store. Lines are collected in a batch for
  * each key, which is sent in a later tick than the commands of the locks. No lock waits for a
@@ -10,35 +10,35 @@
 #include "serve/state.h"
 
 /* Each key pattern has two keys, so that the locks of libraries cannot displace jobs. */
-enum shared_log_part { SHARED_LOG_JOBS, SHARED_LOG_LOCKS, N_SHARED_LOG_PARTS };
+enum shared_history_part { SHARED_HISTORY_JOBS, SHARED_HISTORY_LOCKS, N_SHARED_HISTORY_PARTS };
 
-struct shared_log *shared_log_new(struct server *server);
+struct shared_history *shared_history_new(struct server *server);
 /* Drops the lines that are not sent yet. Call it after the stores are closed. */
-void shared_log_free(struct shared_log *log);
+void shared_history_free(struct shared_history *log);
 
-static inline bool shared_log_covers(const struct section *section)
+static inline bool shared_history_covers(const struct section *section)
 {
 	return ((const struct section_access *)section->access)->history_stem != NULL;
 }
 
 /* True if two sections that have a shared history have the same one. */
-bool shared_log_is_same(const struct section *a, const struct section *b);
+bool shared_history_is_same(const struct section *a, const struct section *b);
 /* The key of a part of the section's history. Return: for key_set_unref() */
-struct key_set *shared_log_key(const struct section *section, enum shared_log_part part);
+struct key_set *shared_history_key(const struct section *section, enum shared_history_part part);
 /* Notes why the section's history cannot be written. @text: NULL: it can */
-void shared_log_note_failure(const struct section *section, const char *text);
+void shared_history_note_failure(const struct section *section, const char *text);
 
 /* Queues the line of a grant or an end. Callbacks of the core may call this. */
-void shared_log_add(struct shared_log *log, const struct section *section,
-		    const struct history_record *record);
+void shared_history_add(struct shared_history *log, const struct section *section,
+			const struct history_record *record);
 /* Sends all queued lines without the usual pause. */
-void shared_log_flush(struct shared_log *log);
+void shared_history_flush(struct shared_history *log);
 /* True while lines are due or on their way. Lines that wait for a retry don't count. */
-bool shared_log_is_writing(const struct shared_log *log);
+bool shared_history_is_writing(const struct shared_history *log);
 /*
  * For a client that is about to exit: sends the lines of its locks.
  * Return: true until the store has answered, which takes at most one command timeout.
  */
-bool shared_log_delays_exit(struct session *session);
+bool shared_history_delays_exit(struct session *session);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "serve/report/shared_log.h"
+#include "serve/report/shared_history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,10 +21,10 @@ enum {
 #define RETRY_US (5 * SECOND_US)
 
 struct batch {
-	struct shared_log *log;
+	struct shared_history *log;
 	LIST_ENTRY(batch) entry;
 	struct key_set *key;
-	enum shared_log_part part;
+	enum shared_history_part part;
 	char *lines;
 	size_t len;
 	uint64_t number; /* once it is sent: ascending, from 1 on */
@@ -32,7 +32,7 @@ struct batch {
 	struct store_op op;
 };
 
-struct shared_log {
+struct shared_history {
 	struct server *server;
 	LIST_HEAD(, batch) queued, sent;
 	uint64_t n_sent;
@@ -49,22 +49,22 @@ static const char *stem_of(const struct section *section)
 	return ((const struct section_access *)section->access)->history_stem;
 }
 
-bool shared_log_is_same(const struct section *a, const struct section *b)
+bool shared_history_is_same(const struct section *a, const struct section *b)
 {
 	return a->store == b->store && strcmp(stem_of(a), stem_of(b)) == 0;
 }
 
-struct key_set *shared_log_key(const struct section *section, enum shared_log_part part)
+struct key_set *shared_history_key(const struct section *section, enum shared_history_part part)
 {
-	char *name =
-		xasprintf("%s:%s", stem_of(section), part == SHARED_LOG_JOBS ? "jobs" : "locks");
+	char *name = xasprintf("%s:%s", stem_of(section),
+			       part == SHARED_HISTORY_JOBS ? "jobs" : "locks");
 	struct key_set *key = key_set_new_at((struct section *)section, name, 1);
 
 	free(name);
 	return key;
 }
 
-void shared_log_note_failure(const struct section *section, const char *text)
+void shared_history_note_failure(const struct section *section, const char *text)
 {
 	struct server_store *store = ((const struct section_access *)section->access)->store;
 
@@ -73,13 +73,13 @@ void shared_log_note_failure(const struct section *section, const char *text)
 
 /* ------------------------------------------------------------------ batches */
 
-static struct batch *find_queued(const struct shared_log *log, const struct section *section,
-				 enum shared_log_part part)
+static struct batch *find_queued(const struct shared_history *log, const struct section *section,
+				 enum shared_history_part part)
 {
 	struct batch *batch;
 
 	LIST_FOREACH (batch, &log->queued, entry)
-		if (batch->part == part && shared_log_is_same(batch->key->section, section))
+		if (batch->part == part && shared_history_is_same(batch->key->section, section))
 			break;
 	return batch;
 }
@@ -108,7 +108,7 @@ static void batch_append(struct batch *batch, const char *lines, size_t len)
 
 /* ------------------------------------------------------------------ sending */
 
-static void send_by(struct shared_log *log, int64_t due_us)
+static void send_by(struct shared_history *log, int64_t due_us)
 {
 	const int64_t left_us = max_us(due_us - server_now_us(log->server), 0);
 
@@ -121,7 +121,7 @@ static void send_by(struct shared_log *log, int64_t due_us)
 /* Queues a batch again, ahead of the lines that were added meanwhile. */
 static void retry(struct batch *batch)
 {
-	struct shared_log *log = batch->log;
+	struct shared_history *log = batch->log;
 	struct batch *later = find_queued(log, batch->key->section, batch->part);
 
 	if (later) {
@@ -148,14 +148,14 @@ static void batch_done(struct store_op *op)
 {
 	struct batch *batch = container_of(op, struct batch, op);
 
-	shared_log_note_failure(batch->key->section, op_is_answered(op) ? NULL : op->text);
+	shared_history_note_failure(batch->key->section, op_is_answered(op) ? NULL : op->text);
 	if (op_is_answered(op) || op->lasting || !is_store_configured(batch))
 		batch_free(batch);
 	else
 		retry(batch);
 }
 
-static void send_queued(struct shared_log *log)
+static void send_queued(struct shared_history *log)
 {
 	struct batch *batch;
 
@@ -177,7 +177,7 @@ static void send_queued(struct shared_log *log)
 
 static void timer_cb(evutil_socket_t fd, short what, void *arg)
 {
-	struct shared_log *log = arg;
+	struct shared_history *log = arg;
 
 	(void)fd;
 	(void)what;
@@ -193,17 +193,18 @@ static void timer_cb(evutil_socket_t fd, short what, void *arg)
 	send_queued(log);
 }
 
-void shared_log_add(struct shared_log *log, const struct section *section,
-		    const struct history_record *record)
+void shared_history_add(struct shared_history *log, const struct section *section,
+			const struct history_record *record)
 {
-	const enum shared_log_part part = record->is_job ? SHARED_LOG_JOBS : SHARED_LOG_LOCKS;
+	const enum shared_history_part part =
+		record->is_job ? SHARED_HISTORY_JOBS : SHARED_HISTORY_LOCKS;
 	struct batch *batch = find_queued(log, section, part);
 	char line[PROTO_REPLY_MAX];
 
 	if (!batch) {
 		batch = xcalloc(1, sizeof(*batch));
 		batch->log = log;
-		batch->key = shared_log_key(section, part);
+		batch->key = shared_history_key(section, part);
 		batch->part = part;
 		LIST_INSERT_HEAD(&log->queued, batch, entry);
 	}
@@ -213,7 +214,7 @@ void shared_log_add(struct shared_log *log, const struct section *section,
 		log->server->phase == SERVER_RUNNING ? log->paced_us - BURST_WRITES * PACE_US : 0);
 }
 
-void shared_log_flush(struct shared_log *log)
+void shared_history_flush(struct shared_history *log)
 {
 	if (LIST_EMPTY(&log->queued))
 		return;
@@ -222,19 +223,19 @@ void shared_log_flush(struct shared_log *log)
 		0); /* stores write their commands during a tick, so make sure of another one */
 }
 
-bool shared_log_is_writing(const struct shared_log *log)
+bool shared_history_is_writing(const struct shared_history *log)
 {
 	return log->has_new || !LIST_EMPTY(&log->sent);
 }
 
-bool shared_log_delays_exit(struct session *session)
+bool shared_history_delays_exit(struct session *session)
 {
-	struct shared_log *log = session->server->report.shared_log;
+	struct shared_history *log = session->server->report.shared_history;
 	const struct batch *batch;
 
 	if (session->has_shared_lines) {
 		session->has_shared_lines = false;
-		shared_log_flush(log);
+		shared_history_flush(log);
 		session->last_batch = log->n_sent;
 	}
 	LIST_FOREACH (batch, &log->sent, entry)
@@ -243,9 +244,9 @@ bool shared_log_delays_exit(struct session *session)
 	return false;
 }
 
-struct shared_log *shared_log_new(struct server *server)
+struct shared_history *shared_history_new(struct server *server)
 {
-	struct shared_log *log = xcalloc(1, sizeof(*log));
+	struct shared_history *log = xcalloc(1, sizeof(*log));
 
 	log->server = server;
 	log->due_us = CLOCK_NEVER;
@@ -253,7 +254,7 @@ struct shared_log *shared_log_new(struct server *server)
 	return log;
 }
 
-void shared_log_free(struct shared_log *log)
+void shared_history_free(struct shared_history *log)
 {
 	struct batch *batch, *next;
 
