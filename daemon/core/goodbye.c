@@ -71,7 +71,7 @@ int64_t lock_stays_until_us(const struct lock *lock)
 	return stays_until_us(lock->slot);
 }
 
-static bool has_stray_claim(const struct slot *slot)
+static bool has_unconfirmed_claim(const struct slot *slot)
 {
 	return slot->n_locks == 0 && claim_stands(&slot->claim);
 }
@@ -85,13 +85,13 @@ static bool is_open_cleanup(const struct task *task)
 	return task->kind == TASK_CLEANUP && !(task->answered && is_settled);
 }
 
-void mutex_list_strays(const struct mutex *mutex, stray_fn *fn, void *arg)
+void mutex_list_unconfirmed(const struct mutex *mutex, unconfirmed_fn *fn, void *arg)
 {
 	const struct slot *slot;
 	const struct task *task;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
-		if (!has_stray_claim(slot))
+		if (!has_unconfirmed_claim(slot))
 			continue;
 		fn(arg, mutex, slot->claim.value, stays_until_us(slot));
 		if (*slot->next && slot->state != MUTEX_RELEASING)
@@ -104,13 +104,13 @@ void mutex_list_strays(const struct mutex *mutex, stray_fn *fn, void *arg)
 	}
 }
 
-bool mutex_has_strays(const struct mutex *mutex)
+bool mutex_has_unconfirmed(const struct mutex *mutex)
 {
 	const struct slot *slot;
 	const struct task *task;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
-		if (has_stray_claim(slot))
+		if (has_unconfirmed_claim(slot))
 			return true;
 	}
 	TAILQ_FOREACH (task, &mutex->pending->tasks, entry) {
@@ -120,7 +120,7 @@ bool mutex_has_strays(const struct mutex *mutex)
 	return false;
 }
 
-bool mutex_doubts_value(const struct mutex *mutex, const char *value)
+bool mutex_value_is_unconfirmed(const struct mutex *mutex, const char *value)
 {
 	const struct slot *slot = mutex_find_slot(mutex, value);
 	const struct task *task;

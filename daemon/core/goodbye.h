@@ -23,12 +23,13 @@ void request_cut_lease(const struct mutex *mutex, struct lock_request *request);
 /* An estimate of when the lock's value expires, if the store gets no further command. */
 int64_t lock_stays_until_us(const struct lock *lock);
 
-/* A stray is a value that the store may have, although no client holds a lock under it. */
-typedef void stray_fn(void *arg, const struct mutex *mutex, const char *value, int64_t until_us);
-/* Calls @fn for each stray of the mutex. */
-void mutex_list_strays(const struct mutex *mutex, stray_fn *fn, void *arg);
-bool mutex_has_strays(const struct mutex *mutex);
-/* True if the value is a stray, or if it is held, and may stay for longer than its lease. */
-bool mutex_doubts_value(const struct mutex *mutex, const char *value);
+/* A value is unconfirmed if the store may have it, although no client holds a lock under it. */
+typedef void unconfirmed_fn(void *arg, const struct mutex *mutex, const char *value,
+			    int64_t until_us);
+/* Calls @fn for each unconfirmed value of the mutex. */
+void mutex_list_unconfirmed(const struct mutex *mutex, unconfirmed_fn *fn, void *arg);
+bool mutex_has_unconfirmed(const struct mutex *mutex);
+/* Also true for a value that is held, and may stay for longer than its lease. */
+bool mutex_value_is_unconfirmed(const struct mutex *mutex, const char *value);
 
 #endif

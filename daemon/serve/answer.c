@@ -8,13 +8,13 @@
 
 #include "core/mistake.h"
 #include "serve/call.h"
-#include "serve/doubts.h"
 #include "serve/holders/owner.h"
 #include "serve/report/describe.h"
 #include "serve/report/lock_log.h"
 #include "serve/report/slots_warning.h"
 #include "serve/report/stats.h"
 #include "serve/session_output.h"
+#include "serve/unconfirmed.h"
 #include "util/alloc.h"
 
 void answer_write_terms(struct reply_writer *w, const struct lock *lock)
@@ -112,7 +112,7 @@ void answer_request(struct lock_request *request)
 	if (call->released && request->outcome == OUTCOME_UNLOCK_FAIL)
 		lock_log_release_failed(call);
 	if (session->server->env.is_for_url)
-		doubts_note_answer(call);
+		unconfirmed_track_answer(call);
 	if (call->open) {
 		slots_warning_send(call, call->mutex, request);
 		/* Without the store, INFO answers `locked=unknown`, and QUEUE lists this host. */

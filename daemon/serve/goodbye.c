@@ -9,11 +9,11 @@
 #include "common/input.h"
 #include "core/goodbye.h"
 #include "proto/name.h"
-#include "serve/doubts.h"
 #include "serve/report/shared_history.h"
 #include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
+#include "serve/unconfirmed.h"
 
 /* ------------------------------------------------------------------ the request */
 
@@ -37,7 +37,7 @@ static void release_locks(struct session *session)
 		const struct mutex *mutex = lock->mutex;
 
 		lock_give_up(lock);
-		doubts_note_strays(session, mutex);
+		unconfirmed_track_mutex(session, mutex);
 	}
 }
 
@@ -46,7 +46,7 @@ static void cut_leases(struct session *session)
 	struct lock *lock;
 
 	TAILQ_FOREACH (lock, &session->holder.owned, owned_entry) {
-		doubts_note_lock(session, lock);
+		unconfirmed_track_lock(session, lock);
 		lock_cut_lease(lock);
 	}
 }
@@ -83,32 +83,32 @@ static bool is_confirmed(struct session *session)
 	const struct call *call;
 
 	TAILQ_FOREACH (call, &session->calls, entry) {
-		if (call_may_leave_stray(call))
+		if (call_may_leave_unconfirmed(call))
 			return false;
 	}
-	return !doubts_first(session) && !shared_history_delays_exit(session);
+	return !unconfirmed_first(session) && !shared_history_delays_exit(session);
 }
 
 /* Writes the warning for the user. Return: false: no lock may stay */
-static bool describe_doubts(struct session *session, char *text, size_t size)
+static bool describe_unconfirmed(struct session *session, char *text, size_t size)
 {
-	const struct doubt *first;
+	const struct unconfirmed_value *first;
 	const struct call *call;
 	char name[3 * PROTO_NAME_MAX + 1];
 	int64_t left_us = 0;
 	bool has_others = false;
 
 	TAILQ_FOREACH (call, &session->calls, entry) {
-		if (call_may_leave_stray(call))
-			doubts_note_strays(session, call->mutex);
+		if (call_may_leave_unconfirmed(call))
+			unconfirmed_track_mutex(session, call->mutex);
 	}
-	if (doubts_sweep(session) == 0)
+	if (unconfirmed_sweep(session) == 0)
 		return false;
-	first = session->goodbye.doubts;
+	first = session->goodbye.unconfirmed;
 	percent_encode(first->name, strlen(first->name), name, sizeof(name));
-	for (const struct doubt *doubt = first; doubt; doubt = doubt->hh.next) {
-		left_us = max_us(left_us, doubt->until_us - server_now_us(session->server));
-		has_others |= strcmp(doubt->name, first->name) != 0;
+	for (const struct unconfirmed_value *entry = first; entry; entry = entry->hh.next) {
+		left_us = max_us(left_us, entry->until_us - server_now_us(session->server));
+		has_others |= strcmp(entry->name, first->name) != 0;
 	}
 	snprintf(text, size,
 		 "'%s'%s may stay locked for up to %s: the store has not confirmed %s release",
@@ -122,7 +122,7 @@ static void answer(struct session *session)
 	const struct span tag = span_of(session->goodbye.tag);
 	char text[PROTO_LINE_MAX];
 
-	if (describe_doubts(session, text, sizeof(text)))
+	if (describe_unconfirmed(session, text, sizeof(text)))
 		session_error(session, tag, PROTO_E_UNAVAILABLE, text);
 	else
 		session_ok(session, tag);

@@ -9,8 +9,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/buffer.h \
 	daemon/serve/call.c \
 	daemon/serve/call.h \
-	daemon/serve/doubts.c \
-	daemon/serve/doubts.h \
+	daemon/serve/unconfirmed.c \
+	daemon/serve/unconfirmed.h \
 	daemon/serve/env.h \
 	daemon/serve/fd_passing.c \
 	daemon/serve/fd_passing.h \

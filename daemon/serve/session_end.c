@@ -11,7 +11,6 @@
 
 #include "core/table.h"
 #include "serve/call.h"
-#include "serve/doubts.h"
 #include "serve/holders/owner.h"
 #include "serve/holders/unread_proofs.h"
 #include "serve/report/list.h"
@@ -19,6 +18,7 @@
 #include "serve/report/log_query.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
+#include "serve/unconfirmed.h"
 
 /* Ends an open call without a reply. The core may still deliver a result. */
 static void call_abandon(struct call *call)
@@ -119,7 +119,7 @@ bool session_reap(struct session *session)
 	TAILQ_REMOVE(&server->dead, session, entry);
 	account_credit(session->account, ACCOUNT_CLIENTS, 1);
 	owner_forget_session(session);
-	doubts_clear(session);
+	unconfirmed_clear(session);
 	peer_deinit(&session->peer);
 	free(session->job.command);
 	free(session->job.dir);

@@ -12,8 +12,8 @@
 #include "core/job.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
-#include "serve/doubts.h"
 #include "serve/scheduler.h"
+#include "serve/unconfirmed.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -308,7 +308,7 @@ static void session_lost(struct holder *holder, const struct lock *lock, enum lo
 		session_log_stop(session, lock, reason);
 	if (*cause.text)
 		write_event(session, "CAUSE", lock, cause.text);
-	doubts_note_lock(session, lock);
+	unconfirmed_track_lock(session, lock);
 	write_event(session, "LOST", lock, lost_word(reason));
 }
 

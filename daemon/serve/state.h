@@ -67,12 +67,12 @@ struct session_job {
 	bool is_stopped;	/* the client stops the job, because a lease is about to end */
 };
 
-/* See goodbye.h and doubts.h. */
+/* See goodbye.h and unconfirmed.h. */
 struct session_goodbye {
-	struct doubt *doubts; /* owned; uthash, the oldest first */
-	unsigned n_swept;     /* how many doubts the last sweep has left */
-	bool was_said;	      /* further locks get short leases */
-	bool is_open;	      /* not answered yet; later requests wait */
+	struct unconfirmed_value *unconfirmed; /* owned; uthash, the oldest first */
+	unsigned n_swept;		       /* how many values the last sweep has left */
+	bool was_said;			       /* further locks get short leases */
+	bool is_open;			       /* not answered yet; later requests wait */
 	char tag[PROTO_TAG_MAX + 1];
 	int64_t due_us;
 	LIST_ENTRY(session) entry; /* in server->goodbyes, if is_open */

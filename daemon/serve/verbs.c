@@ -23,7 +23,6 @@
 #include "proto/name.h"
 #include "serve/answer.h"
 #include "serve/call.h"
-#include "serve/doubts.h"
 #include "serve/goodbye.h"
 #include "serve/holders/detached_warning.h"
 #include "serve/holders/enclosure.h"
@@ -36,6 +35,7 @@
 #include "serve/server_sections.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
+#include "serve/unconfirmed.h"
 #include "serve/user_daemon.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -859,8 +859,8 @@ void verb_run(struct session *session, const struct request *request)
 	struct clock *clock = session->server->env.clock;
 	const bool stopped = clock_stop(clock);
 
-	if (session->goodbye.doubts)
-		doubts_limit(session);
+	if (session->goodbye.unconfirmed)
+		unconfirmed_limit(session);
 	handlers[request->verb](session, request);
 	if (stopped)
 		clock_continue(clock);

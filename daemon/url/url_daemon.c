@@ -63,7 +63,7 @@ static bool has_locks(struct server *server)
 	return has_any;
 }
 
-static bool has_strays(struct server *server)
+static bool has_unconfirmed(struct server *server)
 {
 	struct table_cursor cursor;
 	const struct mutex *mutex;
@@ -71,7 +71,7 @@ static bool has_strays(struct server *server)
 
 	table_cursor_open(server->table, &cursor);
 	while (!has_any && (mutex = table_cursor_next(&cursor)))
-		has_any = mutex_has_strays(mutex);
+		has_any = mutex_has_unconfirmed(mutex);
 	table_cursor_close(&cursor);
 	return has_any;
 }
@@ -114,7 +114,7 @@ static struct timeval exit_delay(struct url_daemon *daemon)
 		return (struct timeval){.tv_sec = IDLE_S};
 	if (!daemon->unneeded_us)
 		daemon->unneeded_us = now_us;
-	if (has_strays(daemon->server))
+	if (has_unconfirmed(daemon->server))
 		left_us = max_us(daemon->unneeded_us + PROTO_GOODBYE_MS * MS_US - now_us, 0);
 	return (struct timeval){left_us / SECOND_US, left_us % SECOND_US};
 }

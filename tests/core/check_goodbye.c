@@ -6,27 +6,28 @@
 #include "core_world.h"
 #include "tests/support/suite.h"
 
-struct strays {
+struct unconfirmed {
 	unsigned n;
 	int64_t until_us; /* of the last one */
 };
 
-static void count_stray(void *arg, const struct mutex *mutex, const char *value, int64_t until_us)
+static void count_unconfirmed(void *arg, const struct mutex *mutex, const char *value,
+			      int64_t until_us)
 {
-	struct strays *strays = arg;
+	struct unconfirmed *unconfirmed = arg;
 
-	ck_assert(mutex_doubts_value(mutex, value));
-	strays->n++;
-	strays->until_us = until_us;
+	ck_assert(mutex_value_is_unconfirmed(mutex, value));
+	unconfirmed->n++;
+	unconfirmed->until_us = until_us;
 }
 
-static struct strays find_strays(void)
+static struct unconfirmed find_unconfirmed(void)
 {
-	struct strays strays = {0};
+	struct unconfirmed unconfirmed = {0};
 
-	mutex_list_strays(world_mutex(), count_stray, &strays);
-	ck_assert_int_eq(mutex_has_strays(world_mutex()), strays.n > 0);
-	return strays;
+	mutex_list_unconfirmed(world_mutex(), count_unconfirmed, &unconfirmed);
+	ck_assert_int_eq(mutex_has_unconfirmed(world_mutex()), unconfirmed.n > 0);
+	return unconfirmed;
 }
 
 /* Lets time pass until the core sends a RELEASE, and answers that the value is not there. */
@@ -46,15 +47,15 @@ START_TEST(a_lock_is_a_stray_from_its_end_until_the_store_confirms)
 		const int64_t end_us = world_now_us + 60 * SECOND_US;
 
 		world_hold_ttl(&ra, &a, 60000, false);
-		ck_assert_uint_eq(find_strays().n, 0);
-		ck_assert(!mutex_doubts_value(world_mutex(), ra.token));
+		ck_assert_uint_eq(find_unconfirmed().n, 0);
+		ck_assert(!mutex_value_is_unconfirmed(world_mutex(), ra.token));
 		ck_assert_int_eq(lock_stays_until_us(table_lock_of(table, &a.holder)), end_us);
 		world_pass_ms(1000);
 		lock_give_up(table_lock_of(table, &a.holder));
-		ck_assert_int_eq(find_strays().until_us, end_us);
+		ck_assert_int_eq(find_unconfirmed().until_us, end_us);
 		world_reply(STORE_RELEASE, STORE_OK);
-		ck_assert_uint_eq(find_strays().n, 0);
-		ck_assert(!mutex_doubts_value(world_mutex(), ra.token));
+		ck_assert_uint_eq(find_unconfirmed().n, 0);
+		ck_assert(!mutex_value_is_unconfirmed(world_mutex(), ra.token));
 	}
 END_TEST
 
@@ -63,29 +64,29 @@ START_TEST(a_handoff_may_leave_either_value)
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, 1000);
 		lock_give_up(table_lock_of(table, &a.holder));
-		ck_assert_uint_eq(find_strays().n, 2);
+		ck_assert_uint_eq(find_unconfirmed().n, 2);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		ck_assert_uint_eq(find_strays().n, 0);
+		ck_assert_uint_eq(find_unconfirmed().n, 0);
 	}
 END_TEST
 
 START_TEST(a_lost_acquire_is_a_stray_while_it_can_still_arrive)
 	{
 		world_acquire_ttl(&ra, &a, 0, 600000, false);
-		ck_assert_int_eq(find_strays().until_us, world_now_us + 600 * SECOND_US);
+		ck_assert_int_eq(find_unconfirmed().until_us, world_now_us + 600 * SECOND_US);
 		for (int ms = 0; !ra.done && ms < 10000; ms++) {
 			if (world_n_open() > 0)
 				world_reply(STORE_ACQUIRE, STORE_UNKNOWN);
 			world_pass_ms(1);
 		}
 		OUTCOME(ra, OUTCOME_UNAVAILABLE);
-		ck_assert_uint_eq(find_strays().n, 1);
-		ck_assert(!mutex_doubts_value(world_mutex(), "another value"));
+		ck_assert_uint_eq(find_unconfirmed().n, 1);
+		ck_assert(!mutex_value_is_unconfirmed(world_mutex(), "another value"));
 		confirm_cleanup(false);
-		ck_assert_uint_eq(find_strays().n, 1);
+		ck_assert_uint_eq(find_unconfirmed().n, 1);
 		confirm_cleanup(true);
-		ck_assert_uint_eq(find_strays().n, 0);
+		ck_assert_uint_eq(find_unconfirmed().n, 0);
 	}
 END_TEST
 

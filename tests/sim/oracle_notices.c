@@ -111,7 +111,7 @@ static void check_cut_lease(const struct sim_lock *held)
 	if (!held->is_cut || held->was_extended || lock_claim(lock)->internal ||
 	    world->traits.n_nodes || !key_is(key, held->value))
 		return;
-	if (mutex_doubts_value(lock->mutex, held->value) || lock_claim(lock)->late_ttl_ms)
+	if (mutex_value_is_unconfirmed(lock->mutex, held->value) || lock_claim(lock)->late_ttl_ms)
 		return;
 	left_us = key_expire_ms(key, held->value) * MS - server_us(&world->server, world->now_us);
 	if (left_us > 2 * needed_us)

@@ -342,7 +342,7 @@ static void cluster_gather_watches(struct cluster *cluster)
 {
 	struct node *node;
 
-	cluster->watches_are_strays = false;
+	cluster->watches_may_move = false;
 	watcher_hand_over(&cluster->unplaced, cluster_watcher, cluster);
 	LIST_FOREACH (node, &cluster->nodes, entry)
 		watcher_hand_over(redis_watcher(node->store), cluster_watcher, cluster);
@@ -364,7 +364,7 @@ static bool cluster_flush(struct store *store)
 	bool any = cluster_continue(cluster);
 	struct node *node;
 
-	if (cluster->watches_are_strays)
+	if (cluster->watches_may_move)
 		cluster_gather_watches(cluster);
 	LIST_FOREACH (node, &cluster->nodes, entry)
 		any = store_flush(node->store) || any;

@@ -83,8 +83,8 @@ struct cluster {
 	struct watcher unplaced; /* has the watches whose node is not known; never connects */
 	struct event pause;	 /* wakes the loop to send parked ops */
 	bool changed; /* hash slots got another master since the last STORE_EVENT_CHANGED */
-	bool watches_are_strays; /* some watches may have to move to another node */
-	bool sweep;		 /* close unused nodes in the next flush */
+	bool watches_may_move; /* some watches may have to move to another node */
+	bool sweep;	       /* close unused nodes in the next flush */
 	bool ending;
 
 	/*

@@ -65,7 +65,7 @@ void hash_slot_assign(struct cluster *cluster, struct hash_slot *hash_slot, stru
 	if (node)
 		node->n_hash_slots++;
 	hash_slot->node = node;
-	cluster->watches_are_strays = true;
+	cluster->watches_may_move = true;
 	cluster->sweep = true;
 	/* Park new ops until the old node has answered its ops, so that their order is kept. */
 	if (hash_slot->n_ops > 0)

@@ -457,7 +457,7 @@ static int64_t cut_ms(const struct round *round)
 		const struct part *part = &round->parts[i];
 
 		n_sure += part->answered && part->op.status == STORE_OK &&
-			  !(footprint->strays & bit_of(part));
+			  !(footprint->may_shorten & bit_of(part));
 	}
 	return footprint && n_sure < majority(round->quorum) ? footprint->cut_ms : 0;
 }

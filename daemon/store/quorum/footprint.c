@@ -190,11 +190,11 @@ static void footprint_note_time(struct footprint *footprint, const struct part *
 				const struct store_op *op)
 {
 	if (op->status == STORE_UNKNOWN) {
-		if (!footprint->strays || op->ttl_ms < footprint->cut_ms)
+		if (!footprint->may_shorten || op->ttl_ms < footprint->cut_ms)
 			footprint->cut_ms = op->ttl_ms;
-		footprint->strays |= bit_of(part);
+		footprint->may_shorten |= bit_of(part);
 	} else if (status_is_answer(op->status) && op->settled) {
-		footprint->strays &= (uint16_t)~bit_of(part);
+		footprint->may_shorten &= (uint16_t)~bit_of(part);
 	}
 }
 

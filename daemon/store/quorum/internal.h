@@ -80,12 +80,12 @@ struct footprint {
 	UT_hash_handle hh;
 	char value[TOKEN_SIZE];
 	unsigned n_rounds; /* reference count: rounds that use this footprint */
-	/* `stands`, `appears` and `strays` have a bit for each member. */
-	uint16_t stands;    /* the member may have the value */
-	uint16_t appears;   /* a lost command may still set the value */
-	uint16_t strays;    /* a lost command may still shorten the value's expiry to cut_ms */
-	int64_t cut_ms;	    /* the shortest ttl of the lost commands in `strays` */
-	int64_t appears_us; /* no lost command is carried out after this time */
+	/* `stands`, `appears` and `may_shorten` have a bit for each member. */
+	uint16_t stands;      /* the member may have the value */
+	uint16_t appears;     /* a lost command may still set the value */
+	uint16_t may_shorten; /* a lost command may still shorten the value's expiry to cut_ms */
+	int64_t cut_ms;	      /* the shortest ttl of the lost commands in `may_shorten` */
+	int64_t appears_us;   /* no lost command is carried out after this time */
 	/* There may be several unanswered commands for a member, so they are counted. */
 	uint16_t n_setting[QUORUM_MEMBERS_MAX];	 /* unanswered commands that set the value */
 	uint16_t n_removing[QUORUM_MEMBERS_MAX]; /* unanswered commands that remove the value */
