@@ -90,7 +90,7 @@ static bool watch_is_needed(const struct mutex *mutex)
 
 	if (mutex->table->stopping)
 		return false;
-	if (mutex->pending->n_onlookers > 0)
+	if (mutex->pending->n_wait_requests > 0)
 		return true;
 	if (mutex->pending->wait.state != MUTEX_FREE)
 		return queue_n_waiting(&mutex->pending->queue) > 0;
@@ -478,8 +478,8 @@ static void note_free(struct mutex *mutex)
 {
 	if (mutex->pending->wait.cooldown_until_us)
 		mutex_pending(mutex)->wait.cooldown_until_us = 0;
-	if (mutex->pending->n_onlookers)
-		mutex_pending(mutex)->onlook_us = 0;
+	if (mutex->pending->n_wait_requests)
+		mutex_pending(mutex)->wait_check_us = 0;
 	/* Another host has had the mutex and released it, so this daemon stops yielding. */
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex->fairness.yield_until_us = 0;

@@ -351,12 +351,12 @@ static bool is_held_here_alone(const struct mutex *mutex)
 }
 
 /* Answers the WAITs that arrived up to arrived_by_us. @only_tries: only those with wait=0 */
-static void answer_onlookers(struct mutex *mutex, enum outcome outcome, int64_t arrived_by_us,
-			     bool only_tries)
+static void answer_wait_requests(struct mutex *mutex, enum outcome outcome, int64_t arrived_by_us,
+				 bool only_tries)
 {
 	struct lock_request *request, *next;
 
-	for (request = TAILQ_FIRST(&mutex->pending->onlookers);
+	for (request = TAILQ_FIRST(&mutex->pending->wait_requests);
 	     request && request->arrived_us <= arrived_by_us; request = next) {
 		next = TAILQ_NEXT(request, entry);
 		/* WAIT uses `round` as a flag: was the mutex found locked? */
@@ -367,30 +367,30 @@ static void answer_onlookers(struct mutex *mutex, enum outcome outcome, int64_t 
 	}
 }
 
-void onlooker_restore(struct mutex *mutex, struct lock_request *request, int64_t due_us)
+void wait_request_restore(struct mutex *mutex, struct lock_request *request, int64_t due_us)
 {
 	struct pending *pending = mutex_pending(mutex);
 
 	request->state = REQUEST_WAITING;
 	request->round = 0;
-	TAILQ_INSERT_TAIL(&pending->onlookers, request, entry);
-	pending->n_onlookers++;
-	pending->onlook_us = 0;
+	TAILQ_INSERT_TAIL(&pending->wait_requests, request, entry);
+	pending->n_wait_requests++;
+	pending->wait_check_us = 0;
 	timer_set(&mutex->table->timers, &request->timer, due_us);
 }
 
-void onlooker_add(struct mutex *mutex, struct lock_request *request)
+void wait_request_add(struct mutex *mutex, struct lock_request *request)
 {
 	if (mutex->table->stopping)
 		request_answer(request, OUTCOME_SHUTTING_DOWN);
 	else if (mutex->leaving)
 		request_answer(request, OUTCOME_UNKNOWN_MUTEX);
-	else if (mutex->pending->n_onlookers >= mutex->section->settings.max_waiters)
+	else if (mutex->pending->n_wait_requests >= mutex->section->settings.max_waiters)
 		request_answer_text(request, OUTCOME_LIMIT,
 				    "max_waiters: %u clients are already waiting for %s",
-				    mutex->pending->n_onlookers, mutex->name);
+				    mutex->pending->n_wait_requests, mutex->name);
 	else if (!request_exceeds_limit(mutex, request))
-		onlooker_restore(mutex, request, request_due_us(request, request->arrived_us));
+		wait_request_restore(mutex, request, request_due_us(request, request->arrived_us));
 }
 
 /* The WAIT ended before the store had answered: treats it as wait=0, so the next answer decides. */
@@ -401,7 +401,7 @@ static void await_first_answer(struct lock_request *request)
 		  request_due_us(request, mutex_now_us(request->mutex)));
 }
 
-void onlooker_hung_up(struct lock_request *request)
+void wait_request_hung_up(struct lock_request *request)
 {
 	if (request->round || is_held_here_alone(request->mutex))
 		request_answer(request, OUTCOME_CANCELLED);
@@ -409,7 +409,7 @@ void onlooker_hung_up(struct lock_request *request)
 		await_first_answer(request);
 }
 
-void onlooker_timed_out(struct lock_request *request)
+void wait_request_timed_out(struct lock_request *request)
 {
 	struct mutex *mutex = request->mutex;
 
@@ -427,23 +427,23 @@ void mutex_onlook(struct mutex *mutex)
 {
 	struct pending *pending;
 
-	if (!mutex->pending->n_onlookers || mutex->pending->onlooking)
+	if (!mutex->pending->n_wait_requests || mutex->pending->wait_check)
 		return;
 	pending = mutex_pending(mutex);
 	if (is_held_here_alone(mutex)) {
-		answer_onlookers(mutex, OUTCOME_ALREADY_LOCKED, CLOCK_NEVER, true);
-		pending->onlook_us = 0; /* send a LOOK as soon as the lock is released */
+		answer_wait_requests(mutex, OUTCOME_ALREADY_LOCKED, CLOCK_NEVER, true);
+		pending->wait_check_us = 0; /* send a LOOK as soon as the lock is released */
 		return;
 	}
-	if (mutex_now_us(mutex) >= pending->onlook_us)
-		pending->onlooking = look_start(mutex, TASK_ONLOOK, false);
+	if (mutex_now_us(mutex) >= pending->wait_check_us)
+		pending->wait_check = look_start(mutex, TASK_ONLOOK, false);
 }
 
 int64_t mutex_onlook_due_us(const struct mutex *mutex)
 {
-	return mutex->pending->n_onlookers && !mutex->pending->onlooking &&
+	return mutex->pending->n_wait_requests && !mutex->pending->wait_check &&
 			       !is_held_here_alone(mutex)
-		       ? mutex->pending->onlook_us
+		       ? mutex->pending->wait_check_us
 		       : CLOCK_NEVER;
 }
 
@@ -457,25 +457,25 @@ void onlook_done(struct task *task)
 	const struct lock_request *last;
 	uint64_t taken;
 
-	pending->onlooking = NULL;
+	pending->wait_check = NULL;
 	if (!task_is_at_current_keys(task)) {
-		pending->onlook_us = 0;
+		pending->wait_check_us = 0;
 	} else if (!op_is_answered(op)) {
 		mutex_note_failure(mutex, op);
-		answer_onlookers(mutex, OUTCOME_UNAVAILABLE, sent_us, !op->lasting);
-		pending->onlook_us =
+		answer_wait_requests(mutex, OUTCOME_UNAVAILABLE, sent_us, !op->lasting);
+		pending->wait_check_us =
 			now_us + store_command_back_off_us(entropy, &pending->wait.backoff_us);
 	} else if (!is_locked(task, &taken)) {
-		answer_onlookers(mutex, OUTCOME_OK, sent_us, false);
-		pending->onlook_us = 0;
+		answer_wait_requests(mutex, OUTCOME_OK, sent_us, false);
+		pending->wait_check_us = 0;
 	} else {
 		if (op->kind == STORE_KIND_COOLDOWN && op->pttl_ms >= 0)
 			pending->wait.cooldown_until_us = now_us + op->pttl_ms * MS_US;
-		answer_onlookers(mutex, OUTCOME_ALREADY_LOCKED, sent_us, true);
-		pending->onlook_us = now_us + next_look_us(mutex, op);
-		last = TAILQ_LAST(&pending->onlookers, request_list);
+		answer_wait_requests(mutex, OUTCOME_ALREADY_LOCKED, sent_us, true);
+		pending->wait_check_us = now_us + next_look_us(mutex, op);
+		last = TAILQ_LAST(&pending->wait_requests, request_list);
 		if (last && last->arrived_us > sent_us)
-			pending->onlook_us = 0;
+			pending->wait_check_us = 0;
 	}
 	if (op_is_answered(op))
 		check_missing(task);

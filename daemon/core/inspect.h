@@ -9,12 +9,12 @@ void inspect_start(struct mutex *mutex, struct lock_request *request);
 /* Handles the answer to the LOOK for EXISTS and INFO. Frees the task, unless it looks again. */
 void inspect_done(struct task *task);
 /* Handles a WAIT, which is answered when the mutex is free, and gets no lock. */
-void onlooker_add(struct mutex *mutex, struct lock_request *request);
+void wait_request_add(struct mutex *mutex, struct lock_request *request);
 /* Adds a WAIT of the previous process. */
-void onlooker_restore(struct mutex *mutex, struct lock_request *request, int64_t due_us);
-void onlooker_timed_out(struct lock_request *request);
+void wait_request_restore(struct mutex *mutex, struct lock_request *request, int64_t due_us);
+void wait_request_timed_out(struct lock_request *request);
 /* Handles request_hang_up() for a WAIT. */
-void onlooker_hung_up(struct lock_request *request);
+void wait_request_hung_up(struct lock_request *request);
 /* Sends a LOOK on behalf of all WAITs, if that is due. */
 void mutex_onlook(struct mutex *mutex);
 /* When mutex_onlook() is needed next, or CLOCK_NEVER. */

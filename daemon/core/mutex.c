@@ -420,8 +420,8 @@ static void subscription(struct mutex *mutex)
 	    !(CORE_MISTAKE(woken_before_subscribed) &&
 	      mutex->pending->wait.state == MUTEX_ELSEWHERE))
 		mutex_try_again(mutex);
-	if (mutex->pending->n_onlookers > 0)
-		mutex_pending(mutex)->onlook_us = 0;
+	if (mutex->pending->n_wait_requests > 0)
+		mutex_pending(mutex)->wait_check_us = 0;
 	if (mutex->pending->queue.n > 0 || mutex_doubts_locks(mutex, CLOCK_NEVER))
 		mutex_check_by(mutex, 0);
 	/* Passing a lock locally sends no command, so ask the store whether other hosts wait. */
@@ -641,10 +641,10 @@ static void acquire_run(struct mutex *mutex, struct lock_request *request)
 
 /* The handlers for new requests, by kind. */
 static void (*const request_run[N_REQUEST_KINDS])(struct mutex *, struct lock_request *) = {
-	[REQUEST_ACQUIRE] = acquire_run, [REQUEST_RELEASE] = lock_release,
-	[REQUEST_EXTEND] = lock_extend,	 [REQUEST_EXISTS] = inspect_start,
-	[REQUEST_INFO] = inspect_start,	 [REQUEST_BREAK] = break_start,
-	[REQUEST_WAIT] = onlooker_add,
+	[REQUEST_ACQUIRE] = acquire_run,   [REQUEST_RELEASE] = lock_release,
+	[REQUEST_EXTEND] = lock_extend,	   [REQUEST_EXISTS] = inspect_start,
+	[REQUEST_INFO] = inspect_start,	   [REQUEST_BREAK] = break_start,
+	[REQUEST_WAIT] = wait_request_add,
 };
 
 static void take_event(struct mutex *mutex, const struct mutex_event *event)
@@ -664,7 +664,7 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 		if (event->request->parent)
 			nest_refuse_waiter(event->request, OUTCOME_CANCELLED);
 		else if (event->request->kind == REQUEST_WAIT)
-			onlooker_hung_up(event->request);
+			wait_request_hung_up(event->request);
 		else
 			waiter_hung_up(event->request);
 		break;
@@ -674,7 +674,7 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 		else if (nest_time_out(event->request))
 			break;
 		else if (event->request->kind == REQUEST_WAIT)
-			onlooker_timed_out(event->request);
+			wait_request_timed_out(event->request);
 		else
 			waiter_timed_out(event->request);
 		break;

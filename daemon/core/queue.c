@@ -90,14 +90,14 @@ struct lock *queue_join(struct lock_request *request, uint32_t round)
 
 /* ------------------------------------------------------------------ answers */
 
-/* Removes a waiting request from the queue, or a WAIT from the list of onlookers. */
+/* Removes a waiting request from the queue, or a WAIT from the list of WAITs. */
 static void leave(struct lock_request *request, enum outcome outcome)
 {
 	struct pending *pending = mutex_pending(request->mutex);
 
 	if (request->kind == REQUEST_WAIT) {
-		TAILQ_REMOVE(&pending->onlookers, request, entry);
-		pending->n_onlookers--;
+		TAILQ_REMOVE(&pending->wait_requests, request, entry);
+		pending->n_wait_requests--;
 		return;
 	}
 	if (outcome == OUTCOME_OK)
@@ -302,7 +302,7 @@ void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome)
 
 	while ((request = queue_first(&mutex->pending->queue)))
 		request_refuse(request, outcome);
-	while ((request = TAILQ_FIRST(&mutex->pending->onlookers)))
+	while ((request = TAILQ_FIRST(&mutex->pending->wait_requests)))
 		request_refuse(request, outcome);
 	placeholders_free(mutex);
 	order_update(mutex);

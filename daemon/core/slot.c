@@ -116,7 +116,7 @@ void mutex_reset_wait(struct mutex *mutex)
 	pending = mutex_pending(mutex);
 	pending->wait.retry_until_us = 0;
 	mutex_set_waiting(mutex, MUTEX_FREE);
-	if (pending->queue.n == 0 && pending->n_onlookers == 0) {
+	if (pending->queue.n == 0 && pending->n_wait_requests == 0) {
 		pending->wait.retry_at_once = false;
 		pending->wait.holder_seen_us = 0;
 		pending->failure.any = false;

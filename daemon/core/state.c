@@ -291,7 +291,7 @@ struct pending *pending_begin(struct mutex *mutex)
 	TAILQ_INIT(&pending->queue.newest);
 	TAILQ_INIT(&pending->queue.enclosed);
 	TAILQ_INIT(&pending->queue.users);
-	TAILQ_INIT(&pending->onlookers);
+	TAILQ_INIT(&pending->wait_requests);
 	TAILQ_INIT(&pending->tasks);
 	TAILQ_INIT(&pending->renewals);
 	mutex->pending = pending;

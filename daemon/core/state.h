@@ -217,11 +217,11 @@ struct pending {
 	struct task_list renewals; /* tasks of the kinds TASK_RENEW and TASK_EXTEND */
 	/* uthash: the cleanups and the tasks of the kind TASK_REVOKED, by their token. */
 	struct task *tokens;
-	unsigned n_tasks;	       /* length of `tasks`, see request_exceeds_limit() */
-	struct request_list onlookers; /* requests of WAIT, in the order of their arrival */
-	unsigned n_onlookers;
-	int64_t onlook_us;	/* when to send the next LOOK for the requests of WAIT */
-	struct task *onlooking; /* the LOOK that is open for all requests of WAIT; NULL: none */
+	unsigned n_tasks;		   /* length of `tasks`, see request_exceeds_limit() */
+	struct request_list wait_requests; /* requests of WAIT, in the order of their arrival */
+	unsigned n_wait_requests;
+	int64_t wait_check_us;	 /* when to send the next LOOK for the requests of WAIT */
+	struct task *wait_check; /* the LOOK that is open for all requests of WAIT; NULL: none */
 	/* A LOOK that is not sent yet, so more requests can share its answer; NULL: none. */
 	struct task *inspection;
 	struct task *turn_watch; /* gives the next host a turn if one expires; NULL: none */
@@ -412,8 +412,9 @@ static inline bool mutex_has_pending(const struct mutex *mutex)
 /* True if a request or a placeholder waits, or a task is left. */
 static inline bool pending_has_work(const struct pending *pending)
 {
-	return pending->queue.n > 0 || pending->n_onlookers > 0 || !TAILQ_EMPTY(&pending->tasks) ||
-	       !TAILQ_EMPTY(&pending->renewals) || pending->queue.placeholders.root;
+	return pending->queue.n > 0 || pending->n_wait_requests > 0 ||
+	       !TAILQ_EMPTY(&pending->tasks) || !TAILQ_EMPTY(&pending->renewals) ||
+	       pending->queue.placeholders.root;
 }
 
 /* Return: a writable mutex->pending, allocated if needed. It is valid until pending_trim(). */

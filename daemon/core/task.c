@@ -82,8 +82,8 @@ void task_free(struct task *task)
 	struct mutex *mutex = task->mutex;
 
 	assert(!task->command.busy && TAILQ_EMPTY(&task->requests));
-	if (mutex->pending->onlooking == task)
-		mutex_pending(mutex)->onlooking = NULL;
+	if (mutex->pending->wait_check == task)
+		mutex_pending(mutex)->wait_check = NULL;
 	if (mutex->pending->inspection == task)
 		mutex_pending(mutex)->inspection = NULL;
 	if (mutex->pending->turn_watch == task)

@@ -471,7 +471,7 @@ static bool load_placeholder(struct table_loader *load)
 	return is_valid || loader_refuse(load, "malformed queue position record");
 }
 
-static bool load_onlooker(struct table_loader *load)
+static bool load_wait_request(struct table_loader *load)
 {
 	struct lock_request *request = get_request(load, "ask");
 
@@ -479,7 +479,7 @@ static bool load_onlooker(struct table_loader *load)
 		return loader_refuse(load, "waiter refers to an unknown client");
 	open_request(load, request, REQUEST_WAIT, loader_number(load, "asked_us", TIME_MAX));
 	request->wait_us = get_moment(load, "wait_us");
-	onlooker_restore(load->mutex, request, get_due_us(load, request));
+	wait_request_restore(load->mutex, request, get_due_us(load, request));
 	return true;
 }
 
@@ -616,7 +616,7 @@ bool mutex_load_part(struct table_loader *load)
 		bool (*load)(struct table_loader *load);
 	} parts[] = {
 		{"place", load_other_slot},	{"lock", load_lock},
-		{"waiter", load_waiter},	{"onlooker", load_onlooker},
+		{"waiter", load_waiter},	{"onlooker", load_wait_request},
 		{"removal", load_cleanup},	{"dead", load_dead},
 		{"request", load_request},	{"turn", load_turn},
 		{"stand_in", load_placeholder},

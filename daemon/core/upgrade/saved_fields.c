@@ -257,10 +257,11 @@ const struct record_row pending_rows[] = {
 	RECORD_PART(struct pending, queue, queue_rows),
 	RECORD_PART(struct pending, wait, wait_rows),
 	RECORD_PART(struct pending, failure, failure_rows),
-	/* No row: tasks, renewals, onlookers. Cleanups and requests have their own records. */
+	/* No row: tasks, renewals, wait_requests. Cleanups and requests have their own records. */
 	/* No row: turn_watch. The first host of the queue also checks the key when a turn ends. */
 	/* No row: tokens, n_tasks. They are set while the tasks are loaded. */
-	/* No row: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
+	/* No row: inspection, wait_check, wait_check_us, n_wait_requests. Set when requests start.
+	 */
 	RECORD_ROWS_END,
 };
 

@@ -376,7 +376,7 @@ static void save_order(struct record_writer *w, const struct mutex *mutex)
 }
 
 /* Older versions of the daemon, which do not know WAIT, skip this record. */
-static void save_onlooker(struct table_saver *save, const struct lock_request *request)
+static void save_wait_request(struct table_saver *save, const struct lock_request *request)
 {
 	struct record_writer *w = save->w;
 
@@ -511,8 +511,8 @@ void table_save_mutex(struct table_saver *save, const struct mutex *mutex)
 		else
 			save_waiter(save, request);
 	}
-	TAILQ_FOREACH (request, &mutex->pending->onlookers, entry)
-		save_onlooker(save, request);
+	TAILQ_FOREACH (request, &mutex->pending->wait_requests, entry)
+		save_wait_request(save, request);
 	save_tasks(save, mutex);
 }
 
