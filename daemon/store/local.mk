@@ -31,7 +31,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/quorum/quorum.h \
 	daemon/store/quorum/advice.c \
 	daemon/store/quorum/decide.c \
-	daemon/store/quorum/footprint.c \
+	daemon/store/quorum/placement.c \
 	daemon/store/quorum/internal.h \
 	daemon/store/quorum/history.c \
 	daemon/store/quorum/scan.c \

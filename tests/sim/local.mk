@@ -11,7 +11,7 @@ tests_sim_sim_SOURCES = \
 	daemon/store/message.c \
 	daemon/store/quorum/advice.c \
 	daemon/store/quorum/decide.c \
-	daemon/store/quorum/footprint.c \
+	daemon/store/quorum/placement.c \
 	daemon/store/quorum/internal.h \
 	daemon/store/quorum/history.c \
 	daemon/store/quorum/scan.c \

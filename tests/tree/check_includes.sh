@@ -117,7 +117,7 @@ order_of()
 		echo redis/{watch,sentinel} redis/redis+redis/redis_private+redis/to_cluster
 		# stores made of other stores
 		echo cluster/cluster+cluster/internal+cluster/redirect+cluster/map
-		echo quorum/quorum+quorum/internal+quorum/advice+quorum/scan+quorum/history+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
+		echo quorum/quorum+quorum/internal+quorum/advice+quorum/scan+quorum/history+quorum/placement+quorum/slots+quorum/decide+quorum/watch
 		# from a url to a store
 		echo memory open
 		;;

@@ -36,24 +36,24 @@ void quorum_raise_part(struct part *part)
 }
 
 /* Return: how long the members still keep the round's value; 0: it may be gone already. */
-static int64_t stands_for_us(const struct round *round, const struct footprint *footprint)
+static int64_t stands_for_us(const struct round *round, const struct placement *placement)
 {
-	if (!footprint || footprint->ending)
+	if (!placement || placement->ending)
 		return 0;
 	return max_us(round->submitted_us + round->ask.ttl_ms * MS_US - now_us(round->quorum), 0);
 }
 
 /* Sets the lock again on a member that has lost it, while a majority has it. */
-static void fill_part(struct part *part, const struct footprint *footprint)
+static void fill_part(struct part *part, const struct placement *placement)
 {
 	/* Use the remaining ttl, so that the lock expires on all members together. */
-	const int64_t left_us = stands_for_us(part->round, footprint);
+	const int64_t left_us = stands_for_us(part->round, placement);
 
 	/* A late answer must not undo what a later command has done on the member. */
-	if (part->followed || left_us < MS_US || footprint->round > part->round->number)
+	if (part->followed || left_us < MS_US || placement->round > part->round->number)
 		return;
 	/* A renewal may be storing the value already, with a longer lease. */
-	if (part->round->ask.verb == STORE_CHECK && footprint->n_setting[part->index] > 0)
+	if (part->round->ask.verb == STORE_CHECK && placement->n_setting[part->index] > 0)
 		return;
 	quorum_submit_next(part, STORE_ACQUIRE, left_us / MS_US);
 }
@@ -65,8 +65,8 @@ void quorum_follow_up(struct part *part)
 	const enum store_status status = part->op.status;
 	const bool confirms = verb == STORE_EXTEND ||
 			      (verb == STORE_CHECK && !CORE_MISTAKE(quorum_member_not_refilled));
-	const struct footprint *footprint =
-		replaces(verb) ? round->next_footprint : round->value_footprint;
+	const struct placement *placement =
+		replaces(verb) ? round->next_placement : round->value_placement;
 
 	if (round->quorum->ending || !round->granted)
 		return;
@@ -75,7 +75,7 @@ void quorum_follow_up(struct part *part)
 	 * exists. After that, a newer lock may have a higher fence. If this member had lost the
 	 * higher fence, it would get an old counter that looks valid.
 	 */
-	if (round->ask.fence.wanted && stands_for_us(round, footprint) > 0)
+	if (round->ask.fence.wanted && stands_for_us(round, placement) > 0)
 		quorum_raise_part(part);
 	/*
 	 * Set the value again on a member that has lost it. If other daemons still share the lock
@@ -83,7 +83,7 @@ void quorum_follow_up(struct part *part)
 	 */
 	if ((status == STORE_GONE && (confirms || replaces(verb))) ||
 	    (status == STORE_HELD && confirms && round->ask.shared))
-		fill_part(part, footprint);
+		fill_part(part, placement);
 }
 
 /* ------------------------------------------------------------------ the members' answers */
@@ -225,11 +225,11 @@ static unsigned n_settled(const struct round *round)
 /* Return: store_op.leftover: may a member still have a value that is nobody's lock? */
 static bool is_left(const struct round *round)
 {
-	if (round->ask.verb == STORE_BREAK || (round->value_is_dead && !round->value_footprint))
+	if (round->ask.verb == STORE_BREAK || (round->value_is_dead && !round->value_placement))
 		return n_definite(round) < round->quorum->n ||
 		       (round->ask.verb == STORE_ACQUIRE && round->n[STORE_OK] > 0);
-	return (round->value_is_dead && footprint_is_left(round->value_footprint)) ||
-	       (round->next_is_dead && footprint_is_left(round->next_footprint));
+	return (round->value_is_dead && placement_is_left(round->value_placement)) ||
+	       (round->next_is_dead && placement_is_left(round->next_placement));
 }
 
 /* Return: the value for store.refuses: a member's reason, unless a majority grants locks. */
@@ -255,9 +255,9 @@ static void round_answer(struct round *round, enum store_status status)
 	round->granted = status == STORE_OK;
 	timer_stop(&quorum->timers, &round->timer);
 	advice_detach(round);
-	footprints_end(round);
-	if (round->value_footprint && round->value_footprint->cleanup == round)
-		round->value_footprint->cleanup = NULL;
+	placements_end(round);
+	if (round->value_placement && round->value_placement->cleanup == round)
+		round->value_placement->cleanup = NULL;
 	/* Submit follow-up commands now, so that they precede any commands from done(). */
 	for (unsigned i = 0; i < quorum->n; i++)
 		if (round->parts[i].answered && !round->parts[i].busy)
@@ -450,22 +450,22 @@ static void decide_release(struct round *round)
 /* Return: the ttl to which a late command may still shorten the lock; 0: no such risk. */
 static int64_t cut_ms(const struct round *round)
 {
-	const struct footprint *footprint = round->value_footprint;
+	const struct placement *placement = round->value_placement;
 	unsigned n_sure = 0;
 
-	for (unsigned i = 0; footprint && i < round->quorum->n; i++) {
+	for (unsigned i = 0; placement && i < round->quorum->n; i++) {
 		const struct part *part = &round->parts[i];
 
 		n_sure += part->answered && part->op.status == STORE_OK &&
-			  !(footprint->may_shorten & bit_of(part));
+			  !(placement->may_shorten & bit_of(part));
 	}
-	return footprint && n_sure < majority(round->quorum) ? footprint->cut_ms : 0;
+	return placement && n_sure < majority(round->quorum) ? placement->cut_ms : 0;
 }
 
 /* Return: how many members lack the lock, and have not been given it again. */
 static unsigned n_without(const struct round *round)
 {
-	const struct footprint *footprint = round->value_footprint;
+	const struct placement *placement = round->value_placement;
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < round->quorum->n; i++) {
@@ -473,7 +473,7 @@ static unsigned n_without(const struct round *round)
 
 		n += part->answered &&
 		     (part->op.status == STORE_HELD || part->op.status == STORE_GONE) &&
-		     !(footprint && footprint->stands & bit_of(part));
+		     !(placement && placement->stands & bit_of(part));
 	}
 	return n;
 }

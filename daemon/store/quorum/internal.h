@@ -7,7 +7,7 @@
  *	quorum.c	members, and the rounds in which they are asked
  *	decide.c	decides how the quorum answers, and which commands follow
  *	advice.c	the queue of hosts
- *	footprint.c	keeps track of the values that members have, or may get
+ *	placement.c	keeps track of the values that members have, or may get
  *	scan.c	walks over the keys of all members
  *	slots.c	acquires one of several slots
  *	watch.c	messages on a channel
@@ -59,7 +59,7 @@ struct round {
 	bool granted;	/* the answer was OK */
 	/* No client has a lock with the op's `value` any more, or with its `next`. */
 	bool value_is_dead, next_is_dead;
-	struct footprint *value_footprint, *next_footprint; /* or NULL */
+	struct placement *value_placement, *next_placement; /* or NULL */
 	struct advice *advice; /* a RELEASE is not decided before this is answered; or NULL */
 	int64_t contenders, receivers;
 	int64_t fence;
@@ -73,13 +73,13 @@ TAILQ_HEAD(round_list, round);
 
 /*
  * Tells which members have a value, or may get it by an unanswered command. A removal of the value
- * goes only to these members. A footprint is kept while a round uses it or a member may have the
+ * goes only to these members. A placement is kept while a round uses it or a member may have the
  * value.
  */
-struct footprint {
+struct placement {
 	UT_hash_handle hh;
 	char value[TOKEN_SIZE];
-	unsigned n_rounds; /* reference count: rounds that use this footprint */
+	unsigned n_rounds; /* reference count: rounds that use this placement */
 	/* `stands`, `appears` and `may_shorten` have a bit for each member. */
 	uint16_t stands;      /* the member may have the value */
 	uint16_t appears;     /* a lost command may still set the value */
@@ -92,7 +92,7 @@ struct footprint {
 	struct round *cleanup; /* the round that waits until no member has the value; or NULL */
 	bool ending;	       /* a command was sent that removes or replaces the value */
 	bool dead;	       /* the value is nobody's lock any more */
-	bool hidden;	       /* no longer in quorum->footprints */
+	bool hidden;	       /* no longer in quorum->placements */
 	bool strange;	       /* the value is known only from a RELEASE, and no member had it */
 	uint64_t round;	       /* the number of its last round other than a CHECK */
 	int64_t until_us;      /* at this time, the value has expired on all members */
@@ -109,8 +109,8 @@ struct quorum {
 	struct timers timers;
 	int64_t armed_us; /* the time given to env.arm() last */
 	struct round_list submitted, rounds;
-	struct footprint *footprints; /* a hash by value */
-	struct footprint *swept; /* where footprint_sweep() continues; NULL: at the beginning */
+	struct placement *placements; /* a hash by value */
+	struct placement *swept; /* where placement_sweep() continues; NULL: at the beginning */
 	uint16_t passed_over;	 /* a bit for each member that can't be the advisor at present */
 	/* The quorum's token for store_fence.origin. It changes when that of a member does. */
 	uint32_t origin, member_origins[QUORUM_MEMBERS_MAX];
@@ -194,29 +194,29 @@ void quorum_follow_up(struct part *part);
 /* Sends one RAISE to a member that has the lock, if its fence counter is smaller or missing. */
 void quorum_raise_part(struct part *part);
 
-/* ------------------------------------------------------------------ footprint.c */
-/* Return: the footprint of that value, or NULL. It may belong to any key. */
-struct footprint *footprint_find(const struct quorum *quorum, const char *value);
+/* ------------------------------------------------------------------ placement.c */
+/* Return: the placement of that value, or NULL. It may belong to any key. */
+struct placement *placement_find(const struct quorum *quorum, const char *value);
 /* May a member still get the value by a command that is not answered? */
-bool footprint_may_follow(const struct footprint *footprint);
+bool placement_may_follow(const struct placement *placement);
 /* May any member have the value, or still get it, or is a removal unanswered? Accepts NULL. */
-bool footprint_is_left(const struct footprint *footprint);
+bool placement_is_left(const struct placement *placement);
 /* May this member have the value, or still get it? An unanswered removal alone does not count. */
-bool footprint_is_left_on(const struct footprint *footprint, const struct part *part);
-/* Drops a round's reference to a footprint, and may free the footprint. Accepts NULL. */
-void footprint_drop(struct quorum *quorum, struct footprint *footprint);
-void footprint_free(struct quorum *quorum, struct footprint *footprint);
-/* Finds or makes the footprints of the values that the round's command may set or remove. */
-void footprints_begin(struct round *round);
+bool placement_is_left_on(const struct placement *placement, const struct part *part);
+/* Drops a round's reference to a placement, and may free the placement. Accepts NULL. */
+void placement_drop(struct quorum *quorum, struct placement *placement);
+void placement_free(struct quorum *quorum, struct placement *placement);
+/* Finds or makes the placements of the values that the round's command may set or remove. */
+void placements_begin(struct round *round);
 /* Notes that a command was sent to a member. */
-void footprints_note_sent(const struct part *part, enum store_verb verb);
+void placements_note_sent(const struct part *part, enum store_verb verb);
 /* Notes a member's answer to a command. */
-void footprints_note(const struct part *part, const struct store_op *op);
+void placements_note(const struct part *part, const struct store_op *op);
 /*
  * Marks the values that are nobody's lock after this round. So a late answer to an earlier command
  * does not make them look like locks again.
  */
-void footprints_end(const struct round *round);
+void placements_end(const struct round *round);
 
 /* ------------------------------------------------------------------ scan.c */
 void quorum_scan(struct quorum *quorum, struct store_op *op);

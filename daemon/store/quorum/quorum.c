@@ -170,8 +170,8 @@ static void round_free(struct round *round)
 	struct quorum *quorum = round->quorum;
 
 	assert(!round->n_busy && !round->op);
-	footprint_drop(quorum, round->value_footprint);
-	footprint_drop(quorum, round->next_footprint);
+	placement_drop(quorum, round->value_placement);
+	placement_drop(quorum, round->next_placement);
 	for (unsigned i = 0; i < quorum->n; i++)
 		free_answer(&round->parts[i].op);
 	TAILQ_REMOVE(round->flushed ? &quorum->rounds : &quorum->submitted, round, entry);
@@ -229,7 +229,7 @@ static void note_answer(struct part *part)
 	}
 	note_origin(part);
 	keep_answer(op);
-	footprints_note(part, op);
+	placements_note(part, op);
 	if (part->answered)
 		return; /* too late: the round no longer waits for this member */
 	count_part(part);
@@ -246,12 +246,12 @@ static void note_answer(struct part *part)
 }
 
 /* Resumes a cleanup that has waited for this member to answer another removal of the value. */
-static void cleanup_continue(struct footprint *footprint, unsigned index)
+static void cleanup_continue(struct placement *placement, unsigned index)
 {
-	struct round *round = footprint ? footprint->cleanup : NULL;
+	struct round *round = placement ? placement->cleanup : NULL;
 	struct part *part = round ? &round->parts[index] : NULL;
 
-	if (!part || !part->waits || footprint->n_removing[index] > 0)
+	if (!part || !part->waits || placement->n_removing[index] > 0)
 		return;
 	cleanup_part(part);
 	round_continue(round);
@@ -268,7 +268,7 @@ static void part_done(struct store_op *op)
 	note_answer(part);
 	if (round->op && round->raising)
 		quorum_raise_part(part);
-	cleanup_continue(round->value_footprint, part->index);
+	cleanup_continue(round->value_placement, part->index);
 	if (!round->op)
 		quorum_follow_up(part);
 	round_continue(round);
@@ -285,8 +285,8 @@ static void next_done(struct store_op *next)
 		part->op.fence.value = max_us(part->op.fence.value, next->fence.floor);
 		part->op.fence.is_new = false;
 	}
-	footprints_note(part, next);
-	cleanup_continue(round->value_footprint, part->index);
+	placements_note(part, next);
+	cleanup_continue(round->value_placement, part->index);
 	round_continue(round);
 }
 
@@ -336,7 +336,7 @@ static void part_submit(struct part *part, struct store_op *op)
 {
 	part->busy = true;
 	part->round->n_busy++;
-	footprints_note_sent(part, op->verb);
+	placements_note_sent(part, op->verb);
 	store_submit(part->round->quorum->members[part->index], op);
 }
 
@@ -377,13 +377,13 @@ static int64_t timeout_us(const struct quorum *quorum, const struct store_op *op
 static void cleanup_part(struct part *part)
 {
 	const struct round *round = part->round;
-	const struct footprint *footprint = round->value_footprint;
+	const struct placement *placement = round->value_placement;
 
 	part->waits =
-		footprint && footprint->cleanup == round && footprint->n_removing[part->index] > 0;
+		placement && placement->cleanup == round && placement->n_removing[part->index] > 0;
 	if (part->waits)
 		return;
-	if ((!footprint || footprint_is_left_on(footprint, part)) &&
+	if ((!placement || placement_is_left_on(placement, part)) &&
 	    !CORE_MISTAKE(quorum_undo_forgotten)) {
 		part_submit(part, &part->op);
 		return;
@@ -398,7 +398,7 @@ struct round *quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	struct round *round = xcalloc(1, sizeof(*round) + quorum->n * sizeof(*round->parts));
 	const bool skips_clock =
 		op->verb == STORE_ACQUIRE && !op->shared && op->fence.origin == quorum->origin;
-	struct footprint *footprint;
+	struct placement *placement;
 
 	round->quorum = quorum;
 	round->number = ++quorum->n_rounds;
@@ -426,11 +426,11 @@ struct round *quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	quorum->store.stats.commands++;
 	timer_set(&quorum->timers, &round->timer, round->submitted_us + round->timeout_us / 2);
 	quorum_rearm(quorum);
-	footprints_begin(round);
-	footprint = round->value_footprint;
+	placements_begin(round);
+	placement = round->value_placement;
 	round->cleanup = op->verb == STORE_RELEASE && op->release.thorough;
-	if (round->cleanup && footprint && !footprint->cleanup)
-		footprint->cleanup = round;
+	if (round->cleanup && placement && !placement->cleanup)
+		placement->cleanup = round;
 	for (unsigned i = 0; i < quorum->n; i++) {
 		struct part *part = &round->parts[i];
 
@@ -548,8 +548,8 @@ static void quorum_free(struct store *store)
 	for (unsigned i = 0; i < quorum->n; i++)
 		store_free(quorum->members[i]);
 	assert(TAILQ_EMPTY(&quorum->rounds) && TAILQ_EMPTY(&quorum->submitted));
-	while (quorum->footprints)
-		footprint_free(quorum, quorum->footprints);
+	while (quorum->placements)
+		placement_free(quorum, quorum->placements);
 	if (quorum->armed_us != CLOCK_NEVER)
 		quorum->env.arm(quorum->env.arg, CLOCK_NEVER);
 	if (quorum->env.closed)
@@ -563,11 +563,11 @@ static bool quorum_may_follow(const struct store *store, const struct store_key 
 			      const char *value)
 {
 	const struct quorum *quorum = container_of(store, struct quorum, store);
-	const struct footprint *footprint = footprint_find(quorum, value);
+	const struct placement *placement = placement_find(quorum, value);
 
 	(void)key; /* no value is used for two mutexes */
 	/* A round that is still open may store the value again on a member that has lost it. */
-	return footprint && (footprint->n_rounds > 0 || footprint_may_follow(footprint));
+	return placement && (placement->n_rounds > 0 || placement_may_follow(placement));
 }
 
 static bool quorum_take_login(struct store *store, const struct store *other)

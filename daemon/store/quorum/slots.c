@@ -65,12 +65,12 @@ static void slots_ask(struct slots *slots, enum store_verb verb)
 }
 
 /* Return: the index of a slot where an earlier ACQUIRE may have set the value; -1: none. */
-static int slot_of_footprint(const struct slots *slots)
+static int slot_of_placement(const struct slots *slots)
 {
-	const struct footprint *footprint = footprint_find(slots->quorum, slots->op->value);
+	const struct placement *placement = placement_find(slots->quorum, slots->op->value);
 
-	for (unsigned i = 0; footprint && i < slots->op->slots.n; i++) {
-		if (slots->untried >> i & 1 && strcmp(footprint->key, slots->op->key[i].key) == 0)
+	for (unsigned i = 0; placement && i < slots->op->slots.n; i++) {
+		if (slots->untried >> i & 1 && strcmp(placement->key, slots->op->key[i].key) == 0)
 			return (int)i;
 	}
 	return -1;
@@ -80,7 +80,7 @@ static int slot_of_footprint(const struct slots *slots)
 static bool slots_try_next(struct slots *slots)
 {
 	const unsigned n = (unsigned)__builtin_popcountll(slots->untried);
-	const int known = slot_of_footprint(slots);
+	const int known = slot_of_placement(slots);
 	uint64_t rest = slots->untried;
 
 	if (n == 0 || slots->quorum->ending || now_us(slots->quorum) >= slots->end_us)
@@ -107,7 +107,7 @@ static void slots_looked(struct slots *slots)
 	op->pttl_ms = sub->pttl_ms;
 	/* Search all slots: an earlier ACQUIRE may have set the value at an unselected slot. */
 	slots->untried = UINT64_MAX >> (STORE_SLOTS_MAX - op->slots.n);
-	known = slot_of_footprint(slots);
+	known = slot_of_placement(slots);
 	if (sub->status == STORE_HELD && known < 0) {
 		op->kind = sub->kind;
 		slots_finish(slots, STORE_HELD);
