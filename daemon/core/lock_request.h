@@ -68,7 +68,7 @@ enum nest_policy {
 enum { ENCLOSING_MAX = 128 };
 
 /* The locks of a mutex that a client runs inside of, the innermost first. Duplicates are fine. */
-struct enclosure {
+struct enclosing_locks {
 	enum nest_policy policy;
 	unsigned n;
 	struct enclosing_lock {
@@ -94,7 +94,7 @@ struct lock_request {
 	const char *command, *dir;
 	const char *announce; /* ACQUIRE: tells other hosts who has the lock; NULL: none */
 	/* Only used during mutex_request() of an ACQUIRE or WAIT; NULL: no enclosing locks. */
-	const struct enclosure *enclosure;
+	const struct enclosing_locks *enclosing;
 	/* A deadlock is reported only when the time is up, if the wait has a limit. */
 	bool defers_deadlock;
 	bool lacks_deadlock; /* the client knows no such error, so it gets an ordinary timeout */

@@ -405,15 +405,15 @@ static bool is_alive(const struct lock *lock)
 }
 
 /* The innermost enclosing lock that can be the request's parent; NULL: none. */
-static const struct enclosing_lock *choose_parent(const struct enclosure *enclosure)
+static const struct enclosing_lock *choose_parent(const struct enclosing_locks *enclosing)
 {
 	const struct enclosing_lock *chosen = NULL;
 
-	for (unsigned i = 0; i < enclosure->n; i++) {
-		const struct enclosing_lock *candidate = &enclosure->locks[i];
+	for (unsigned i = 0; i < enclosing->n; i++) {
+		const struct enclosing_lock *candidate = &enclosing->locks[i];
 
 		if (!is_alive(candidate->lock) ||
-		    (!candidate->awaits_client && enclosure->policy != NEST_ALWAYS))
+		    (!candidate->awaits_client && enclosing->policy != NEST_ALWAYS))
 			continue;
 		if (!chosen || is_below(candidate->lock, chosen->lock))
 			chosen = candidate;
@@ -433,12 +433,12 @@ static const char *why_unfit(const struct lock *parent, const struct lock_reques
 }
 
 /* True if an enclosing lock before number i has the same root, and awaits the client. */
-static bool is_root_counted(const struct enclosure *enclosure, unsigned i)
+static bool is_root_counted(const struct enclosing_locks *enclosing, unsigned i)
 {
-	const struct lock *root = root_of(enclosure->locks[i].lock);
+	const struct lock *root = root_of(enclosing->locks[i].lock);
 
 	while (i-- > 0) {
-		const struct enclosing_lock *other = &enclosure->locks[i];
+		const struct enclosing_lock *other = &enclosing->locks[i];
 
 		if (other->awaits_client && is_alive(other->lock) && root_of(other->lock) == root)
 			return true;
@@ -450,17 +450,17 @@ static bool is_root_counted(const struct enclosure *enclosure, unsigned i)
  * True if an ordinary request would wait for locks that in turn wait for its client, whatever else
  * is in the queue. Otherwise notes in the request which locks these are.
  */
-static bool waits_for_itself(struct lock_request *request, const struct enclosure *enclosure)
+static bool waits_for_itself(struct lock_request *request, const struct enclosing_locks *enclosing)
 {
 	const struct mutex *mutex = request->mutex;
 	const unsigned n_wanted = request->kind == REQUEST_ACQUIRE ? request_n_slots(request) : 1;
 	unsigned n_taken = 0;
 
-	for (unsigned i = 0; i < enclosure->n; i++) {
-		struct lock *lock = enclosure->locks[i].lock;
+	for (unsigned i = 0; i < enclosing->n; i++) {
+		struct lock *lock = enclosing->locks[i].lock;
 
-		if (!enclosure->locks[i].awaits_client || !is_alive(lock) ||
-		    is_root_counted(enclosure, i))
+		if (!enclosing->locks[i].awaits_client || !is_alive(lock) ||
+		    is_root_counted(enclosing, i))
 			continue;
 		/* A shared request joins a shared lock, unless a writer is ahead of it. */
 		if (root_of(lock)->shared && request->options.shared) {
@@ -522,13 +522,13 @@ static const char *why_refused(const struct lock *parent, const struct lock_requ
 }
 
 /* The first enclosing lock that is held until the client has ended. There has to be one. */
-static const struct lock *awaiting_lock(const struct enclosure *enclosure)
+static const struct lock *awaiting_lock(const struct enclosing_locks *enclosing)
 {
-	const struct enclosing_lock *enclosing = enclosure->locks;
+	const struct enclosing_lock *outer = enclosing->locks;
 
-	while (!enclosing->awaits_client || !is_alive(enclosing->lock))
-		enclosing++;
-	return enclosing->lock;
+	while (!outer->awaits_client || !is_alive(outer->lock))
+		outer++;
+	return outer->lock;
 }
 
 /* Handles a request that would wait for @lock, which waits for it. Return: it is answered. */
@@ -558,16 +558,16 @@ bool nest_time_out(struct lock_request *request)
 
 bool nest_take_request(struct lock_request *request)
 {
-	const struct enclosure *enclosure = request->enclosure;
+	const struct enclosing_locks *enclosing = request->enclosing;
 	const struct enclosing_lock *parent;
 	const char *why;
 
-	request->enclosure = NULL;
-	if (!enclosure || request->mutex->table->stopping)
+	request->enclosing = NULL;
+	if (!enclosing || request->mutex->table->stopping)
 		return false;
-	parent = request->kind == REQUEST_ACQUIRE ? choose_parent(enclosure) : NULL;
+	parent = request->kind == REQUEST_ACQUIRE ? choose_parent(enclosing) : NULL;
 	why = parent ? why_refused(parent->lock, request) : "";
-	if (parent && may_nest(request, enclosure->policy) && !is_stranger(parent->lock, request)) {
+	if (parent && may_nest(request, enclosing->policy) && !is_stranger(parent->lock, request)) {
 		if (!*why) {
 			acquire_child(parent->lock, request);
 			return true;
@@ -575,8 +575,8 @@ bool nest_take_request(struct lock_request *request)
 		if (parent->awaits_client)
 			return take_deadlocked(request, parent->lock, why);
 	}
-	if (request_is_try(request) || !waits_for_itself(request, enclosure) ||
+	if (request_is_try(request) || !waits_for_itself(request, enclosing) ||
 	    CORE_MISTAKE(nest_deadlock_unnoticed))
 		return false;
-	return take_deadlocked(request, awaiting_lock(enclosure), why);
+	return take_deadlocked(request, awaiting_lock(enclosing), why);
 }

@@ -18,8 +18,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/goodbye.h \
 	daemon/serve/holders/detached_warning.c \
 	daemon/serve/holders/detached_warning.h \
-	daemon/serve/holders/enclosure.c \
-	daemon/serve/holders/enclosure.h \
+	daemon/serve/holders/enclosing.c \
+	daemon/serve/holders/enclosing.h \
 	daemon/serve/holders/lineage.c \
 	daemon/serve/holders/lineage.h \
 	daemon/serve/holders/owner.c \

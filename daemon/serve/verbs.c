@@ -25,7 +25,7 @@
 #include "serve/call.h"
 #include "serve/goodbye.h"
 #include "serve/holders/detached_warning.h"
-#include "serve/holders/enclosure.h"
+#include "serve/holders/enclosing.h"
 #include "serve/holders/owner.h"
 #include "serve/report/describe.h"
 #include "serve/report/list.h"
@@ -406,8 +406,8 @@ static bool get_job_pid(struct session *session, const struct request *request, 
 /* Hands an ACQUIRE or WAIT to the core, with the locks that its client runs inside of. */
 static void start_waiting(struct call *call, const struct request *request, enum request_kind kind)
 {
-	struct enclosure enclosure;
-	const struct lock *starter = enclosure_find(call, request, &enclosure);
+	struct enclosing_locks enclosing;
+	const struct lock *starter = enclosing_locks_find(call, request, &enclosing);
 
 	if (starter)
 		detached_warning_start(call, starter);

@@ -13,13 +13,13 @@
 /* Request i of client i, from inside the lock of request `outer`. */
 static void ask_inside(int i, int outer, enum nest_policy policy, struct lock_request request)
 {
-	const struct enclosure enclosure = {
+	const struct enclosing_locks enclosing = {
 		.policy = policy,
 		.n = 1,
 		.locks = {{mutex_lock_of(world_mutex(), call_of(outer)->token), true}},
 	};
 
-	request.enclosure = &enclosure;
+	request.enclosing = &enclosing;
 	world_acquire_as(call_of(i), client_of(i), request);
 }
 

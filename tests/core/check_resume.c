@@ -305,13 +305,13 @@ START_TEST(repeated_request_finds_only_its_own_lock)
 		const struct lock_options other = {.id = 6, .since_us = 1}, plain = {.since_us = 1};
 		const struct lock_options child = {.id = 7, .since_us = 1};
 		const struct mutex *mutex = world_mutex();
-		struct enclosure enclosure = {.policy = NEST_ALWAYS, .n = 1};
+		struct enclosing_locks enclosing = {.policy = NEST_ALWAYS, .n = 1};
 
 		world_acquire_as(&ra, &a, (struct lock_request){.options = first});
 		world_answer_ok(STORE_ACQUIRE, 7);
-		enclosure.locks[0].lock = held();
+		enclosing.locks[0].lock = held();
 		world_acquire_as(&rb, &b,
-				 (struct lock_request){.options.id = 7, .enclosure = &enclosure});
+				 (struct lock_request){.options.id = 7, .enclosing = &enclosing});
 		ck_assert_ptr_eq(mutex_find_granted(mutex, &again), held());
 		ck_assert_str_eq(mutex_find_granted(mutex, &child)->token, rb.token);
 		ck_assert_ptr_null(mutex_find_granted(mutex, &first));

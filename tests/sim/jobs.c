@@ -115,7 +115,7 @@ static void choose_options(struct job *job)
 }
 
 /* Marks the request as a waiter that returns from the previous daemon. */
-static void ask_for_old_place(struct job *job, struct enclosure *enclosure)
+static void ask_for_old_place(struct job *job, struct enclosing_locks *enclosing)
 {
 	const struct daemon *daemon = job->daemon;
 
@@ -123,7 +123,7 @@ static void ask_for_old_place(struct job *job, struct enclosure *enclosure)
 	    daemon->world->now_us < daemon->started_us + 14 * SECOND_US)
 		job->acquire.options.since_us = job->since_us;
 	job->acquire.wait_us = CLOCK_NEVER;
-	enclosure->policy = NEST_ALWAYS;
+	enclosing->policy = NEST_ALWAYS;
 	job->since_us = 0;
 }
 
@@ -132,7 +132,7 @@ static void acquire(struct job *job)
 	struct world *world = job->daemon->world;
 	const struct job *outer = job->since_us ? job : some_outer_job(job);
 	const struct job_path path = outer ? outer->path : (struct job_path){0};
-	struct enclosure enclosure = {
+	struct enclosing_locks enclosing = {
 		.policy = chance(world, 1500)	? NEST_NEVER
 			  : chance(world, 5000) ? NEST_IN_JOBS
 						: NEST_ALWAYS,
@@ -144,18 +144,18 @@ static void acquire(struct job *job)
 	mutex = daemon_mutex(job->daemon, job->mutex);
 	choose_options(job);
 	if (job->since_us)
-		ask_for_old_place(job, &enclosure);
+		ask_for_old_place(job, &enclosing);
 	for (unsigned i = path.n; i-- > 0;) {
 		struct lock *lock = mutex_lock_of(mutex, path.steps[i].token);
 
 		if (lock)
-			enclosure.locks[enclosure.n++] = (struct enclosing_lock){lock, true};
+			enclosing.locks[enclosing.n++] = (struct enclosing_lock){lock, true};
 	}
-	job->acquire.enclosure = &enclosure;
-	job->acquire.defers_deadlock = enclosure.policy != NEST_ALWAYS && chance(world, 3000);
+	job->acquire.enclosing = &enclosing;
+	job->acquire.defers_deadlock = enclosing.policy != NEST_ALWAYS && chance(world, 3000);
 	job->phase = JOB_WAITING;
 	job->is_connected = true;
-	oracle_job_asks(job, &path, enclosure.policy);
+	oracle_job_asks(job, &path, enclosing.policy);
 	mutex_request(mutex, &job->acquire, REQUEST_ACQUIRE);
 	oracle_job_asked(job, &path);
 }

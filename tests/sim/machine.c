@@ -326,7 +326,7 @@ static void job_prepare(struct job *job)
 }
 
 /* May start the job inside a running one. It then asks for slots of its own, without nesting. */
-static void job_choose_outer(struct job *job, struct enclosure *enclosure)
+static void job_choose_outer(struct job *job, struct enclosing_locks *enclosing)
 {
 	struct machine *machine = job->machine;
 	struct job *outer = &machine->jobs[between(machine, 0, machine->n_jobs - 1)];
@@ -336,9 +336,9 @@ static void job_choose_outer(struct job *job, struct enclosure *enclosure)
 		return;
 	job->outer = outer;
 	for (; outer; outer = outer->outer)
-		enclosure->locks[enclosure->n++] =
+		enclosing->locks[enclosing->n++] =
 			(struct enclosing_lock){TAILQ_FIRST(&outer->holder.owned), true};
-	job->request.enclosure = enclosure;
+	job->request.enclosing = enclosing;
 }
 
 static void job_acquire(struct job *job)
@@ -348,10 +348,10 @@ static void job_acquire(struct job *job)
 	struct lock_options *options = &request->options;
 	/* A job keeps its place in all requests or in none. */
 	const bool keeps = (unsigned)job_no(job) * 10000 < machine->keeps * machine->n_jobs;
-	struct enclosure enclosure = {.policy = NEST_NEVER};
+	struct enclosing_locks enclosing = {.policy = NEST_NEVER};
 
 	job_prepare(job);
-	job_choose_outer(job, &enclosure);
+	job_choose_outer(job, &enclosing);
 	options->ticket = job_no(job);
 	options->id = job->request_id = ++machine->n_requests;
 	options->hold_ms = -1;

@@ -131,7 +131,7 @@ order_of()
 	serve)
 		echo buffer socket_path holders/peer account fd_passing holders/{proof,survivors}
 		# the state of clients and their requests
-		echo env state scheduler report/shared_history server_sections holders/owner call unconfirmed holders/{lineage,enclosure}
+		echo env state scheduler report/shared_history server_sections holders/owner call unconfirmed holders/{lineage,enclosing}
 		# replies
 		echo session_output holders/detached_warning
 		echo report/{log_query,lock_log,elsewhere,key_walk,slots_warning,describe,gauges,status,stats,metrics,list} answer

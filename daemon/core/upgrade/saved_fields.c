@@ -178,7 +178,7 @@ const struct record_row waiter_rows[] = {
 	RECORD_FLAG(struct lock_request, lacks_deadlock, "lacks_deadlock"),
 	RECORD_TEXT(struct lock_request, token, "enclosing"),
 	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
-	/* No row: enclosure, parent. The first is used on arrival; save_waiter() has the other. */
+	/* No row: enclosing, parent. The first is used on arrival; save_waiter() has the other. */
 	/* No row: enclosing_slots, enclosed_entry. save_waiter() writes the mask in two halves. */
 	TIME(struct lock_request, queued_us, "queued_us"),
 	TIME(struct lock_request, position, "position"),

@@ -14,7 +14,7 @@
 #include "core/take.h"
 #include "proto/line.h"
 #include "proto/name.h"
-#include "serve/holders/enclosure.h"
+#include "serve/holders/enclosing.h"
 #include "serve/report/elsewhere.h"
 #include "serve/report/lock_log.h"
 #include "serve/session_output.h"
@@ -92,7 +92,7 @@ static void write_position(struct session *session, struct reply_writer *w,
 				w, MEMBER_AHEAD_ELSEWHERE,
 				elsewhere_count(span_of(hosts),
 						(now_us - call->request.queued_us) / MS_US));
-		if (enclosure_has_holding_ancestor(session, mutex))
+		if (session_has_holding_ancestor(session, mutex))
 			reply_member(w, MEMBER_BLOCKER, "ancestor");
 		else if (call->request.parent)
 			reply_member(w, MEMBER_BLOCKER, "sibling");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_HOLDERS_ENCLOSURE_H
-#define REDMUTEXD_SERVE_HOLDERS_ENCLOSURE_H
+#ifndef REDMUTEXD_SERVE_HOLDERS_ENCLOSING_H
+#define REDMUTEXD_SERVE_HOLDERS_ENCLOSING_H
 /*
  * Finds the locks that a client runs inside of: those that its request names in parent=, and those
  * that its ancestors hold. The core decides what follows from them, see core/nest.h.
@@ -11,14 +11,15 @@
 #include "serve/state.h"
 
 /*
- * enclosure_find - tell the core's request of an ACQUIRE or WAIT which locks enclose its client
- * @enclosure: room for them, which has to stay valid until the core has the request
+ * enclosing_locks_find - tell the core's request of an ACQUIRE or WAIT which locks enclose its
+ * client
+ * @enclosing: room for them, which has to stay valid until the core has the request
  *
  * Return: the lock of a job from which the client has detached itself; NULL: there is none.
  */
-const struct lock *enclosure_find(struct call *call, const struct request *request,
-				  struct enclosure *enclosure);
+const struct lock *enclosing_locks_find(struct call *call, const struct request *request,
+					struct enclosing_locks *enclosing);
 /* True if an ancestor of the client holds the mutex, and could release it at any time. */
-bool enclosure_has_holding_ancestor(const struct session *session, const struct mutex *mutex);
+bool session_has_holding_ancestor(const struct session *session, const struct mutex *mutex);
 
 #endif

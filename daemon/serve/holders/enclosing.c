@@ -2,7 +2,7 @@
 /* Matches the locks of a mutex with the tokens of a request and the ancestors of its client. */
 #include "config.h"
 
-#include "serve/holders/enclosure.h"
+#include "serve/holders/enclosing.h"
 
 #include <string.h>
 
@@ -16,35 +16,36 @@ static struct lock *next_lock(const struct mutex *mutex, const struct lock *afte
 	return lock ? lock : mutex_child_after(mutex, after && after->parent ? after : NULL);
 }
 
-static void add(struct enclosure *enclosure, struct lock *lock, bool awaits_client)
+static void add(struct enclosing_locks *enclosing, struct lock *lock, bool awaits_client)
 {
-	if (lock && enclosure->n < ENCLOSING_MAX)
-		enclosure->locks[enclosure->n++] = (struct enclosing_lock){lock, awaits_client};
+	if (lock && enclosing->n < ENCLOSING_MAX)
+		enclosing->locks[enclosing->n++] = (struct enclosing_lock){lock, awaits_client};
 }
 
-static void add_named(struct enclosure *enclosure, const struct mutex *mutex, struct span tokens)
+static void add_named(struct enclosing_locks *enclosing, const struct mutex *mutex,
+		      struct span tokens)
 {
 	char token[TOKEN_SIZE] = "";
 
 	for (size_t at = 0; at < tokens.len; at += TOKEN_LEN + 1) {
 		memcpy(token, tokens.at + at, TOKEN_LEN);
-		add(enclosure, mutex_lock_of(mutex, token), true);
+		add(enclosing, mutex_lock_of(mutex, token), true);
 	}
 }
 
 /* Adds the locks of the process and its ancestors, the newest first: that is the innermost. */
-static void add_inherited(struct enclosure *enclosure, const struct mutex *mutex,
+static void add_inherited(struct enclosing_locks *enclosing, const struct mutex *mutex,
 			  const struct lineage *lineage)
 {
-	const unsigned first = enclosure->n;
-	struct enclosing_lock *locks = enclosure->locks;
+	const unsigned first = enclosing->n;
+	struct enclosing_lock *locks = enclosing->locks;
 
 	for (struct lock *lock = NULL; lineage->n > 0 && (lock = next_lock(mutex, lock));) {
-		if ((!lock->job && enclosure->policy != NEST_ALWAYS) ||
+		if ((!lock->job && enclosing->policy != NEST_ALWAYS) ||
 		    !lineage_holds(lineage, lock))
 			continue;
-		add(enclosure, lock, lock->job);
-		for (unsigned i = enclosure->n - 1;
+		add(enclosing, lock, lock->job);
+		for (unsigned i = enclosing->n - 1;
 		     i > first && locks[i].lock->granted_us > locks[i - 1].lock->granted_us; i--) {
 			const struct enclosing_lock newer = locks[i];
 
@@ -62,21 +63,21 @@ static enum nest_policy policy_of(const struct session *session, const struct re
 }
 
 /* Removes the locks of jobs that don't wait for the client. Return: the first one; NULL: none. */
-static const struct lock *remove_outside(struct enclosure *enclosure, const struct server *server,
-					 const struct lineage *lineage)
+static const struct lock *remove_outside(struct enclosing_locks *enclosing,
+					 const struct server *server, const struct lineage *lineage)
 {
 	const struct lock *removed = NULL;
 	unsigned n = 0;
 
-	for (unsigned i = 0; i < enclosure->n; i++) {
-		const struct enclosing_lock enclosing = enclosure->locks[i];
+	for (unsigned i = 0; i < enclosing->n; i++) {
+		const struct enclosing_lock outer = enclosing->locks[i];
 
-		if (!lineage_is_outside_job(lineage, server, enclosing.lock))
-			enclosure->locks[n++] = enclosing;
-		else if (!removed && !enclosing.lock->ended)
-			removed = enclosing.lock;
+		if (!lineage_is_outside_job(lineage, server, outer.lock))
+			enclosing->locks[n++] = outer;
+		else if (!removed && !outer.lock->ended)
+			removed = outer.lock;
 	}
-	enclosure->n = n;
+	enclosing->n = n;
 	return removed;
 }
 
@@ -94,11 +95,11 @@ static bool knows_deadlock(const struct session *session, const struct request *
 }
 
 /* True if the request might be granted while its client waits, although these locks enclose it. */
-static bool may_succeed(const struct lock_request *request, const struct enclosure *enclosure,
+static bool may_succeed(const struct lock_request *request, const struct enclosing_locks *enclosing,
 			const struct lineage *lineage)
 {
-	for (unsigned i = 0; i < enclosure->n; i++) {
-		const struct lock *lock = enclosure->locks[i].lock;
+	for (unsigned i = 0; i < enclosing->n; i++) {
+		const struct lock *lock = enclosing->locks[i].lock;
 
 		/* A shared request waits only for a writer, which may give up. */
 		if (lock->shared && request->options.shared)
@@ -111,8 +112,8 @@ static bool may_succeed(const struct lock_request *request, const struct enclosu
 	return false;
 }
 
-const struct lock *enclosure_find(struct call *call, const struct request *request,
-				  struct enclosure *enclosure)
+const struct lock *enclosing_locks_find(struct call *call, const struct request *request,
+					struct enclosing_locks *enclosing)
 {
 	const struct session *session = call->session;
 	const struct mutex *mutex = call->mutex;
@@ -123,27 +124,27 @@ const struct lock *enclosure_find(struct call *call, const struct request *reque
 	/* Most requests need no look at /proc: the mutex is free, or no job holds it. */
 	if (mutex_n_locks(mutex) == 0 || (request->wait_ms == 0 && policy != NEST_ALWAYS))
 		return NULL;
-	enclosure->policy = policy;
-	enclosure->n = 0;
-	add_named(enclosure, mutex, request->parents);
-	if (enclosure->n == 0 && !mutex_has_jobs(mutex) && policy != NEST_ALWAYS)
+	enclosing->policy = policy;
+	enclosing->n = 0;
+	add_named(enclosing, mutex, request->parents);
+	if (enclosing->n == 0 && !mutex_has_jobs(mutex) && policy != NEST_ALWAYS)
 		return NULL;
 	lineage_read(&lineage, session->peer.pid);
-	add_inherited(enclosure, mutex, &lineage);
+	add_inherited(enclosing, mutex, &lineage);
 	if (policy != NEST_ALWAYS && !is_command(request, &lineage)) {
-		starter = remove_outside(enclosure, session->server, &lineage);
+		starter = remove_outside(enclosing, session->server, &lineage);
 		call->request.lacks_deadlock =
-			enclosure->n > 0 && !knows_deadlock(session, request);
+			enclosing->n > 0 && !knows_deadlock(session, request);
 		call->request.defers_deadlock = call->request.lacks_deadlock ||
-						may_succeed(&call->request, enclosure, &lineage);
+						may_succeed(&call->request, enclosing, &lineage);
 	}
-	if (enclosure->n == 0)
+	if (enclosing->n == 0)
 		return starter;
-	call->request.enclosure = enclosure;
+	call->request.enclosing = enclosing;
 	return NULL;
 }
 
-bool enclosure_has_holding_ancestor(const struct session *session, const struct mutex *mutex)
+bool session_has_holding_ancestor(const struct session *session, const struct mutex *mutex)
 {
 	struct lineage lineage;
 
