@@ -39,9 +39,9 @@ struct url_target {
 };
 
 struct url_daemon_request {
-	uint64_t fate; /* a hash of the starter's cgroup and namespaces */
+	uint64_t scope; /* a hash of the starter's cgroup and namespaces */
 	struct url_target target;
-	/* The end of REDMUTEX_HELD: a daemon serves its own jobs, whatever their fate. */
+	/* The end of REDMUTEX_HELD: a daemon serves its own jobs, whatever their scope. */
 	char held[1024];
 };
 

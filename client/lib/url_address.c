@@ -33,7 +33,7 @@ static uint64_t hash_bytes(uint64_t hash, const void *bytes, size_t len)
 	return hash;
 }
 
-/* ---- the fate ---- */
+/* ---- the scope ---- */
 
 static uint64_t hash_file(uint64_t hash, const char *path)
 {
@@ -49,7 +49,7 @@ static uint64_t hash_file(uint64_t hash, const char *path)
 	return hash;
 }
 
-uint64_t rm_url_daemon_fate(void)
+uint64_t rm_url_daemon_scope(void)
 {
 	static const char *const namespaces[] = {"/proc/self/ns/pid", "/proc/self/ns/mnt",
 						 "/proc/self/ns/net", "/proc/self/ns/cgroup"};
@@ -65,7 +65,7 @@ uint64_t rm_url_daemon_fate(void)
 		is_known |= len > 0;
 		hash = hash_bytes(hash, name, len > 0 ? (size_t)len : 0);
 	}
-	/* Without /proc, nothing shows who shares this process's fate. */
+	/* Without /proc, nothing shows who shares this process's scope. */
 	return is_known ? hash : hash_bytes(hash, &pid, sizeof(pid));
 }
 
@@ -145,7 +145,7 @@ bool rm_url_daemon_prefix(const struct url_daemon_request *request,
 {
 	const char *const parents[] = {"/tmp", "/dev/shm", secure_getenv("XDG_RUNTIME_DIR"),
 				       secure_getenv("TMPDIR")};
-	const uint64_t hash = hash_server(request->fate, request->target.url);
+	const uint64_t hash = hash_server(request->scope, request->target.url);
 	char directory[DIRECTORY_SIZE];
 
 	for (size_t i = 0; i < sizeof(parents) / sizeof(*parents); i++) {

@@ -7,13 +7,13 @@
 #include "common/url_control.h"
 
 /*
- * rm_url_daemon_fate - identify the processes that a container runtime or systemd ends with this
+ * rm_url_daemon_scope - identify the processes that a container runtime or systemd ends with this
  * one
  *
  * A daemon serves only these. Otherwise the end of one unit could kill the daemon of another, whose
  * programs would continue without their locks.
  */
-uint64_t rm_url_daemon_fate(void);
+uint64_t rm_url_daemon_scope(void);
 
 /*
  * rm_url_daemon_prefix - the path of the control sockets that may serve a request, without a number

@@ -278,7 +278,7 @@ struct rm_search *rm_search_new(const char *url)
 		return NULL;
 	search->fd = search->first_free = -1;
 	search->reply.verdict = URL_DAEMON_OTHER;
-	search->request.fate = rm_url_daemon_fate();
+	search->request.scope = rm_url_daemon_scope();
 	copy_held(search->request.held, sizeof(search->request.held));
 	target = &search->request.target;
 	strcpy(target->release, PACKAGE_VERSION);

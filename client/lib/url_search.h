@@ -4,8 +4,8 @@
 /*
  * The starter: finds the URL daemon, or starts one. All clients use this code.
  *
- * The control sockets for one fate and server are numbered from 0. The search asks each daemon that
- * listens on one, and starts a new daemon at the first free number if none serves the URL.
+ * The control sockets for one scope and server are numbered from 0. The search asks each daemon
+ * that listens on one, and starts a new daemon at the first free number if none serves the URL.
  */
 #include <stdbool.h>
 

@@ -39,8 +39,8 @@ enum { OUTPUT_FILED = 1025 };
 /* Spare entries in the index of the records that are written ahead. Unused ones take no memory. */
 enum { ENTRIES_MIN = 100000 };
 
-/* The fate of a descriptor when the next program is executed. */
-enum fd_fate {
+/* What happens to a descriptor when the next program is executed. */
+enum fd_action {
 	FD_CLOSED,
 	FD_PASSED, /* a record names it, so the next program has to inherit it */
 	FD_READY,  /* as FD_PASSED, and make_ready() has cleared its FD_CLOEXEC already */
@@ -50,8 +50,8 @@ struct saver {
 	struct table_namer namer;
 	struct server *server;
 	struct record_writer *w;
-	unsigned char *fates; /* owned; an enum fd_fate for each descriptor below n_fates */
-	size_t n_fates;
+	unsigned char *actions; /* owned; an enum fd_action for each descriptor below n_actions */
+	size_t n_actions;
 	int unread_fd; /* owned; the file with output that clients have not read; 0: none */
 	bool rehearse;
 	/* References to the sections that have a number. Some are not configured any more. */
@@ -106,20 +106,20 @@ void upgrade_close_on_exec(void)
 		closedir(dir);
 }
 
-/* Notes that the next program needs the descriptor. Never changes the fate FD_READY. */
-static void pass_fd(struct saver *save, int fd, enum fd_fate fate)
+/* Notes that the next program needs the descriptor. Never changes the action FD_READY. */
+static void pass_fd(struct saver *save, int fd, enum fd_action action)
 {
 	const size_t at = (size_t)fd;
 
 	if (save->rehearse)
 		return;
-	if (at >= save->n_fates) {
-		save->fates = xrealloc(save->fates, 2 * at + 1, 1);
-		memset(save->fates + save->n_fates, FD_CLOSED, 2 * at + 1 - save->n_fates);
-		save->n_fates = 2 * at + 1;
+	if (at >= save->n_actions) {
+		save->actions = xrealloc(save->actions, 2 * at + 1, 1);
+		memset(save->actions + save->n_actions, FD_CLOSED, 2 * at + 1 - save->n_actions);
+		save->n_actions = 2 * at + 1;
 	}
-	if (save->fates[at] != FD_READY)
-		save->fates[at] = fate;
+	if (save->actions[at] != FD_READY)
+		save->actions[at] = action;
 }
 
 /* Adds a field with a descriptor to the open record, and passes the descriptor on. */
@@ -136,8 +136,8 @@ static bool close_others_on_exec(const struct saver *save)
 {
 	unsigned first = STDERR_FILENO + 1;
 
-	for (unsigned fd = first; fd < save->n_fates; fd++) {
-		if (save->fates[fd] != FD_READY)
+	for (unsigned fd = first; fd < save->n_actions; fd++) {
+		if (save->actions[fd] != FD_READY)
 			continue;
 		if (first < fd && !close_range_on_exec(first, fd - 1))
 			return false;
@@ -153,8 +153,9 @@ void saver_pass_fds(const struct saver *save)
 
 	if (!keeps_ready)
 		upgrade_close_on_exec();
-	for (size_t fd = 0; fd < save->n_fates; fd++) {
-		if (save->fates[fd] == FD_PASSED || (save->fates[fd] == FD_READY && !keeps_ready))
+	for (size_t fd = 0; fd < save->n_actions; fd++) {
+		if (save->actions[fd] == FD_PASSED ||
+		    (save->actions[fd] == FD_READY && !keeps_ready))
 			fcntl((int)fd, F_SETFD, 0);
 	}
 }
@@ -741,7 +742,7 @@ void saver_free(struct saver *save)
 	}
 	if (save->unread_fd > 0)
 		close(save->unread_fd);
-	free(save->fates);
+	free(save->actions);
 	free(save->sections);
 	free(save->session_fds);
 	free(save);

@@ -97,7 +97,7 @@ static bool serves(const struct control *control, const struct url_daemon_reques
 {
 	if (memcmp(&request->target, &control->first.target, sizeof(request->target)) != 0)
 		return false;
-	if (request->fate != control->first.fate && !is_in_job(control->server, request->held))
+	if (request->scope != control->first.scope && !is_in_job(control->server, request->held))
 		return false;
 	return socket_files_exist(&control->files);
 }

@@ -419,7 +419,7 @@ START_TEST(a_look_for_what_has_changed_does_not_wait_for_one_that_was_sent_befor
 	}
 END_TEST
 
-/* ------------------------------------------------------------------ fates left open */
+/* ------------------------------------------------------------------ unknown outcomes */
 
 START_TEST(an_acquire_without_an_answer_is_asked_again_by_its_own_string)
 	{
@@ -993,7 +993,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_lost_extension_of_the_last_lock_does_not_cut_the_next_one_short);
 	tcase_add_test(tc, a_look_for_what_has_changed_does_not_wait_for_one_that_was_sent_before);
 
-	tc = tcase_create("fates left open");
+	tc = tcase_create("unknown outcomes");
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, an_acquire_without_an_answer_is_asked_again_by_its_own_string);
 	tcase_add_test(tc, an_acquire_without_an_answer_is_removed_when_nobody_wants_it);

@@ -719,7 +719,7 @@ START_TEST(a_replace_that_found_nothing_may_follow_the_string_that_comes_back)
 	}
 END_TEST
 
-/* ------------------------------------------------------------------ fates left open */
+/* ------------------------------------------------------------------ unknown outcomes */
 
 START_TEST(a_partial_acquire_is_removed_again)
 	{
@@ -1147,7 +1147,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_lost_replace_may_follow_the_string_that_comes_back);
 	tcase_add_test(tc, a_replace_that_found_nothing_may_follow_the_string_that_comes_back);
 
-	tc = tcase_create("fates left open");
+	tc = tcase_create("unknown outcomes");
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, a_partial_acquire_is_removed_again);
 	tcase_add_test(tc, a_string_is_removed_until_no_server_may_have_it);

@@ -724,7 +724,7 @@ START_TEST(a_connection_that_was_not_ended_is_not_settled)
 	}
 END_TEST
 
-/* ------------------------------------------------------------------ fates */
+/* ------------------------------------------------------------------ outcomes */
 
 START_TEST(a_dropped_command_is_unknown_and_its_connection_is_made_sure_of)
 	{
@@ -1197,12 +1197,12 @@ END_TEST
 int main(void)
 {
 	Suite *suite = suite_create("store_link");
-	TCase *answers = tcase_create("answers"), *fates = tcase_create("fates"),
+	TCase *answers = tcase_create("answers"), *outcomes = tcase_create("outcomes"),
 	      *writes = tcase_create("writes"), *timeouts = tcase_create("timeouts"),
 	      *log = tcase_create("log");
 
 	tcase_add_checked_fixture(answers, setup, teardown);
-	tcase_add_checked_fixture(fates, setup, teardown);
+	tcase_add_checked_fixture(outcomes, setup, teardown);
 	tcase_add_checked_fixture(writes, setup, teardown);
 	tcase_add_checked_fixture(timeouts, setup_impatient, teardown);
 	tcase_add_loop_test(answers, each_error_has_its_meaning, 0,
@@ -1235,22 +1235,23 @@ int main(void)
 	tcase_add_loop_test(answers, an_answer_without_end_ends_the_connection, 0,
 			    sizeof(endless) / sizeof(*endless));
 	tcase_add_test(answers, a_connection_that_was_not_ended_is_not_settled);
-	tcase_add_test(fates, a_dropped_command_is_unknown_and_its_connection_is_made_sure_of);
-	tcase_add_test(fates, another_process_has_nothing_of_the_old_one);
-	tcase_add_test(fates, another_connection_takes_over_from_one_that_is_lost);
-	tcase_add_loop_test(fates, a_server_that_closes_new_connections_gets_a_hint, 0, 2);
-	tcase_add_test(fates, an_idle_connection_that_is_closed_is_no_fault);
+	tcase_add_test(outcomes, a_dropped_command_is_unknown_and_its_connection_is_made_sure_of);
+	tcase_add_test(outcomes, another_process_has_nothing_of_the_old_one);
+	tcase_add_test(outcomes, another_connection_takes_over_from_one_that_is_lost);
+	tcase_add_loop_test(outcomes, a_server_that_closes_new_connections_gets_a_hint, 0, 2);
+	tcase_add_test(outcomes, an_idle_connection_that_is_closed_is_no_fault);
 	tcase_add_loop_test(
-		fates, an_idle_connection_is_resumed_with_three_commands_unless_the_server_is_new,
-		0, 2);
-	tcase_add_test(fates, an_idle_spare_stays_closed_until_a_failure);
-	tcase_add_test(fates, a_lost_connection_that_nobody_can_make_sure_of_is_over_in_a_minute);
-	tcase_add_test(fates, nothing_is_settled_while_a_lost_connection_may_live);
+		outcomes,
+		an_idle_connection_is_resumed_with_three_commands_unless_the_server_is_new, 0, 2);
+	tcase_add_test(outcomes, an_idle_spare_stays_closed_until_a_failure);
+	tcase_add_test(outcomes,
+		       a_lost_connection_that_nobody_can_make_sure_of_is_over_in_a_minute);
+	tcase_add_test(outcomes, nothing_is_settled_while_a_lost_connection_may_live);
 	tcase_add_test(timeouts, silence_is_unknown_when_the_timeout_is_over);
 	tcase_add_test(timeouts, a_server_that_hangs_leaves_no_more_and_more_to_be_undone);
 	tcase_add_test(timeouts, a_request_waiting_for_a_connection_is_refused_in_time);
-	tcase_add_test(fates, waiting_commands_keep_their_order_over_a_reconnection);
-	tcase_add_test(fates, a_store_that_is_closed_answers_what_is_open);
+	tcase_add_test(outcomes, waiting_commands_keep_their_order_over_a_reconnection);
+	tcase_add_test(outcomes, a_store_that_is_closed_answers_what_is_open);
 	tcase_add_test(writes, a_forgotten_script_is_sent_whole);
 	tcase_add_test(writes, forgotten_scripts_of_one_key_are_sent_whole_in_their_order);
 	tcase_add_test(writes, a_forgotten_script_never_comes_after_what_was_changed_later);
@@ -1258,7 +1259,7 @@ int main(void)
 	tcase_add_test(writes, all_that_is_submitted_in_a_turn_leaves_in_one_write);
 	tcase_add_test(log, reasons_that_take_turns_are_told_a_few_times_and_then_once_a_minute);
 	suite_add_tcase(suite, answers);
-	suite_add_tcase(suite, fates);
+	suite_add_tcase(suite, outcomes);
 	suite_add_tcase(suite, writes);
 	suite_add_tcase(suite, timeouts);
 	suite_add_tcase(suite, log);

@@ -5,7 +5,7 @@ tests_url_holder_LDADD = $(client_libs)
 url_scripts = \
 	tests/url/check_across.py \
 	tests/url/check_data.py \
-	tests/url/check_fate.py \
+	tests/url/check_scope.py \
 	tests/url/check_goodbye.py \
 	tests/url/check_limits.py \
 	tests/url/check_log.py \

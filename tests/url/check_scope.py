@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""A URL daemon shares the fate of its clients, and outlasts them."""
+"""A URL daemon shares the scope of its clients, and outlasts them."""
 
 import base64
 import contextlib
@@ -67,7 +67,7 @@ class Gateway:
 
 
 @for_clients()
-class Fate(UrlCase):
+class Scope(UrlCase):
     def assert_undisturbed(self, holder, name: str) -> None:
         self.assertTrue(self.is_held(name))
         holder.release()
