@@ -148,13 +148,15 @@ def prepare_metadata_for_build_wheel(metadata_directory: str, config_settings: S
     return DIST_INFO
 
 
-def build_wheel(wheel_directory: str, config_settings: Settings = None,
-                metadata_directory: Optional[str] = None) -> str:  # fmt: skip
+def build_wheel(
+    wheel_directory: str, config_settings: Settings = None, metadata_directory: Optional[str] = None
+) -> str:
     return write_wheel(wheel_directory, package_files())
 
 
-def build_editable(wheel_directory: str, config_settings: Settings = None,
-                   metadata_directory: Optional[str] = None) -> str:  # fmt: skip
+def build_editable(
+    wheel_directory: str, config_settings: Settings = None, metadata_directory: Optional[str] = None
+) -> str:
     return write_wheel(wheel_directory, editable_files())
 
 

@@ -33,16 +33,18 @@ def build_program() -> bytes:
         return program.read_bytes()
 
 
-def build_wheel(wheel_directory: str, config_settings: Settings = None,
-                metadata_directory: Optional[str] = None) -> str:  # fmt: skip
+def build_wheel(
+    wheel_directory: str, config_settings: Settings = None, metadata_directory: Optional[str] = None
+) -> str:
     if not IS_LINUX:
         return build_backend.build_wheel(wheel_directory)
     files = {**build_backend.package_files(), **build_backend.program_files(build_program())}
     return build_backend.write_wheel(wheel_directory, files, (PLATFORM,))
 
 
-def build_editable(wheel_directory: str, config_settings: Settings = None,
-                   metadata_directory: Optional[str] = None) -> str:  # fmt: skip
+def build_editable(
+    wheel_directory: str, config_settings: Settings = None, metadata_directory: Optional[str] = None
+) -> str:
     if not IS_LINUX:
         return build_backend.build_editable(wheel_directory)
     files = {**build_backend.editable_files(), build_backend.COMMAND: build_program()}

@@ -55,15 +55,17 @@ ASK_MANAGER = "env -0 >environment; mv environment request"
 class Deployment(Base):
     def setUp(self) -> None:
         super().setUp()
-        self.write("app", APPLICATION.format(python=os.path.realpath(sys.executable),
-                                             package=f"{world.SRCDIR}/client/python"))
+        self.write(
+            "app", APPLICATION.format(python=os.path.realpath(sys.executable), package=f"{world.SRCDIR}/client/python")
+        )
         self.write("app.js", NODE_APPLICATION.format(package=f"{world.SRCDIR}/client/node"))
         self.write("migrate", MIGRATION)
 
     def deploy(self, script: str, outcome: str) -> None:
         with self.subTest(script):
-            self.check(f"rm -f migrating migrated queued outcome request\n{script}\nawait outcome; cat outcome",
-                       f"{outcome}\n")
+            self.check(
+                f"rm -f migrating migrated queued outcome request\n{script}\nawait outcome; cat outcome", f"{outcome}\n"
+            )
 
 
 class Detached(Deployment):
@@ -103,26 +105,31 @@ class Detached(Deployment):
         upgraded = "until $R stats | grep -q 'upgrades_total  *1'; do sleep 0.02; done"
         for number, wait in (signal.SIGKILL, ""), (signal.SIGUSR2, upgraded):
             with self.subTest(signal=number):
-                process = self.start(f"""
+                process = self.start(
+                    f"""
                     rm -f migrating migrated queued outcome; touch hold
                     $R run db -c 'echo $PPID >guard; setsid -f ./app; ./migrate' & front=$!
                     await queued; kill -STOP $front $(cat guard)
                     kill -{int(number)} $(daemon_pid); {wait}
                     until test -e outcome || $R queue --json db | grep -q place; do sleep 0.02; done
                     kill -CONT $front $(cat guard); rm hold; await outcome; cat outcome; wait
-                    """)
+                    """
+                )
                 self.expect(process, "after\n")
 
     def test_a_detached_process_that_waits_long_is_warned(self) -> None:
         self.need("node")
         warning = r".*waiting for the job that started this process \(deploy, pid \d+\)(.|\n)*?'nested'.*\n"
-        self.check("""
+        self.check(
+            """
             touch migrating python node
             $R run --note deploy db -c 'setsid -f ./app 2>python; setsid -f node app.js 2>node
                 until grep -q nested python && grep -q nested node && grep -q nested run; do sleep 0.1; done' 2>run
             grep -A 1 -h 'waiting for' python node | grep -v '^--'
             grep warning run
-            """, warning * 2 + r"redmutex: warning: 'db': a detached process of this job \(pid \d+\).*hint: .*\n")
+            """,
+            warning * 2 + r"redmutex: warning: 'db': a detached process of this job \(pid \d+\).*hint: .*\n",
+        )
 
 
 class Work(Deployment):

@@ -43,13 +43,12 @@ TYPED = {
         ("echo st=$?.\n", r"st=130\."),
     ],
     "Ctrl-C in a script's loop": [
-        ("sh -c 'for i in 1 2; do LOCK sh -c \"echo be\"\"gun; exec sleep 60\"; done'\n", "begun"),
+        ('sh -c \'for i in 1 2; do LOCK sh -c "echo be""gun; exec sleep 60"; done\'\n', "begun"),
         (C, PROMPT),
         ("echo st=$?.\n", r"st=130\."),
     ],
     "a command that makes something else of Ctrl-C": [
-        ("LOCK sh -c 'trap \"exit 3\" INT; echo be''gun; while :; do sleep 0.1; done'; "
-         "echo st=$?.\n", "begun"),
+        ("LOCK sh -c 'trap \"exit 3\" INT; echo be''gun; while :; do sleep 0.1; done'; " "echo st=$?.\n", "begun"),
         (C, r"st=3\."),
     ],
     "Ctrl-\\\\ while it runs": [
@@ -70,7 +69,7 @@ TYPED = {
         ("wait; echo st=$?.\n", r"st=0\."),
     ],
     "Ctrl-Z once in a script": [
-        ("sh -c 'LOCK sh -c \"echo be\"\"gun; sleep 0.5; echo e\"\"nd\"'\n", "begun"),
+        ('sh -c \'LOCK sh -c "echo be""gun; sleep 0.5; echo e""nd"\'\n', "begun"),
         (Z, "Stopped"),
         ("fg\n", "end"),
     ],
@@ -107,7 +106,9 @@ TYPED = {
 # Without a terminal: the command, and its exit status.
 RUN = {
     "ssh-like: a session without a terminal, hung up": (
-        "setsid -w sh -c 'LOCK sh -c \"echo begun; kill -HUP 0; exec sleep 60\"; echo st=$?'", None),
+        "setsid -w sh -c 'LOCK sh -c \"echo begun; kill -HUP 0; exec sleep 60\"; echo st=$?'",
+        None,
+    ),
     "in a pipeline": ("printf 'b\\na\\n' | LOCK sort | head -1", 0),
     "in a subshell": ("(LOCK sh -c 'exit 3')", 3),
     "after exec": ("exec LOCK sh -c 'exit 3'", 3),
@@ -117,14 +118,17 @@ RUN = {
     "setsid": ("setsid -w LOCK sh -c 'exit 5'", 5),
     "xargs -P": ("seq 6 | xargs -P 3 -I N LOCK sh -c 'echo N' | sort | tr -d '\\n'", 0),
     "make -j": (
-        "printf 'all: a b\\na b:\\n\\t@LOCK sh -c \"exit 0\" && echo $@\\n' >$D/mk; "
-        "make -s -j2 -f $D/mk | sort",
+        "printf 'all: a b\\na b:\\n\\t@LOCK sh -c \"exit 0\" && echo $@\\n' >$D/mk; " "make -s -j2 -f $D/mk | sort",
         0,
     ),
-    "make, a failure": ("printf 'a:\\n\\t@LOCK sh -c \"exit 6\"\\n' >$D/mk; make -s -f $D/mk 2>&1 "
-                        "| grep -c 'Error 6'", 0),
-    "cron-like: no terminal, no HOME": ("env -i PATH=$PATH REDMUTEX_SOCKET=$REDMUTEX_SOCKET "
-                                        "sh -c 'LOCK sh -c \"echo ${HOME-none}\"' </dev/null", 0),
+    "make, a failure": (
+        "printf 'a:\\n\\t@LOCK sh -c \"exit 6\"\\n' >$D/mk; make -s -f $D/mk 2>&1 " "| grep -c 'Error 6'",
+        0,
+    ),
+    "cron-like: no terminal, no HOME": (
+        "env -i PATH=$PATH REDMUTEX_SOCKET=$REDMUTEX_SOCKET " "sh -c 'LOCK sh -c \"echo ${HOME-none}\"' </dev/null",
+        0,
+    ),
     "signals ignored by its parent": ("trap '' INT; LOCK sh -c 'kill -INT $$; exit 3'", 3),
     "a signal of its own": ("LOCK sh -c 'kill -USR1 $$'", 138),
     "not found": ("LOCK nonexistent 2>/dev/null", None),
@@ -134,23 +138,23 @@ RUN = {
 }
 AS_ROOT = "sudo -n sh -c" if shutil.which("sudo") else "su root -c"
 PRIVILEGED = {
-    "sudo around it": (
-        f"{AS_ROOT} \"env PATH=$PATH REDMUTEX_SOCKET=$REDMUTEX_SOCKET LOCK sh -c 'exit 8'\"", 8),
+    "sudo around it": (f"{AS_ROOT} \"env PATH=$PATH REDMUTEX_SOCKET=$REDMUTEX_SOCKET LOCK sh -c 'exit 8'\"", 8),
     "sudo as its command": (f"LOCK {AS_ROOT} 'exit 9'", 9),
     "process 1 of a pid namespace": ("unshare -pf --mount-proc LOCK sh -c 'sleep 0.1 & exit 7'", 7),
     "without /proc": ("unshare -m sh -c 'mount -t tmpfs none /proc; LOCK true 2>/dev/null'", None),
     "a detached process started in it, the leader of the session outside of the pid namespace": (
         """unshare -pf --mount-proc sh -c 'LOCK sh -c "setsid sh -c \\"\\$DETACHED\\" &
         until test -s $D/detached; do sleep 0.01; done"
-        kill -0 $(cat $D/detached) && echo works on; rm $D/detached'""", 0),
+        kill -0 $(cat $D/detached) && echo works on; rm $D/detached'""",
+        0,
+    ),
 }
 # The reasons of different results.
 DIFFERENT = {
     "without /proc": "what the command left could not be found: run says so, and does not start it",
     "not found": "127, as a shell has it, where flock(1) has 69",
     "its group": "the command's parent is the guard, which is in no process group of the terminal",
-    "a command that makes something else of Ctrl-C": "flock(1) ends and leaves the command behind; "
-    "run outlives it",
+    "a command that makes something else of Ctrl-C": "flock(1) ends and leaves the command behind; " "run outlives it",
     "SIGKILL of it at a prompt": "the command does not go on without the lock",
     "process 1 of a pid namespace": "flock(1) ends without what is left behind, and so does run",
 }
@@ -203,8 +207,12 @@ def compare(shell, what, steps):
 
 def run(lock, text):
     process = subprocess.run(
-        ["sh", "-c", text.replace("LOCK", lock)], stdout=subprocess.PIPE,
-        stdin=subprocess.DEVNULL, text=True, timeout=60, check=False,
+        ["sh", "-c", text.replace("LOCK", lock)],
+        stdout=subprocess.PIPE,
+        stdin=subprocess.DEVNULL,
+        text=True,
+        timeout=60,
+        check=False,
     )
     status = process.returncode
     return (128 - status if status < 0 else status), process.stdout

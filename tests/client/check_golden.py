@@ -43,40 +43,62 @@ slots = 2
 
 # The commands for screens.txt, and the widths of their terminals.
 SCREENS = {
-    "list": (80, 120, 50), "list --all 'd*'": (80,), "list none": (80,), "list --names": (80,),
-    "info build": (80,), "info gpu": (80,), "info rig": (80,), "info nightly": (80,), "info deploy": (80,),
-    "info docs": (80,), "queue build": (80, 120), "queue": (80, 120), "queue docs": (80,), "top -n 1": (80, 120),
-    "check build": (80,), "run --verbose -w 60 deploy true": (120,),
-}  # fmt: skip
+    "list": (80, 120, 50),
+    "list --all 'd*'": (80,),
+    "list none": (80,),
+    "list --names": (80,),
+    "info build": (80,),
+    "info gpu": (80,),
+    "info rig": (80,),
+    "info nightly": (80,),
+    "info deploy": (80,),
+    "info docs": (80,),
+    "queue build": (80, 120),
+    "queue": (80, 120),
+    "queue docs": (80,),
+    "top -n 1": (80, 120),
+    "check build": (80,),
+    "run --verbose -w 60 deploy true": (120,),
+}
 # What the scripted daemon knows. No process has a pid above 4194303, so those jobs are seen as other users see them.
 RUN = "holder=here uid={uid} user=alice comm=redmutex owner=connection"
 LOCKS = {
-    "rig": ["locked=true holder=here waiters=0 uid={uid} user=alice note=benchmarks%20until%20six held=60000 "
-            "ttl=14340000 fence=1841444575399511041 owner=none"],
-    "build": ["locked=true holder=here waiters=3 pid={0} uid={uid} user=alice comm=sh held=0 ttl=2073600000 "
-              "fence=1841444575399511040 owner=connection"],
+    "rig": [
+        "locked=true holder=here waiters=0 uid={uid} user=alice note=benchmarks%20until%20six held=60000 "
+        "ttl=14340000 fence=1841444575399511041 owner=none"
+    ],
+    "build": [
+        "locked=true holder=here waiters=3 pid={0} uid={uid} user=alice comm=sh held=0 ttl=2073600000 "
+        "fence=1841444575399511040 owner=connection"
+    ],
     "db": [f"locked=true waiters=0 {RUN} pid=4200001 note=report held=1000 mode=shared holders=2"],
-    "deploy": ["locked=true holder=elsewhere waiters=0 host=web2 user=bob pid=812 comm=deploy.sh held=123000 "
-               "ttl=3540000 note=don%E2%80%99t%20%C2%9B2J%9B%E2%80%AEstop"],
+    "deploy": [
+        "locked=true holder=elsewhere waiters=0 host=web2 user=bob pid=812 comm=deploy.sh held=123000 "
+        "ttl=3540000 note=don%E2%80%99t%20%C2%9B2J%9B%E2%80%AEstop"
+    ],
     "docs": ["locked=false holder=none waiters=0"],
-    "gpu": ["locked=false holder=here waiters=0 slots=4 taken=2",
-            f"slot=1 locked=true {RUN} pid=4200002 note=eval held=5000",
-            f"slot=3 locked=true {RUN} pid=4200003 note=train held=4320000"],
+    "gpu": [
+        "locked=false holder=here waiters=0 slots=4 taken=2",
+        f"slot=1 locked=true {RUN} pid=4200002 note=eval held=5000",
+        f"slot=3 locked=true {RUN} pid=4200003 note=train held=4320000",
+    ],
     "job-*": ["family=yes members=0"],
     "nightly": ["locked=true holder=none waiters=0 resting=540000"],
     "/var/lib/jenkins/workspace/app@2": ["locked=true holder=elsewhere waiters=1 ttl=9120"],
     "%E6%97%A5%E6%9C%AC-e%CC%81": ["locked=unknown holder=none waiters=0"],
-}  # fmt: skip
+}
 STORES = {
     "deploy": "url=rediss://cache.example:6380 key=red_mutex_lock:deploy",
     "docs": "failure=redis://old.example:6379:%20NOPERM;%20hint:%20see%20ACL url=redis://old.example:6379 key=docs",
 }
 QUEUES = {
-    "build": ["place=1 pid={1} uid={uid} user=alice comm=sh waited=3000 priority=5",
-              "place=2 uid={uid} user=alice note=make waited=93000 priority=0 away=540000",
-              "place=3 pid=4200004 uid={uid} user=bob comm=redmutex note=cargo waited=1000 priority=0 mode=shared"],
+    "build": [
+        "place=1 pid={1} uid={uid} user=alice comm=sh waited=3000 priority=5",
+        "place=2 uid={uid} user=alice note=make waited=93000 priority=0 away=540000",
+        "place=3 pid=4200004 uid={uid} user=bob comm=redmutex note=cargo waited=1000 priority=0 mode=shared",
+    ],
     "/var/lib/jenkins/workspace/app@2": ["place=1 pid=4200005 uid={uid} user=ci comm=java waited=41000 priority=0"],
-}  # fmt: skip
+}
 
 
 def answer(verb: str, name: str) -> list[str]:
@@ -135,9 +157,15 @@ class Golden(unittest.TestCase):
         """The output of a command, and its exit status."""
         env = {"PATH": f"{BUILD}/client:{self.directory}/bin:/usr/bin:/bin", "REDMUTEX_SOCKET": self.daemon.path}
         done = subprocess.run(
-            ["sh", "-c", command], env=env, cwd=self.directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, encoding="utf-8", timeout=WAIT_S,
-        )  # fmt: skip
+            ["sh", "-c", command],
+            env=env,
+            cwd=self.directory,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            encoding="utf-8",
+            timeout=WAIT_S,
+        )
         return done.stdout + (f"[{done.returncode}]\n" if done.returncode else "")
 
     def compare(self, name: str, actual: str) -> None:
@@ -188,8 +216,9 @@ class Golden(unittest.TestCase):
             env = {"HOME": os.path.realpath(self.directory), "REDMUTEX_SOCKET": path, "TERM": "dumb"}
             text = "\n".join(
                 f"$ redmutex {words}  # {columns} columns\n{at_terminal(shlex.split(words), columns, env)}"
-                for words, widths in SCREENS.items() for columns in widths
-            )  # fmt: skip
+                for words, widths in SCREENS.items()
+                for columns in widths
+            )
             listener.shutdown(socket.SHUT_RDWR)
             server.join(WAIT_S)
         for pid, shown in zip(pids, ("21490", "21533")):

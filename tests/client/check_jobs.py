@@ -47,10 +47,17 @@ class Jobs(unittest.TestCase):
 
     def start(self, *argv: str, uid: Optional[int] = None, cwd: str = "/") -> "subprocess.Popen[str]":
         process = subprocess.Popen(
-            [REDMUTEX, *argv], env={"PATH": "/usr/bin:/bin", "HOME": HOME, "REDMUTEX_SOCKET": self.socket},
-            cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            user=uid, group=uid, extra_groups=None if uid is None else [],
-        )  # fmt: skip
+            [REDMUTEX, *argv],
+            env={"PATH": "/usr/bin:/bin", "HOME": HOME, "REDMUTEX_SOCKET": self.socket},
+            cwd=cwd,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            user=uid,
+            group=uid,
+            extra_groups=None if uid is None else [],
+        )
         self.addCleanup(process.__exit__, None, None, None)
         self.addCleanup(process.kill)
         return process
@@ -116,8 +123,9 @@ class Holder(Jobs):
         daemon = self.system_daemon()
         program = f"{daemon.directory}/redmutex-linux-x86_64"
         os.symlink(REDMUTEX, program)
-        with subprocess.Popen([program, "-s", self.socket, "run", "build", "--", "cat"], stdin=subprocess.PIPE,
-                              cwd="/usr") as job:
+        with subprocess.Popen(
+            [program, "-s", self.socket, "run", "build", "--", "cat"], stdin=subprocess.PIPE, cwd="/usr"
+        ) as job:
             for _ in range(2):
                 until("the lock", lambda: "comm" in self.info())
                 self.assertRegex(self.says("list"), rf" {job.pid} .*  cat \(/usr")
@@ -125,8 +133,9 @@ class Holder(Jobs):
                 daemon.start()
 
     def test_a_process_title_is_shown_without_its_padding(self) -> None:
-        with subprocess.Popen(["worker: idle", "", "", ""], executable="/usr/bin/yes", stdout=subprocess.PIPE,
-                              cwd="/usr") as process:
+        with subprocess.Popen(
+            ["worker: idle", "", "", ""], executable="/usr/bin/yes", stdout=subprocess.PIPE, cwd="/usr"
+        ) as process:
             self.says("acquire", "--pid", str(process.pid), "build")
             until("the end of the connection", lambda: "comm" not in self.info())
             self.assertIn("Command: worker: idle (/usr", self.says("info", "build"))
@@ -272,8 +281,13 @@ class Slots(Jobs):
         with open(f"{HOME}/.config/redmutexd.ini", "w", encoding="utf-8") as file:
             file.write(f"[mutex *]\nurl = unix://{HOME}/none\n")
         self.assertRegex(self.says("ping"), "warning: .*'build' is now in Redis, .* instead of the 4")
-        checked = subprocess.run([f"{PROGRAMS}/daemon/redmutexd", "--user", "-t", "--strict"], env={"HOME": HOME},
-                                 capture_output=True, text=True, check=True)
+        checked = subprocess.run(
+            [f"{PROGRAMS}/daemon/redmutexd", "--user", "-t", "--strict"],
+            env={"HOME": HOME},
+            capture_output=True,
+            text=True,
+            check=True,
+        )
         self.assertIn("'build' is now in Redis", checked.stderr)
         self.says("slots", "build", "1")
         self.assertNotIn("now in Redis", self.says("status"))
@@ -308,9 +322,11 @@ print([(one.place, one.priority, round(one.away, -3)) for one in redmutex.queue(
     def test_slots_priority_and_kept_places(self) -> None:
         env = {"PATH": f"{PROGRAMS}/client", "HOME": HOME, "REDMUTEX_SOCKET": "user"}
         out = subprocess.check_output(
-            [sys.executable, "-B", "-c", self.PROGRAM], text=True, timeout=WAIT_S,
+            [sys.executable, "-B", "-c", self.PROGRAM],
+            text=True,
+            timeout=WAIT_S,
             env={**env, "PYTHONPATH": f"{SRCDIR}/client/python"},
-        )  # fmt: skip
+        )
         self.assertEqual(out, "[(1, 7, 1000.0), (2, 0, 1000.0)]\n")
 
 

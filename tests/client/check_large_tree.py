@@ -34,9 +34,12 @@ class LargeTree(unittest.TestCase):
         directory = Path(daemon.path).parent
         run = [REDMUTEX, "-s", daemon.path, "run", "--quiet"]
         with subprocess.Popen(
-            [*run, "-t", "6", "m", "sh", "-c", f"echo; {JOB}"], cwd=directory, stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-        ) as job:  # fmt: skip
+            [*run, "-t", "6", "m", "sh", "-c", f"echo; {JOB}"],
+            cwd=directory,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+        ) as job:
             assert job.stdout is not None
             job.stdout.readline()
             subprocess.run([*run, "m", "touch", "next"], cwd=directory, check=True, timeout=WAIT_S)

@@ -28,8 +28,13 @@ class Log(unittest.TestCase):
         self.addCleanup(self.daemon.end)
         self.home = Path(self.daemon.directory)
         self.daemon.configure("[mutex *]\nurl = local:\n", f"state_file = {self.home}/state")
-        self.env = {"PATH": os.environ["PATH"], "REDMUTEX_SOCKET": self.daemon.path, "HOME": str(self.home),
-                    "TZ": "UTC", "LC_ALL": "C.UTF-8"}
+        self.env = {
+            "PATH": os.environ["PATH"],
+            "REDMUTEX_SOCKET": self.daemon.path,
+            "HOME": str(self.home),
+            "TZ": "UTC",
+            "LC_ALL": "C.UTF-8",
+        }
 
     def start(self, *old_entries: str) -> None:
         history = self.home / "state.history"
@@ -38,8 +43,9 @@ class Log(unittest.TestCase):
         self.daemon.start()
 
     def redmutex(self, *words: str, status: int = 0) -> str:
-        done = subprocess.run([REDMUTEX, *words], env=self.env, cwd=self.home, text=True, capture_output=True,
-                              timeout=world.WAIT_S)
+        done = subprocess.run(
+            [REDMUTEX, *words], env=self.env, cwd=self.home, text=True, capture_output=True, timeout=world.WAIT_S
+        )
         self.assertEqual(done.returncode, status, done.stderr)
         return done.stdout + done.stderr
 
@@ -47,8 +53,15 @@ class Log(unittest.TestCase):
         return list(json.loads(self.redmutex("log", "--json", *words)))
 
     def hold(self, name: str) -> "subprocess.Popen[bytes]":
-        job = subprocess.Popen([REDMUTEX, "run", name, "--", "cat"], env=self.env, cwd=self.home,
-                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0)
+        job = subprocess.Popen(
+            [REDMUTEX, "run", name, "--", "cat"],
+            env=self.env,
+            cwd=self.home,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            bufsize=0,
+        )
         self.addCleanup(job.communicate)
         self.addCleanup(job.kill)
         assert job.stdin and job.stdout
@@ -65,12 +78,15 @@ class Log(unittest.TestCase):
             f"build start=1700017242000 uid={uid} waited=38000 held=123000 result=replaced command=make%1b[2J dir=/src",
             f"db start=1700017400000 uid={uid} waited=1500 held=2000 result=owner_ended note=migration",
         )
-        self.assertEqual(self.redmutex("log").splitlines(), [
-            f"START            NAME   {'USER':{len(user)}}  WAITED  HELD  RESULT           COMMAND",
-            f"Nov 15 03:00:01  build  {user}  0s      41s   exit 0           make test (~/src/app)",
-            f"Nov 15 03:00:42  build  {user}  38s     2m3s  lost (replaced)  make<U+001B>[2J (/src)",
-            f"Nov 15 03:03:20  db     {user}  1s      2s    ended            migration",
-        ])
+        self.assertEqual(
+            self.redmutex("log").splitlines(),
+            [
+                f"START            NAME   {'USER':{len(user)}}  WAITED  HELD  RESULT           COMMAND",
+                f"Nov 15 03:00:01  build  {user}  0s      41s   exit 0           make test (~/src/app)",
+                f"Nov 15 03:00:42  build  {user}  38s     2m3s  lost (replaced)  make<U+001B>[2J (/src)",
+                f"Nov 15 03:03:20  db     {user}  1s      2s    ended            migration",
+            ],
+        )
 
     def test_run_records_command_directory_and_how_it_ended(self) -> None:
         self.start()
@@ -81,10 +97,16 @@ class Log(unittest.TestCase):
         job.wait(world.WAIT_S)
         self.redmutex("run", "e", "--", "true", "ä" * 500, "--seed=7")
         entries = self.entries()
-        self.assertEqual([(entry["name"], entry["result"], entry.get("status")) for entry in entries], [
-            ("a", "released", 3), ("b", "released", 3), ("c", "released", 143), ("d", "broken", None),
-            ("e", "released", 0),
-        ])
+        self.assertEqual(
+            [(entry["name"], entry["result"], entry.get("status")) for entry in entries],
+            [
+                ("a", "released", 3),
+                ("b", "released", 3),
+                ("c", "released", 143),
+                ("d", "broken", None),
+                ("e", "released", 0),
+            ],
+        )
         self.assertEqual((entries[0]["command"], entries[0]["directory"]), ("sh -c 'exit 3'", str(self.home)))
         self.assertRegex(entries[-1]["command"], r"^true '?ä{25,}\.\.\.ä{25,}'? '?--seed=7'?$")
 
@@ -119,7 +141,8 @@ class Log(unittest.TestCase):
             "import redmutex, subprocess\n"
             "redmutex.acquire('brief').release()\n"
             "lock = redmutex.acquire('lost')\n"
-            f"subprocess.run([{REDMUTEX!r}, 'break', 'lost'], check=True)\n")
+            f"subprocess.run([{REDMUTEX!r}, 'break', 'lost'], check=True)\n"
+        )
         self.check_program(sys.executable, "program")
 
     @unittest.skipUnless(shutil.which("node"), "Node.js is not installed")
@@ -129,28 +152,40 @@ class Log(unittest.TestCase):
             "import { execFileSync } from 'node:child_process';\n"
             "await (await acquire('brief')).release();\n"
             "await acquire('lost');\n"
-            f"execFileSync({REDMUTEX!r}, ['break', 'lost']);\n")
+            f"execFileSync({REDMUTEX!r}, ['break', 'lost']);\n"
+        )
         self.check_program("node", "program.mjs")
 
     def test_name_count_and_time_select_entries(self) -> None:
         now_ms = int(time.time()) * 1000
         starts_ms = [now_ms - days * DAY_MS for days in range(250, 0, -1)]
-        self.start(*(f"{'ab'[n % 2]} start={start_ms} uid=0 held=1000 result=released"
-                     for n, start_ms in enumerate(starts_ms)))
+        self.start(
+            *(f"{'ab'[n % 2]} start={start_ms} uid=0 held=1000 result=released" for n, start_ms in enumerate(starts_ms))
+        )
         date = time.strftime("%F", time.gmtime(starts_ms[-5] / 1000))
         for words, expected in (
-            ([], starts_ms), (["b"], starts_ms[1::2]), (["a", "-n", "2"], starts_ms[-4::2]), (["other"], []),
-            (["--since", "60h"], starts_ms[-2:]), (["--since", date], starts_ms[-5:]),
-            (["--since", f"{date} 00:00"], starts_ms[-5:]), (["--since", "5s"], []),
-            (["--since", f"{date}T00:00"], starts_ms[-5:]), (["--since", "60 hours ago"], starts_ms[-2:]),
+            ([], starts_ms),
+            (["b"], starts_ms[1::2]),
+            (["a", "-n", "2"], starts_ms[-4::2]),
+            (["other"], []),
+            (["--since", "60h"], starts_ms[-2:]),
+            (["--since", date], starts_ms[-5:]),
+            (["--since", f"{date} 00:00"], starts_ms[-5:]),
+            (["--since", "5s"], []),
+            (["--since", f"{date}T00:00"], starts_ms[-5:]),
+            (["--since", "60 hours ago"], starts_ms[-2:]),
         ):
             self.assertEqual([entry["start_ms"] for entry in self.entries(*words)], expected, words)
         self.assertLessEqual(len(self.entries("--since", "yesterday")), 2)
         self.assertIn("invalid time 'soon'\nhint: ", self.redmutex("log", "--since", "soon", status=64))
 
     def test_the_waiting_line_has_the_usual_time(self) -> None:
-        self.start(*(f"a start=1 uid={os.getuid()} held={held_ms} result=released status=0 command=cat"
-                     for held_ms in (900000, 40000, 30000)))
+        self.start(
+            *(
+                f"a start=1 uid={os.getuid()} held={held_ms} result=released status=0 command=cat"
+                for held_ms in (900000, 40000, 30000)
+            )
+        )
         self.hold("a")
         waiter = terminal.Terminal(REDMUTEX, "-s", self.daemon.path, "run", "a", "--", "true")
         self.addCleanup(waiter.end)

@@ -22,9 +22,17 @@ import redmutex  # noqa: E402
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
 OLD = os.environ.get("REDMUTEX_0_3")
 NAMES = [
-    "Build and test-refs/heads/main", "/var/lib/jenkins/workspace/app@2", "user:name@example.org",
-    "Büro #1 + 100% a=b", "a}b{", "$(x) 'y' \"z\" \\", "*", " ", "n" * 255, "日" * 85,
-]  # fmt: skip
+    "Build and test-refs/heads/main",
+    "/var/lib/jenkins/workspace/app@2",
+    "user:name@example.org",
+    "Büro #1 + 100% a=b",
+    "a}b{",
+    "$(x) 'y' \"z\" \\",
+    "*",
+    " ",
+    "n" * 255,
+    "日" * 85,
+]
 SECTIONS = """
 [defaults]
 url = {url}
@@ -49,9 +57,13 @@ class Names(unittest.TestCase):
 
     def redmutex(self, *words: str, status: int = 0) -> str:
         done = subprocess.run(
-            [REDMUTEX, *words], env={**os.environ, "REDMUTEX_SOCKET": self.daemon.path}, timeout=world.WAIT_S,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8",
-        )  # fmt: skip
+            [REDMUTEX, *words],
+            env={**os.environ, "REDMUTEX_SOCKET": self.daemon.path},
+            timeout=world.WAIT_S,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            encoding="utf-8",
+        )
         self.assertEqual(done.returncode, status, done.stdout)
         return done.stdout
 

@@ -60,8 +60,9 @@ class Base(unittest.TestCase):
         self.write("functions", FUNCTIONS)
         self.write("job", f"#!/bin/bash\n. {self.directory}/functions\n{JOB}\n")
         if self.starts_daemon:
-            subprocess.run(f"{self.environment['R']} ping", shell=True, env=self.environment, check=True,
-                           stdout=subprocess.DEVNULL)
+            subprocess.run(
+                f"{self.environment['R']} ping", shell=True, env=self.environment, check=True, stdout=subprocess.DEVNULL
+            )
 
     def need_sandbox(self) -> None:
         if not works(f"{BWRAP} true"):
@@ -78,8 +79,13 @@ class Base(unittest.TestCase):
 
     def start(self, script: str) -> "subprocess.Popen[bytes]":
         self.write("script", script)
-        return subprocess.Popen(f"{self.around} bash script >out 2>err", shell=True, cwd=self.directory,
-                                env=self.environment, stdin=subprocess.DEVNULL)
+        return subprocess.Popen(
+            f"{self.around} bash script >out 2>err",
+            shell=True,
+            cwd=self.directory,
+            env=self.environment,
+            stdin=subprocess.DEVNULL,
+        )
 
     def read(self, name: str) -> str:
         with open(os.path.join(self.directory, name), encoding="utf-8") as file:
@@ -100,7 +106,8 @@ class Situations(Base):
     """Each test is one situation. The subclasses repeat them in sandboxes."""
 
     def test_a_command_runs_inside_its_own_lock(self) -> None:
-        self.check("""
+        self.check(
+            """
             $R run a -- $R run a -- echo plain
             $R run a -- env -i $R run a -- echo without environment
             $R run a -- env -i $R run a -- env -i $R run a -- echo twice
@@ -111,16 +118,21 @@ class Situations(Base):
             $R run a -- $R run -F a true; echo $?
             $R run a -- $R wait a; echo $?
             $R run a -- $R run -n --nested a echo requested
-            """, "plain\nwithout environment\ntwice\nbelow -F\nshared\nseveral\n1\n64\n64\nrequested\n")
+            """,
+            "plain\nwithout environment\ntwice\nbelow -F\nshared\nseveral\n1\n64\n64\nrequested\n",
+        )
 
     def test_a_sandbox_between_the_calls(self) -> None:
         self.need_sandbox()
         if self.around:
             self.skipTest("bubblewrap can't mount /proc inside bubblewrap")
-        self.check(f"""
+        self.check(
+            f"""
             $R run a -- {BWRAP} $R run a -- echo with tokens
             $R run a -- {BWRAP} env -i $R run a -- echo without
-            """, "with tokens\nwithout\n")
+            """,
+            "with tokens\nwithout\n",
+        )
 
     def outlives(self, outer: str) -> None:
         self.check(f"{outer}\n{RIVAL}", "busy\nafter\n")
@@ -141,8 +153,10 @@ class Situations(Base):
     def test_the_job_of_a_git_hook_outlives_the_commit(self) -> None:
         self.need("git")
         self.write("hook", "#!/bin/bash\nnohup $R run a ./job &\nawait started\n")
-        self.outlives("git init -q . && cp hook .git/hooks/post-commit\n"
-                      "$R run a -- git -c user.name=a -c user.email=a@b commit -q --allow-empty -m a")
+        self.outlives(
+            "git init -q . && cp hook .git/hooks/post-commit\n"
+            "$R run a -- git -c user.name=a -c user.email=a@b commit -q --allow-empty -m a"
+        )
 
     def test_background_work_nests_after_the_outer_command_has_returned(self) -> None:
         self.outlives("$R run a -c '(await returned; env -i $R run a ./job) &'; touch returned")
@@ -161,43 +175,57 @@ class Situations(Base):
         self.check("$R run a -c '$R run -s a seq 100000 | $R run -s a wc -l'", "100000\n")
 
     def test_a_time_limit_ends_the_inner_command_only(self) -> None:
-        self.check("$R run a -c '$R run -t 300ms a sleep 600; echo $?; $R run a echo next'; echo $?",
-                   "76\nnext\n0\n")
+        self.check("$R run a -c '$R run -t 300ms a sleep 600; echo $?; $R run a echo next'; echo $?", "76\nnext\n0\n")
 
     def test_a_lost_lock_stops_a_job_that_has_outlived_its_parent(self) -> None:
-        self.check("""
+        self.check(
+            """
             $R run -o a -c '($R run a ./job; echo $? >status; touch stopped) & await started'
             $R break a; await stopped; cat status
-            """, "76\n")
+            """,
+            "76\n",
+        )
 
     def test_a_job_sees_the_slot_and_fence_of_each_lock(self) -> None:
         self.write("show", "echo $REDMUTEX_SLOT $REDMUTEX_SLOT_gpu_a $REDMUTEX_FENCE_gpu_a $REDMUTEX_FENCE\n")
-        self.check("""
+        self.check(
+            """
             $R slots gpu-a 2 >/dev/null; $R acquire --detach -t 1m gpu-a >token
             $R run gpu-a -c 'sh show; $R run data sh show; $R run data -- $R run gpu-a sh show
                              $R run data,gpu-a sh show'
             $R release gpu-a - <token
-            """, r"2 2 (\d+) \1\n2 2 \1 (?!\1)\d+\n2 2 \1 \1\n,2 2 \1 \d+,\1\n")
+            """,
+            r"2 2 (\d+) \1\n2 2 \1 (?!\1)\d+\n2 2 \1 \1\n,2 2 \1 \d+,\1\n",
+        )
 
     def test_a_request_that_the_parent_cannot_cover_is_a_deadlock(self) -> None:
-        self.check("""
+        self.check(
+            """
             $R run -s a -- $R run a true 2>&1; echo $?
             $R slots gpu 3 >/dev/null
             $R run gpu -- $R run --take 2 gpu true 2>&1; echo $?
             $R run --take 2 gpu -- $R run gpu printenv REDMUTEX_SLOT
-            """, ".*deadlock.*inside a shared one\n64\n.*deadlock.*more slots.*\n64\n1.*\n")
+            """,
+            ".*deadlock.*inside a shared one\n64\n.*deadlock.*more slots.*\n64\n1.*\n",
+        )
 
     def test_a_command_waits_for_a_parent_that_may_release(self) -> None:
-        self.check("""
+        self.check(
+            """
             token=$($R acquire --pid $$ a)
             $R run --nested a echo requested
             touch line; $R run --verbose a echo ran 2>line &
             await_waiter line; head -n 1 line; $R release a $token; wait
-            """, "requested\n.*held by a parent process.*\nran\n")
+            """,
+            "requested\n.*held by a parent process.*\nran\n",
+        )
 
     def test_acquire_nests_like_a_library(self) -> None:
-        self.check("$R run a -c '$R acquire --detach -t 1m a >token'; $R run -n a true; echo $?\n"
-                   "$R release a - <token; $R run -n a true; echo $?", "1\n0\n")
+        self.check(
+            "$R run a -c '$R acquire --detach -t 1m a >token'; $R run -n a true; echo $?\n"
+            "$R release a - <token; $R run -n a true; echo $?",
+            "1\n0\n",
+        )
 
 
 class InSandbox(Situations):
@@ -215,11 +243,13 @@ class Restarts(Base):
     def test_the_daemon_ends_under_nested_jobs(self) -> None:
         for number in signal.SIGKILL, signal.SIGTERM:
             with self.subTest(signal=number):
-                process = self.start(f"""
+                process = self.start(
+                    f"""
                     rm -f started finish finished ready go
                     $R run -o a -c '$R run a -c "./job; env -i $R run a echo nested" & await started'
                     touch ready; await go\n{RIVAL}
-                    """)
+                    """
+                )
                 world.until("the job", lambda: os.path.exists(f"{self.directory}/ready"))
                 own_machine.end_daemons(number)
                 os.rename(f"{self.directory}/ready", f"{self.directory}/go")
@@ -232,13 +262,16 @@ class SlowDaemon(Base):
         self.need("strace")
         if not works("strace -e inject=sendmsg:delay_enter=1 true"):
             self.skipTest("strace does not work here")
-        self.check("""
+        self.check(
+            """
             daemon=$(daemon_pid); touch trace
             strace -p $daemon -e sendmsg -e inject=sendmsg:delay_enter=1500000:when=1 2>trace &
             until grep -q attached trace; do sleep 0.02; done
             $R run --quiet a -- $R info --json a | grep -o '"owner":"[^"]*"'
             kill $!; wait; grep -c DELAYED trace
-            """, '"owner":"connection"\n1\n')
+            """,
+            '"owner":"connection"\n1\n',
+        )
 
 
 class Service(Base):
@@ -257,11 +290,14 @@ class Service(Base):
 
     def test_nesting_has_to_be_requested(self) -> None:
         self.serve()
-        self.check("""
+        self.check(
+            """
             $R run a -- $R run a true 2>&1; echo $?
             $R run a -- env -i $R run a true 2>/dev/null; echo $?
             $R run a -- $R run --nested a echo nested
-            """, ".*deadlock.*\nhint: use --nested.*\n64\n64\nnested\n")
+            """,
+            ".*deadlock.*\nhint: use --nested.*\n64\n64\nnested\n",
+        )
 
     def test_a_nested_command_follows_the_renewals_of_a_short_lease(self) -> None:
         """The second outer lock is not renewed for its own holder, but has to be for the job."""
@@ -270,23 +306,31 @@ class Service(Base):
         with world.Redis() as redis:
             self.serve(url=redis.url)
             self.write("slow", "touch started; sleep 2.5; echo late\n")
-            self.check("""
+            self.check(
+                """
                 $R run -t 2s --renew a -- $R run --nested a sleep 2.5 && echo renewed &
                 $R run -o -t 2s b -c '$R run --nested b sh slow & await started' | cat >second
                 wait; cat second
-                """, "renewed\nlate\n")
+                """,
+                "renewed\nlate\n",
+            )
 
     def test_an_old_daemon_runs_plain_commands_and_says_how_to_upgrade(self) -> None:
         self.serve(self.release("0_4", "redmutexd"))
-        self.check("$R run --nested a echo plain; $R run a -- $R run --nested a true 2>&1",
-                   "plain\n.*too old for nested locks\nhint: upgrade .*\n")
+        self.check(
+            "$R run --nested a echo plain; $R run a -- $R run --nested a true 2>&1",
+            "plain\n.*too old for nested locks\nhint: upgrade .*\n",
+        )
 
     def test_old_and_new_commands_nest_in_each_other(self) -> None:
         old = self.release("0_4", "redmutex")
-        self.check(f"""
+        self.check(
+            f"""
             $R run a -- {old} --user run a echo old inside new
             {old} --user run a -- $R run a echo new inside old
-            """, "old inside new\nnew inside old\n")
+            """,
+            "old inside new\nnew inside old\n",
+        )
 
 
 class Recipes(Base):
@@ -313,8 +357,10 @@ class Recipes(Base):
         self.write("run_gpu", f"#!/bin/sh\n{gpu} ./train\n")
         self.write("run_sandbox", f"#!/bin/sh\n{BWRAP} $AFTER_sandbox\n")
         self.write("run_test", '#!/bin/sh\necho "$LEVELS $CUDA_VISIBLE_DEVICES" >>results\n')
-        script = ["git init -q . && cp hook .git/hooks/pre-commit; $R slots gpu 2 >/dev/null",
-                  "$R acquire --detach -t 10m gpu >/dev/null"]
+        script = [
+            "git init -q . && cp hook .git/hooks/pre-commit; $R slots gpu 2 >/dev/null",
+            "$R acquire --detach -t 10m gpu >/dev/null",
+        ]
         expected = ""
         for levels in self.combinations():
             after = " ".join(f"AFTER_{a}=./run_{b}" for a, b in zip(levels, [*levels[1:], "test"]))

@@ -111,8 +111,10 @@ class Take(Queue):
     def test_slot_env_warns_when_it_replaces_other_devices(self) -> None:
         self.says("slots", "build", "4")
         inner = (REDMUTEX, "run", "--take", "2")
-        self.assertRegex(self.says("run", "other", "env", "GPUS=1,10", *inner, *PRINT_SLOTS),
-                         "^redmutex: warning: .*'1,10' to '0,1'\nhint: .* --slot-env GPUS=1,10\n0,1\n$")
+        self.assertRegex(
+            self.says("run", "other", "env", "GPUS=1,10", *inner, *PRINT_SLOTS),
+            "^redmutex: warning: .*'1,10' to '0,1'\nhint: .* --slot-env GPUS=1,10\n0,1\n$",
+        )
         self.assertEqual(self.says("run", "other", "env", "GPUS=1,10", *inner, "--quiet", *PRINT_SLOTS), "0,1\n")
         self.assertEqual(self.says("run", "other", "env", "GPUS=3,1,0", *inner, *PRINT_SLOTS), "0,1\n")
 
@@ -123,8 +125,10 @@ class Take(Queue):
 
     def test_the_line_about_leftover_workers_mentions_their_slots(self) -> None:
         self.says("slots", "build", "2")
-        self.assertRegex(self.says("run", "build", "-c", "setsid -f sleep 600 >/dev/null 2>&1"),
-                         "its slots for the next job.* use --children")
+        self.assertRegex(
+            self.says("run", "build", "-c", "setsid -f sleep 600 >/dev/null 2>&1"),
+            "its slots for the next job.* use --children",
+        )
 
     def test_a_nested_job_sees_the_slots_of_its_parent(self) -> None:
         self.says("slots", "build", "4")

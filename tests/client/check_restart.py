@@ -70,9 +70,13 @@ class Case(unittest.TestCase):
 
     def command(self, *argv, before=()):
         return subprocess.run(
-            [*before, REDMUTEX, *argv], env=Holder("run", self.socket, "").env, stdin=subprocess.DEVNULL,
-            capture_output=True, text=True, timeout=WAIT_S,
-        )  # fmt: skip
+            [*before, REDMUTEX, *argv],
+            env=Holder("run", self.socket, "").env,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=WAIT_S,
+        )
 
     def is_free(self, name, before=()):
         done = self.command("run", "-n", name, "--", "true", before=before)

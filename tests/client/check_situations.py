@@ -29,7 +29,18 @@ import own_machine
 import world
 from connection import Connection
 from situations import (
-    EVENTS, FLOCKS, HOLDERS, MAY_NOT_END, RELEASED, RUNS_OUT, STAYS_LOCKED, WORKS, Step, difference, exists, outcome,
+    EVENTS,
+    FLOCKS,
+    HOLDERS,
+    MAY_NOT_END,
+    RELEASED,
+    RUNS_OUT,
+    STAYS_LOCKED,
+    WORKS,
+    Step,
+    difference,
+    exists,
+    outcome,
 )
 from world import until
 
@@ -51,9 +62,18 @@ exit $status
 MAKEFILE = "all: a b\na b:\n\t@exec sh step $@\n"
 # In place of sudo(8): the holder may change its user, but not see or signal the processes of another one.
 AS_ALICE = [
-    "unshare", "--mount", "sh", "-c", 'mount -t proc -o hidepid=2 proc /proc && exec "$@"', "-",
-    "setpriv", "--clear-groups", f"--reuid={own_machine.ALICE}", f"--regid={own_machine.ALICE}",
-    "--inh-caps=+setuid", "--ambient-caps=+setuid",
+    "unshare",
+    "--mount",
+    "sh",
+    "-c",
+    'mount -t proc -o hidepid=2 proc /proc && exec "$@"',
+    "-",
+    "setpriv",
+    "--clear-groups",
+    f"--reuid={own_machine.ALICE}",
+    f"--regid={own_machine.ALICE}",
+    "--inh-caps=+setuid",
+    "--ambient-caps=+setuid",
 ]
 
 
@@ -313,12 +333,19 @@ def play(names: Names, failures: TextIO) -> bool:
             cell.finish("soon")
             cell.finish("later")
         except Exception:
-            print(f"FAILED: {' / '.join(names)}\n{cell.expected}\n{traceback.format_exc(-2)}"
-                  f"It said:\n{Path('said').read_text()}", file=failures, flush=True)
+            print(
+                f"FAILED: {' / '.join(names)}\n{cell.expected}\n{traceback.format_exc(-2)}"
+                f"It said:\n{Path('said').read_text()}",
+                file=failures,
+                flush=True,
+            )
             return False
     living = " ".join(step.name for step in cell.expected.living) or "nothing"
-    print(f"{' / '.join(names)}: {living} lives, {'locked' if cell.expected.locked else 'free'}, "
-          f"status {cell.expected.status}{' after that' if cell.expected.waits else ''}", flush=True)
+    print(
+        f"{' / '.join(names)}: {living} lives, {'locked' if cell.expected.locked else 'free'}, "
+        f"status {cell.expected.status}{' after that' if cell.expected.waits else ''}",
+        flush=True,
+    )
     return True
 
 
@@ -377,8 +404,10 @@ def is_playable(names: Names) -> bool:
 def main() -> int:
     own_machine.enter()
     os.environ.update(
-        PATH=f"{own_machine.PROGRAMS}/client:/usr/bin:/bin", BECOME=f"setpriv --reuid={own_machine.MALLORY}",
-        MAKEFLAGS="", LEASE="",
+        PATH=f"{own_machine.PROGRAMS}/client:/usr/bin:/bin",
+        BECOME=f"setpriv --reuid={own_machine.MALLORY}",
+        MAKEFLAGS="",
+        LEASE="",
     )
     cells = [cell for cell in itertools.product(EVENTS, WORKS, HOLDERS) if exists(EVENTS[cell[0]], HOLDERS[cell[2]])]
     check_differences(cells)

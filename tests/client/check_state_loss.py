@@ -207,8 +207,13 @@ class UnreadProofs(StateCase):
         super().setUp()
         if os.environ["OWN_MACHINE_UID"] != "0":
             self.skipTest("needs root")
-        unprivileged = ["setpriv", "--inh-caps=-all", "--bounding-set=-sys_resource,-sys_admin",
-                        "prlimit", f"--nofile={self.OPEN_FILES}"]
+        unprivileged = [
+            "setpriv",
+            "--inh-caps=-all",
+            "--bounding-set=-sys_resource,-sys_admin",
+            "prlimit",
+            f"--nofile={self.OPEN_FILES}",
+        ]
         self.start("max_clients_per_user = 8\nsocket_mode = 0666", before=unprivileged)
         os.chmod(self.daemon.directory, 0o755)
 

@@ -37,8 +37,14 @@ class Case(unittest.TestCase):
         return redis
 
     def start(self, *words: str) -> "subprocess.Popen[str]":
-        process = subprocess.Popen([REDMUTEX, *words], env={"PATH": os.defpath, "REDMUTEX_SOCKET": self.daemon.path},
-                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        process = subprocess.Popen(
+            [REDMUTEX, *words],
+            env={"PATH": os.defpath, "REDMUTEX_SOCKET": self.daemon.path},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
         self.addCleanup(process.__exit__, None, None, None)
         self.addCleanup(process.kill)
         return process
@@ -56,26 +62,35 @@ class Case(unittest.TestCase):
 class Status(Case):
     def test_it_shows_each_section_with_store_key_and_state(self) -> None:
         redis = self.start_redis("--maxmemory", "64mb", "--maxmemory-policy", "volatile-lru")
-        daemon = self.start_daemon(f"[mutex gpu]\nurl = local:\n[mutex *]\nurl = {redis.url}\n"
-                                   "command_timeout_ms = 9000\nconnect_timeout_ms = 9000\n"
-                                   "[mutex backup]\nurl = unix:///nonexistent\n")
+        daemon = self.start_daemon(
+            f"[mutex gpu]\nurl = local:\n[mutex *]\nurl = {redis.url}\n"
+            "command_timeout_ms = 9000\nconnect_timeout_ms = 9000\n"
+            "[mutex backup]\nurl = unix:///nonexistent\n"
+        )
         self.says("acquire", "--detach", "gpu")
         self.says("run", "-n", "--keep", "10m", "gpu", "true", status=1)
         assert daemon.process
-        self.assertRegex(self.says("status"), (
-            rf"^redmutexd \S+, pid {daemon.process.pid}, running for \w+\n"
-            rf" +Socket: {daemon.path}\nConfiguration: {daemon.ini}\n +Locks: 1 held, 0 waiting, 1 kept position\n\n"
-            r"LOCKS +STORE +KEY +STATE\n"
-            r"gpu +local: +this host only\n"
-            rf"\* +{redis.url} +red_mutex_lock:{{name}} +connected, [\d.]+ ms\n"
-            r"backup +unix:///nonexistent +red_mutex_lock +failing: .*No such file.*\n\n"
-            rf"warning: {redis.url}.*volatile-lru"
-        ))
+        self.assertRegex(
+            self.says("status"),
+            (
+                rf"^redmutexd \S+, pid {daemon.process.pid}, running for \w+\n"
+                rf" +Socket: {daemon.path}\nConfiguration: {daemon.ini}\n +Locks: 1 held, 0 waiting, 1 kept position\n\n"
+                r"LOCKS +STORE +KEY +STATE\n"
+                r"gpu +local: +this host only\n"
+                rf"\* +{redis.url} +red_mutex_lock:{{name}} +connected, [\d.]+ ms\n"
+                r"backup +unix:///nonexistent +red_mutex_lock +failing: .*No such file.*\n\n"
+                rf"warning: {redis.url}.*volatile-lru"
+            ),
+        )
         status = self.json("status")
-        self.assertEqual([(section["name"], section.get("key"), section["state"]) for section in status["sections"]], [
-            ("gpu", None, "local"), ("*", "red_mutex_lock:{name}", "connected"),
-            ("backup", "red_mutex_lock", "failing"),
-        ])
+        self.assertEqual(
+            [(section["name"], section.get("key"), section["state"]) for section in status["sections"]],
+            [
+                ("gpu", None, "local"),
+                ("*", "red_mutex_lock:{name}", "connected"),
+                ("backup", "red_mutex_lock", "failing"),
+            ],
+        )
         self.assertEqual((status["config"], status["held"], status["waiting"], status["kept"]), (daemon.ini, 1, 0, 1))
         self.assertIn("volatile-lru", status["warnings"][0])
 
@@ -106,8 +121,10 @@ class Status(Case):
 
     @needs_root
     def test_users_see_only_their_sections(self) -> None:
-        daemon = self.start_daemon("[mutex open]\nurl = local:\n[mutex secret]\nurl = unix:///secret\n"
-                                   "allow_users = no-such-secret-user\n", "socket_mode = 0666")
+        daemon = self.start_daemon(
+            "[mutex open]\nurl = local:\n[mutex secret]\nurl = unix:///secret\n" "allow_users = no-such-secret-user\n",
+            "socket_mode = 0666",
+        )
         os.chmod(daemon.directory, 0o755)
         self.assertIn("no-such-secret-user", self.says("status"))
         program = shutil.copy(REDMUTEX, daemon.directory)
@@ -187,8 +204,9 @@ class Configuration(Case):
         return subprocess.run([world.DAEMON, "-t", *words], capture_output=True, text=True, timeout=world.WAIT_S)
 
     def test_the_check_names_the_stores_on_a_terminal_only(self) -> None:
-        daemon = self.start_daemon("[mutex a]\nurl = local:\n[mutex *]\nurl = unix://:hunter2@/x\n"
-                                   "[mutex b-*]\nurl = local:\n")
+        daemon = self.start_daemon(
+            "[mutex a]\nurl = local:\n[mutex *]\nurl = unix://:hunter2@/x\n" "[mutex b-*]\nurl = local:\n"
+        )
         os.chmod(daemon.ini, 0o600)
         done = self.check("-c", daemon.ini)
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "", ""))
@@ -214,8 +232,10 @@ class Configuration(Case):
         self.daemon = daemon = world.Daemon("[mutex *]\nurl = local:\n", start=False)
         self.addCleanup(daemon.end)
         # In its own mount namespace, both directories have the file.
-        setup = (f"mount -t tmpfs none /etc && mount -t tmpfs none /usr/local && mkdir /usr/local/etc && "
-                 f"cp {daemon.ini} /etc/redmutexd.ini && cp {daemon.ini} /usr/local/etc/redmutexd.ini && exec \"$@\"")
+        setup = (
+            f"mount -t tmpfs none /etc && mount -t tmpfs none /usr/local && mkdir /usr/local/etc && "
+            f'cp {daemon.ini} /etc/redmutexd.ini && cp {daemon.ini} /usr/local/etc/redmutexd.ini && exec "$@"'
+        )
         inside = ["unshare", "--mount", "sh", "-c", setup, "sh", world.DAEMON]
         if subprocess.call([*inside, "--version"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) != 0:
             self.skipTest("cannot mount")

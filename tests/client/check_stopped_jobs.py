@@ -34,8 +34,9 @@ class Base(unittest.TestCase):
         guard = self.directory / "guard"
         guard.write_text("")
         with open(self.directory / "stderr", "wb") as stderr:
-            job = subprocess.Popen([REDMUTEX, "run", *words], env=self.env, cwd=self.directory, stdin=subprocess.PIPE,
-                                   stderr=stderr)
+            job = subprocess.Popen(
+                [REDMUTEX, "run", *words], env=self.env, cwd=self.directory, stdin=subprocess.PIPE, stderr=stderr
+            )
         self.addCleanup(job.communicate)
         self.addCleanup(job.kill)
         self.guard = int(world.until("the job", guard.read_text))
@@ -67,19 +68,27 @@ class Local(Base):
         job = self.start("a,b", *JOB)
         self.ask("break", "a")
         self.assertEqual(job.wait(world.WAIT_S), 76)
-        self.assertEqual([(entry["result"], entry.get("status")) for entry in self.ask("log")],
-                         [("broken", None), ("released", 76)])
+        self.assertEqual(
+            [(entry["result"], entry.get("status")) for entry in self.ask("log")], [("broken", None), ("released", 76)]
+        )
 
     def test_an_inner_job_is_gone_before_its_lock_when_the_outer_command_is_killed(self) -> None:
         """The inner guard is stopped, so that it can't win by being quick."""
-        worker = "setsid -f flock busy sh -c \"echo $PPID >guard; exec sleep 600\""
+        worker = 'setsid -f flock busy sh -c "echo $PPID >guard; exec sleep 600"'
         job = self.start("outer", "--", REDMUTEX, "run", "--children", "inner", "--", "sh", "-c", worker)
         with open(f"/proc/{self.guard}/stat", encoding="utf-8") as stat:
             os.kill(int(stat.read().split()[3]), signal.SIGSTOP)  # its front would continue it
         os.kill(self.guard, signal.SIGSTOP)
         job.kill()
-        self.assertEqual(subprocess.call([REDMUTEX, "run", "--quiet", "inner", "flock", "-n", "busy", "true"],
-                                         env=self.env, cwd=self.directory, timeout=world.WAIT_S), 0)
+        self.assertEqual(
+            subprocess.call(
+                [REDMUTEX, "run", "--quiet", "inner", "flock", "-n", "busy", "true"],
+                env=self.env,
+                cwd=self.directory,
+                timeout=world.WAIT_S,
+            ),
+            0,
+        )
 
     def test_command_that_cannot_start_has_its_status_in_the_history(self) -> None:
         for command, status in (("./missing", 127), ("/dev/null", 126)):
@@ -108,16 +117,30 @@ class Local(Base):
 
     def test_no_secret_appears_in_a_usage_error(self) -> None:
         for url in ("redis://:hunter2@h", "redis://h?password=hunter2"):
-            for words in ([url, "ping"], ["ping", url], [f"--uri={url}", "ping"], ["run", "-w", url, "m", "true"],
-                          ["info", "m", url], ["slots", "m", url], ["run", url], ["release", "m", url],
-                          [f"REDMUTEX_URL={url}", "ping"], ["completion", url], ["log", "--since", url]):
+            for words in (
+                [url, "ping"],
+                ["ping", url],
+                [f"--uri={url}", "ping"],
+                ["run", "-w", url, "m", "true"],
+                ["info", "m", url],
+                ["slots", "m", url],
+                ["run", url],
+                ["release", "m", url],
+                [f"REDMUTEX_URL={url}", "ping"],
+                ["completion", url],
+                ["log", "--since", url],
+            ):
                 done = subprocess.run([REDMUTEX, *words], env=self.env, capture_output=True, text=True)
                 self.assertNotEqual(done.returncode, 0, words)
                 self.assertNotIn("hunter2", done.stderr)
 
     def test_no_secret_appears_in_the_error_for_a_missing_command(self) -> None:
-        for words in (["m", "--", "PGPASSWORD=hunter2", "psql"], ["sync", "TOKEN=hunter2", "psql", "-l"],
-                      ["m", "psql postgres://me:hunter2@h/db"], ["-F", "m", "TOKEN=hunter2/x"]):
+        for words in (
+            ["m", "--", "PGPASSWORD=hunter2", "psql"],
+            ["sync", "TOKEN=hunter2", "psql", "-l"],
+            ["m", "psql postgres://me:hunter2@h/db"],
+            ["-F", "m", "TOKEN=hunter2/x"],
+        ):
             done = subprocess.run([REDMUTEX, "run", "--verbose", *words], env=self.env, capture_output=True, text=True)
             self.assertEqual(done.returncode, 127, done.stderr)
             self.assertIn("***", done.stderr)
@@ -164,8 +187,11 @@ class Outage(Base):
         self.set_failing(False)
         world.until("the all-clear", lambda: "renewed again" in self.stderr())
         self.finish(job)
-        self.assertRegex(self.stderr(), rf"\nredmutex: cannot renew lock 'm' \({self.redis.url}: .* left\n"
-                                        r"redmutex: lock 'm' is being renewed again\n\Z")
+        self.assertRegex(
+            self.stderr(),
+            rf"\nredmutex: cannot renew lock 'm' \({self.redis.url}: .* left\n"
+            r"redmutex: lock 'm' is being renewed again\n\Z",
+        )
 
     def test_a_short_outage_is_silent_under_cron_and_does_not_stop_the_job(self) -> None:
         """The lease is renewed only after the library's own query, at half of it."""

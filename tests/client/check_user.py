@@ -126,9 +126,13 @@ class Daemon(User):
         job = {**LOGIN, "JENKINS_NODE_COOKIE": "1", "XDG_SESSION_ID": "c1"}
         leaked = os.open("/", os.O_RDONLY)
         command = subprocess.run(
-            [REDMUTEX, "--user", "ping"], env=job, preexec_fn=limit, timeout=WAIT_S, stdout=subprocess.DEVNULL,
+            [REDMUTEX, "--user", "ping"],
+            env=job,
+            preexec_fn=limit,
+            timeout=WAIT_S,
+            stdout=subprocess.DEVNULL,
             pass_fds=[leaked],
-        )  # fmt: skip
+        )
         os.close(leaked)
         self.assertEqual(command.returncode, 0)
         (pid,) = daemons()
@@ -173,8 +177,9 @@ class Daemon(User):
             Path(f"/tmp/rmx/{planted}/redmutexd").write_text("#!/bin/sh\nmkdir /tmp/rmx/ran\n", "utf-8")
             os.chmod(f"/tmp/rmx/{planted}/redmutexd", 0o755)
         example = f"{PROGRAMS}/examples/.libs/synchronize"
-        self.install(REDMUTEX, example if os.path.exists(example) else example.replace(".libs/", ""),
-                     directory="/tmp/rmx/here")  # fmt: skip
+        self.install(
+            REDMUTEX, example if os.path.exists(example) else example.replace(".libs/", ""), directory="/tmp/rmx/here"
+        )
         env = {**LOGIN, "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin", "REDMUTEX_SOCKET": "user"}
         env["LD_LIBRARY_PATH"] = f"{PROGRAMS}/client/.libs"
         for command in (("/tmp/rmx/here/redmutex", "ping"), ("/tmp/rmx/here/synchronize", "gpu")):
@@ -297,11 +302,18 @@ class Commands(User):
         self.assertRegex(out, f"^redmutexd {version}, pid {daemons()[0]}, running for ")
         self.assertEqual(
             [" ".join(line.split()) for line in out.splitlines()[1:]],
-            [f"Socket: @redmutexd-{UID}",
-             f"Socket: /tmp/redmutexd-{UID}/redmutexd.sock", f"Configuration: {path}",
-             f"State file: {HOME}/.local/state/redmutexd/{socket.gethostname()}.held", "Idle timeout: 5m",
-             "Locks: 1 held, 0 waiting", "", "LOCKS STORE STATE", "* local: this host only"],
-        )  # fmt: skip
+            [
+                f"Socket: @redmutexd-{UID}",
+                f"Socket: /tmp/redmutexd-{UID}/redmutexd.sock",
+                f"Configuration: {path}",
+                f"State file: {HOME}/.local/state/redmutexd/{socket.gethostname()}.held",
+                "Idle timeout: 5m",
+                "Locks: 1 held, 0 waiting",
+                "",
+                "LOCKS STORE STATE",
+                "* local: this host only",
+            ],
+        )
 
     def test_stop_is_refused_while_a_lock_is_held(self):
         token = self.user("acquire", "--detach", "gpu")[0].strip()

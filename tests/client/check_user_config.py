@@ -30,8 +30,19 @@ class Redis(User):
     def setUp(self):
         super().setUp()
         os.makedirs(THROWAWAY["HOME"])
-        self.popen(world.REDIS, "--port", "0", "--unixsocket", "/tmp/rmx/redis", "--unixsocketperm", "777",
-                   "--save", "", "--requirepass", "word")  # fmt: skip
+        self.popen(
+            world.REDIS,
+            "--port",
+            "0",
+            "--unixsocket",
+            "/tmp/rmx/redis",
+            "--unixsocketperm",
+            "777",
+            "--save",
+            "",
+            "--requirepass",
+            "word",
+        )
         world.until("redis-server", lambda: world.accepts("/tmp/rmx/redis"))
         Path("/tmp/rmx/password").write_text("word\n", "utf-8")
         with socket.socket(socket.AF_UNIX) as peer, peer.makefile() as replies:
@@ -96,8 +107,10 @@ class Redis(User):
                 self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
                 for env in (THROWAWAY, LOGIN):
                     message = self.user("run", "-n", "deploy", "--", "true", env=env, status=69)[1]
-                    self.assertIn(f"{path}: configuration file not found, but the previous configuration used Redis\n"
-                                  "hint: ", message)
+                    self.assertIn(
+                        f"{path}: configuration file not found, but the previous configuration used Redis\n" "hint: ",
+                        message,
+                    )
                 os.rename(f"{path}.away", path)
         self.assert_busy("deploy")
         os.unlink(path)
@@ -167,8 +180,10 @@ class Redis(User):
         self.addCleanup(shutil.rmtree, "/mnt/scratch")
         os.chmod("/mnt/scratch", 0o1777)
         dotfiles = f"{HOME}/.dotfiles/.config"
-        for directory, variables in (("/mnt/scratch/me/.config", {"HOME": "/mnt/scratch/me"}),
-                                     (dotfiles, {"XDG_CONFIG_HOME": dotfiles})):  # fmt: skip
+        for directory, variables in (
+            ("/mnt/scratch/me/.config", {"HOME": "/mnt/scratch/me"}),
+            (dotfiles, {"XDG_CONFIG_HOME": dotfiles}),
+        ):
             self.write_redis(directory)
             self.assert_busy("deploy", env={**LOGIN, **variables})
             end_daemons(signal.SIGTERM)
@@ -207,8 +222,9 @@ class Files(User):
             for home in (THROWAWAY["HOME"], f"{HOME}/.cache/test"):
                 self.write_conf(f"{LOCAL}slots = 3\n", f"{home}/.config")
                 self.assertEqual(self.user("slots", "gpu", env={**LOGIN, "HOME": home})[0], "3\n")
-                self.assertIn("slots = 3", self.run_command(REDMUTEXD, "--user", "--dump-config",
-                                                            env={**LOGIN, "HOME": home})[0])  # fmt: skip
+                self.assertIn(
+                    "slots = 3", self.run_command(REDMUTEXD, "--user", "--dump-config", env={**LOGIN, "HOME": home})[0]
+                )
                 end_daemons()
                 self.assertEqual(self.user("slots", "gpu", env=CRON)[0], "2\n")
                 end_daemons()

@@ -31,8 +31,12 @@ class Job:
 
     def __init__(self, daemon: Daemon, text: str, fed: bool = False) -> None:
         self.process = subprocess.Popen(
-            ["sh", "-c", text], stdin=subprocess.PIPE if fed else subprocess.DEVNULL,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=daemon.directory,
+            ["sh", "-c", text],
+            stdin=subprocess.PIPE if fed else subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            cwd=daemon.directory,
             env={**os.environ, "REDMUTEX_SOCKET": daemon.path, "PATH": f"{BUILD}/client:{os.environ['PATH']}"},
         )
 
@@ -100,7 +104,8 @@ def a_holder_of_a_slot_is_named(daemon: Daemon) -> None:
 def a_refusal_says_that_nothing_ran(daemon: Daemon) -> None:
     holder = hold(daemon)
     Job(daemon, "redmutex run -w 0.1 m true").end(
-        1, r"redmutex: 'm' has been held by \S+ \(cat, pid \d+\) for \w+\n" + NOTHING_RAN)
+        1, r"redmutex: 'm' has been held by \S+ \(cat, pid \d+\) for \w+\n" + NOTHING_RAN
+    )
     Job(daemon, "redmutex -s none run m true").end(69, r"redmutex: redmutexd is not running .*\nhint: .*\n")
     for options, status in ("-n", 1), ("-w 0.1 -E 0", 0), ("-w 0.1 --quiet", 1):
         Job(daemon, f"redmutex run {options} m true").end(status)
@@ -112,8 +117,12 @@ def nested_calls_exclude_each_other(daemon: Daemon) -> None:
     step = "redmutex run --quiet --nested m sh -c 'mkdir busy && sleep 0.1 && rmdir busy'"
     Job(daemon, f'redmutex run m sh -c "{step} & {step} & {step}; wait"').end()
     second = "redmutex run --nested --verbose -w 2 m true; echo status"
-    outer = Job(daemon, f"""redmutex run m sh -c 'mkfifo begun
-        (read line <begun; {second} $?) & redmutex run --nested m sh -c "echo >begun; exec cat"'""", fed=True)
+    outer = Job(
+        daemon,
+        f"""redmutex run m sh -c 'mkfifo begun
+        (read line <begun; {second} $?) & redmutex run --nested m sh -c "echo >begun; exec cat"'""",
+        fed=True,
+    )
     outer.says(r"redmutex: waiting for m \(\w+\): another nested command is running\n")
     outer.says(r"redmutex: 'm' has been held .*\n")
     outer.says(NOTHING_RAN)
@@ -177,8 +186,12 @@ def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
 
 def a_detached_process_that_is_left_behind_is_reported(daemon: Daemon) -> None:
     starter = """sh -c 'exec 9<&0; mkfifo up; setsid sh -c "echo >up; read line" <&9 & read line <up; rm up'"""
-    job = Job(daemon, f"redmutex run m {starter}; redmutex run -o m {starter}; redmutex run --quiet m {starter}; "
-                      "redmutex exists m; echo status $?", fed=True)
+    job = Job(
+        daemon,
+        f"redmutex run m {starter}; redmutex run -o m {starter}; redmutex run --quiet m {starter}; "
+        "redmutex exists m; echo status $?",
+        fed=True,
+    )
     job.says(r"redmutex: released 'm', but sh \(pid \d+\) is still running; use --children .*\n")
     job.says("status 1\n")
     job.end()

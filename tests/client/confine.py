@@ -56,14 +56,16 @@ def number_on(**numbers: int) -> int:
 
 def forbid_unix_sockets() -> None:
     number = number_on(x86_64=41, aarch64=198)
-    seccomp([
-        (LOAD, 0, 0, 0),  # the system call
-        (JUMP_IF_EQUAL, 0, 3, number),
-        (LOAD, 0, 0, 16),  # its first argument
-        (JUMP_IF_EQUAL, 0, 1, socket.AF_UNIX),
-        (FINISH, 0, 0, FAIL | errno.EPERM),
-        (FINISH, 0, 0, ALLOW),
-    ])  # fmt: skip
+    seccomp(
+        [
+            (LOAD, 0, 0, 0),  # the system call
+            (JUMP_IF_EQUAL, 0, 3, number),
+            (LOAD, 0, 0, 16),  # its first argument
+            (JUMP_IF_EQUAL, 0, 1, socket.AF_UNIX),
+            (FINISH, 0, 0, FAIL | errno.EPERM),
+            (FINISH, 0, 0, ALLOW),
+        ]
+    )
 
 
 def forbid(number: int, error: int = errno.EPERM) -> None:

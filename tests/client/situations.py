@@ -50,9 +50,7 @@ WORKS = {
         "(setsid sh step detached later &); exec sh step main",
         (MAIN, Step("detached", group="own", outlasts=True, detached="now")),
     ),
-    "nohup": Work(
-        "nohup sh step app later & exec sh step main", (MAIN, Step("app", outlasts=True, detached="later"))
-    ),
+    "nohup": Work("nohup sh step app later & exec sh step main", (MAIN, Step("app", outlasts=True, detached="later"))),
     "sudo": Work("$BECOME sh step other" + THEN, (Step("other", is_foreign=True),), has_next=True),
     "a program that catches SIGTERM": Work(
         "exec sh step main soon catch", (Step("main", is_command=True, catches=True),)
@@ -77,7 +75,10 @@ HOLDERS = {
     "run -F": Holder('exec redmutex run $LEASE -F m "$@"', "command", "nothing", "flock -F"),
     "acquire --pid": Holder(
         'trap "exit 130" INT; lock=$(redmutex acquire $LEASE --pid $$ m) || exit; "$@"; status=$?; '
-        'redmutex release m "$lock" 2>/dev/null; exit $status', "parent", "nothing", is_script=True,
+        'redmutex release m "$lock" 2>/dev/null; exit $status',
+        "parent",
+        "nothing",
+        is_script=True,
     ),
 }
 FLOCKS = {
@@ -196,9 +197,12 @@ def outcome(event_name: str, work: Work, holder: Holder) -> Outcome:
     if event.target == "guard":
         says.append("the helper process rmx-guard was killed, so the command was killed too")
     return Outcome(
-        living, locked=event.kind != "loss" and (kept or waits),
-        status=event.status or (0 if waits and command_lives else status), waits=waits,
-        goes_on=event.kind == "finish" or command_lives, says=tuple(says),
+        living,
+        locked=event.kind != "loss" and (kept or waits),
+        status=event.status or (0 if waits and command_lives else status),
+        waits=waits,
+        goes_on=event.kind == "finish" or command_lives,
+        says=tuple(says),
     )
 
 

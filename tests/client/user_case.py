@@ -43,9 +43,15 @@ class User(unittest.TestCase):
     def popen(self, *argv, env=None, uid=None):
         user = {} if uid is None else {"user": uid, "group": uid, "extra_groups": []}
         process = subprocess.Popen(
-            argv, env=env or LOGIN, cwd="/", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE, text=True, **user,
-        )  # fmt: skip
+            argv,
+            env=env or LOGIN,
+            cwd="/",
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            **user,
+        )
         self.addCleanup(process.communicate)
         self.addCleanup(end_all)  # its descendants may have the pipes, too
         return process

@@ -75,8 +75,17 @@ class Interfaces(unittest.TestCase):
 
     @unittest.skipUnless(os.path.exists("node-linters/installed.json"), "TypeScript is not installed")
     def test_typescript(self) -> None:
-        tsc = [f"{world.BUILD}/node-linters/node_modules/.bin/tsc", "--strict", "--noEmit", "--skipLibCheck",
-               "--pretty", "--module", "node16", "--lib", "es2022,webworker"]  # fmt: skip
+        tsc = [
+            f"{world.BUILD}/node-linters/node_modules/.bin/tsc",
+            "--strict",
+            "--noEmit",
+            "--skipLibCheck",
+            "--pretty",
+            "--module",
+            "node16",
+            "--lib",
+            "es2022,webworker",
+        ]
         with tempfile.TemporaryDirectory() as work:
             for old in DATA.glob("interface-*/index.d.ts"):
                 Path(work, f"{old.parent.name}.mts").write_text("\n".join(type_assertions(old)), "utf-8")

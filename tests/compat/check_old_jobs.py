@@ -29,15 +29,24 @@ class OldJobs(unittest.TestCase):
         env = {**os.environ, "REDMUTEX_SOCKET": self.daemon.path}
         env.update(FIRST=self.programs[first], SECOND=self.programs[second])
         with world.Process() as scratch:
-            done = subprocess.run([self.programs[outer], "run", "build", "sh", "-c", script], env=env, text=True,
-                                  cwd=scratch.directory, stdout=subprocess.PIPE, timeout=world.WAIT_S)  # fmt: skip
+            done = subprocess.run(
+                [self.programs[outer], "run", "build", "sh", "-c", script],
+                env=env,
+                text=True,
+                cwd=scratch.directory,
+                stdout=subprocess.PIPE,
+                timeout=world.WAIT_S,
+            )
         return done.stdout.split()
 
     def test_they_take_turns(self) -> None:
-        script = FIRST + """
+        script = (
+            FIRST
+            + """
             $SECOND run --nested --quiet -w 100ms build echo beside || echo busy
             $SECOND run --nested build sh -c 'test -e finish && echo after' &
             : >finish; wait"""
+        )
         for combination in itertools.product(self.programs, repeat=3):
             with self.subTest(combination):
                 self.assertEqual(self.job(script, *combination), ["busy", "after"])

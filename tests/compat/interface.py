@@ -52,8 +52,9 @@ def output_of(*command: Any) -> str:
 
 def probe_option(command: list[str], option: str) -> Optional[str]:
     """Return the option, followed by "=" if it takes a value, or None if it is unknown. The command never acts."""
-    done = subprocess.run([*command, option, "--zz-first", "--zz-second"], capture_output=True, encoding="utf-8",
-                          env={"LC_ALL": "C"})  # fmt: skip
+    done = subprocess.run(
+        [*command, option, "--zz-first", "--zz-second"], capture_output=True, encoding="utf-8", env={"LC_ALL": "C"}
+    )
     refusal = re.search(r"(unknown|unrecognized|invalid|no such) (option|command).*|ambiguous", done.stderr)
     if done.returncode == 0 or (refusal and "zz-first" in refusal[0]):
         return option

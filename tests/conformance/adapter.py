@@ -48,8 +48,19 @@ def inside(name, token):
     return "ok"
 
 
-def acquire(name, wait="0", ttl=None, hold=None, renew=None, note=None, mode=None, take="1", priority="0", newest="no",
-            nest=None):  # fmt: skip
+def acquire(
+    name,
+    wait="0",
+    ttl=None,
+    hold=None,
+    renew=None,
+    note=None,
+    mode=None,
+    take="1",
+    priority="0",
+    newest="no",
+    nest=None,
+):
     lock = client.acquire(
         name,
         wait=seconds(wait),

@@ -15,7 +15,10 @@ from world import WAIT_S, until
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
 # Runs its arguments as under Linux 5.0: system calls from number 424 on fail with ENOSYS.
-OLD_KERNEL = (sys.executable, "-c", """
+OLD_KERNEL = (
+    sys.executable,
+    "-c",
+    """
 import ctypes, errno, os, struct, sys
 LOAD_NUMBER, JUMP_IF_AT_LEAST, RETURN, FAIL, ALLOW = 0x20, 0x35, 0x06, 0x50000, 0x7FFF0000
 NO_NEW_PRIVS, SET_SECCOMP, FILTER = 38, 22, 2
@@ -26,7 +29,8 @@ prctl = ctypes.CDLL(None).prctl
 assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
 assert prctl(SET_SECCOMP, FILTER, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
 os.execv(sys.argv[1], sys.argv[1:])
-""")
+""",
+)
 
 
 def run(*argv: str) -> tuple[int, str]:
@@ -103,21 +107,27 @@ class Interrupted(unittest.TestCase):
         # Under sudo, the signal does not reach the script, only the shell that runs apt-get.
         for name, target in itertools.product(("deps", "quickstart", "static", "test"), ("0", "$PPID")):
             with self.subTest(name=name, target=target):
-                said = self.play("INT", f"""
+                said = self.play(
+                    "INT",
+                    f"""
                     mount -t tmpfs none /usr/include
                     sed -i 's/ 0$/ {target}/' /usr/sbin/apt-get
                     setsid --wait env --default-signal "${{0%/*}}/{name}" 2>&1
                     echo $?
-                """)
+                """,
+                )
                 self.assertEqual(said.splitlines()[-2:], [f"{name}: interrupted; run it again to continue", "130"])
 
     def test_next_run_reinstalls_a_half_unpacked_package(self) -> None:
-        said = self.play("INT", r"""
+        said = self.play(
+            "INT",
+            r"""
             echo 'printf "ii  make 4.3\\niHR procps 4.0\\n procps is in a mess\\n"' >>/usr/sbin/dpkg
             printf '#!/bin/sh\necho "$@" >>/usr/sbin/log\n' >/usr/sbin/apt-get
             install 'a cmd /a'
             grep -o -e '--reinstall.*' /usr/sbin/log
-        """)
+        """,
+        )
         self.assertEqual(said, "--reinstall install procps\n")
 
     def test_next_run_removes_the_policy_of_a_killed_one(self) -> None:

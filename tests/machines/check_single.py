@@ -43,9 +43,13 @@ class Single(unittest.TestCase):
             os.setuid(uid)
 
         process = subprocess.Popen(
-            ["/redmutex", *argv], env=self.env, preexec_fn=enter, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            ["/redmutex", *argv],
+            env=self.env,
+            preexec_fn=enter,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
             text=True,
-        )  # fmt: skip
+        )
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
         return process

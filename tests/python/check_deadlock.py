@@ -72,8 +72,14 @@ class HelperClass:
 
 
 HELPERS = (
-    lock, helper, helper_of_helper, helper_with_yield_from, helper_with_exit_stack, decorated_helper, HelperClass,
-)  # fmt: skip
+    lock,
+    helper,
+    helper_of_helper,
+    helper_with_yield_from,
+    helper_with_exit_stack,
+    decorated_helper,
+    HelperClass,
+)
 
 
 class Certain(unittest.TestCase):
@@ -122,7 +128,8 @@ class Certain(unittest.TestCase):
         python = world.python_with("pytest")
         with world.Process() as scratch:
             with open(f"{scratch.directory}/test_it.py", "w", encoding="utf-8") as file:
-                file.write(f"""
+                file.write(
+                    f"""
 import pytest, redmutex
 
 @pytest.fixture(scope="module")
@@ -134,9 +141,15 @@ def database():
 def test_it(database, number):
     with pytest.raises(redmutex.Deadlock, match="test_it.py:6"):
         redmutex.acquire("a", wait={WAIT_S})
-""")
-            done = subprocess.run([python, "-m", "pytest", "-q"], cwd=scratch.directory, capture_output=True, text=True,
-                                  env=dict(os.environ, PYTHONPATH=PACKAGE))  # fmt: skip
+"""
+                )
+            done = subprocess.run(
+                [python, "-m", "pytest", "-q"],
+                cwd=scratch.directory,
+                capture_output=True,
+                text=True,
+                env=dict(os.environ, PYTHONPATH=PACKAGE),
+            )
         self.assertIn("2 passed", done.stdout)
 
 
@@ -158,6 +171,7 @@ class Uncertain(unittest.TestCase):
 
     def test_context_manager_that_another_thread_exits(self):
         """FastAPI runs its dependencies in this way."""
+
         def start():
             manager = function()
             manager.__enter__()

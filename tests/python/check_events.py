@@ -25,8 +25,9 @@ import redmutex.testing
 
 def run(program: str, python: str = sys.executable, **variables: str) -> str:
     env = dict(os.environ, PYTHONPATH=PACKAGE, **variables)
-    return subprocess.check_output([python, "-c", program], env=env, stderr=subprocess.STDOUT, text=True,
-                                   timeout=WAIT_S)  # fmt: skip
+    return subprocess.check_output(
+        [python, "-c", program], env=env, stderr=subprocess.STDOUT, text=True, timeout=WAIT_S
+    )
 
 
 class Base(unittest.TestCase):

@@ -19,8 +19,9 @@ class Exit(UrlCase):
     def contained(self, program: str, python: tuple[str, ...] = (sys.executable, "-S"), **variables: str) -> str:
         """Return the output. Without -S, the installed packages might register exit handlers."""
         argv = [*CONTAINER, *python, "-c", program]
-        return subprocess.check_output(argv, env=environment(URL, **variables), stderr=subprocess.STDOUT, text=True,
-                                       timeout=world.WAIT_S)  # fmt: skip
+        return subprocess.check_output(
+            argv, env=environment(URL, **variables), stderr=subprocess.STDOUT, text=True, timeout=world.WAIT_S
+        )
 
     def test_lock_that_nothing_can_use_is_released_at_once(self) -> None:
         for program in (
@@ -32,11 +33,14 @@ class Exit(UrlCase):
             self.assertEqual((self.contained(program + UNTIL_ALONE), self.is_held("a")), ("", False), program)
 
     def test_lock_of_a_running_thread_gets_a_short_lease(self) -> None:
-        program = LOOP + """
+        program = (
+            LOOP
+            + """
 threading.Thread(target=loop.run_forever, daemon=True).start()
 asyncio.run_coroutine_threadsafe(redmutex.aio.acquire("a"), loop).result()
 redmutex.acquire("b")
 """
+        )
         self.assertEqual(self.contained(program), "")
         for name in "ab":
             self.assertLessEqual(self.redis.ask("PTTL", key_of(name)), 5000)

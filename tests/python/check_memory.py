@@ -48,8 +48,9 @@ def until(condition: Callable[[], object]) -> None:
 def run(program: str, url: str = "memory://", python: str = sys.executable) -> str:
     env = dict(os.environ, PYTHONPATH=sys.path[0], REDMUTEX_URL=url)
     argv = [python, "-u", "-c", program]
-    return subprocess.run(argv, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=WAIT_S).stdout  # fmt: skip
+    return subprocess.run(
+        argv, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=WAIT_S
+    ).stdout
 
 
 class Url(unittest.TestCase):

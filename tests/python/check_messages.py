@@ -101,13 +101,17 @@ class Mistakes(unittest.TestCase):
     def test_missing_daemon_gives_a_short_traceback_and_a_remedy(self):
         for program in ("import redmutex\nwith redmutex.lock('a'): pass", "import redmutex\nredmutex.exists('a')"):
             env = dict(os.environ, PYTHONPATH=PACKAGE, REDMUTEX_SOCKET=os.environ["REDMUTEX_SOCKET"] + "-missing")
-            done = subprocess.run([sys.executable, "-c", program], env=env, capture_output=True, text=True,
-                                  timeout=WAIT_S)  # fmt: skip
+            done = subprocess.run(
+                [sys.executable, "-c", program], env=env, capture_output=True, text=True, timeout=WAIT_S
+            )
             self.assertEqual(done.stderr.count('  File "'), 3, done.stderr)
             self.assertNotIn("#", done.stderr)
-            self.assertRegex(done.stderr, r"\nredmutex.ConnectFailed: redmutexd is not running "
-                                          r"\(no socket at .*-missing\)\n"
-                                          r"hint: set REDMUTEX_URL .* REDMUTEX_SOCKET=user")  # fmt: skip
+            self.assertRegex(
+                done.stderr,
+                r"\nredmutex.ConnectFailed: redmutexd is not running "
+                r"\(no socket at .*-missing\)\n"
+                r"hint: set REDMUTEX_URL .* REDMUTEX_SOCKET=user",
+            )
 
 
 @unittest.mock.patch("redmutex._connection.LONG_WAIT", 0.05)

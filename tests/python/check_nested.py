@@ -74,8 +74,9 @@ class UserDaemon(Base):
         """A tmux server starts its commands in this way."""
         name = "Build = 100 % ü"
         command = [REDMUTEX, "run", name, "--", "sh", "-c", 'echo "$REDMUTEX_HELD"; cat']
-        with subprocess.Popen(command, env=self.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              text=True) as job:  # fmt: skip
+        with subprocess.Popen(
+            command, env=self.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        ) as job:
             held = job.stdout.readline().strip()
             inherit = ("env", f"REDMUTEX_HELD=junk {held}")
             self.assertEqual(self.output(*inherit, *nests(name, ", nested=True")), "True\nTrue\n")

@@ -321,9 +321,12 @@ class WithLocks(Base):
     def test_expiry_calls_on_expiring_and_then_on_lost(self):
         notified = []
         lock = self.client.acquire(
-            "a", ttl=6, renew=False,
-            on_expiring=lambda lock, left: notified.append(left), on_lost=notified.append,
-        )  # fmt: skip
+            "a",
+            ttl=6,
+            renew=False,
+            on_expiring=lambda lock, left: notified.append(left),
+            on_lost=notified.append,
+        )
         self.assertTrue(lock.lost.wait(WAIT_S))
         self.assertEqual(lock.lost.reason, "expired")
         until("both callbacks", lambda: len(notified) == 2)
@@ -531,9 +534,13 @@ class WithLocks(Base):
             "os._exit(0)\n"
         )
         process = subprocess.Popen(
-            [sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            env=self.environment(), start_new_session=True, text=True,
-        )  # fmt: skip
+            [sys.executable, "-c", program],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            env=self.environment(),
+            start_new_session=True,
+            text=True,
+        )
         try:
             self.assertEqual(process.stdout.readline(), "held\n")
             self.assertTrue(self.other.exists("a"))
@@ -855,12 +862,22 @@ class Alone(unittest.TestCase):
     def test_invalid_arguments_are_rejected(self):
         client = redmutex.Client("/nowhere")
         for name, options in (
-            ("", {}), ("a\n", {}), ("\x9b", {}), ("\udcff", {}), ("ä" * 128, {}),
-            ("a", {"wait": -1}), ("a", {"wait": float("nan")}), ("a", {"ttl": 0.009}),
-            ("a", {"ttl": 1e12}), ("a", {"owner": "me"}), ("a", {"owner": 0}),
-            ("a", {"owner": "none", "renew": True}), ("a", {"note": "ä" * 50}),
-            ("a", {"hold": -1}), ("a", {"owner": "none", "owner_pidfd": 0}),
-        ):  # fmt: skip
+            ("", {}),
+            ("a\n", {}),
+            ("\x9b", {}),
+            ("\udcff", {}),
+            ("ä" * 128, {}),
+            ("a", {"wait": -1}),
+            ("a", {"wait": float("nan")}),
+            ("a", {"ttl": 0.009}),
+            ("a", {"ttl": 1e12}),
+            ("a", {"owner": "me"}),
+            ("a", {"owner": 0}),
+            ("a", {"owner": "none", "renew": True}),
+            ("a", {"note": "ä" * 50}),
+            ("a", {"hold": -1}),
+            ("a", {"owner": "none", "owner_pidfd": 0}),
+        ):
             with self.assertRaises(redmutex.Invalid, msg=(name, options)) as raised:
                 client.lock(name, **options)
             self.assertIsInstance(raised.exception, ValueError)
@@ -874,9 +891,8 @@ class Alone(unittest.TestCase):
         options = _options.LockOptions("a", 5, 1.5, True, 17, None, "a b%", True, 0.25)
         self.assertEqual(
             options.encoded,
-            {"ttl": "1500", "renew": "yes", "owner": "pid:17", "note": "a%20b%25", "mode": "shared",
-             "hold": "250"},
-        )  # fmt: skip
+            {"ttl": "1500", "renew": "yes", "owner": "pid:17", "note": "a%20b%25", "mode": "shared", "hold": "250"},
+        )
         self.assertEqual(_options.LockOptions("a").encoded, {"renew": "yes"})
         self.assertEqual(_options.LockOptions("a", ttl=3).encoded, {"ttl": "3000"})
         self.assertEqual(_options.LockOptions("a", owner="none").encoded, {"owner": "none"})
@@ -1061,9 +1077,14 @@ class Examples(Base):
     def run_program(self, *argv, python=sys.executable, status=0, **more):
         env = dict(os.environ, PYTHONPATH=os.path.join(SRCDIR, "client", "python"))
         done = subprocess.run(
-            [python, "-W", "error", *argv], env=env, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE, text=True, timeout=WAIT_S, **more,
-        )  # fmt: skip
+            [python, "-W", "error", *argv],
+            env=env,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=WAIT_S,
+            **more,
+        )
         self.assertEqual((done.returncode, done.stderr), (status, ""))
         return done.stdout
 
@@ -1084,9 +1105,12 @@ class Examples(Base):
     def test_wsgi_worker(self):
         env = dict(os.environ, PYTHONPATH=os.path.join(SRCDIR, "client", "python"))
         process = subprocess.Popen(
-            [sys.executable, self.example("wsgi_worker.py"), "0"], env=env,
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
-        )  # fmt: skip
+            [sys.executable, self.example("wsgi_worker.py"), "0"],
+            env=env,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            text=True,
+        )
         try:
             port = int(process.stdout.readline())
             self.assertIn("200 OK", self.get(port, "/7"))

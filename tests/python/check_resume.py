@@ -81,8 +81,9 @@ class Base(unittest.TestCase):
         """Start a process that holds "a" and makes no calls until it reads a line."""
         program = f"import os, sys, redmutex\nwith redmutex.lock('a'):\n {before_wait}\n input('in\\n')\nprint('out')"
         env = dict(os.environ, PYTHONPATH=PACKAGE, REDMUTEX_SOCKET=self.daemon.path)
-        holder = subprocess.Popen([sys.executable, "-c", program], env=env, stdin=subprocess.PIPE,
-                                  stdout=subprocess.PIPE, text=True)  # fmt: skip
+        holder = subprocess.Popen(
+            [sys.executable, "-c", program], env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        )
         self.addCleanup(holder.__exit__, None, None, None)
         self.addCleanup(holder.kill)
         self.assertEqual(holder.stdout.readline(), "in\n")

@@ -162,8 +162,14 @@ class Callers(Base):
     def test_cells_of_a_notebook(self):
         """At a prompt nobody else can release a lock that was acquired there."""
         acquire = "import redmutex; lock = redmutex.lock('a'); lock.acquire()"
-        cells = [acquire, acquire, "print(lock.acquire(timeout=0.01), lock)", "with redmutex.lock('a'): pass",
-                 "lock.release()", "print(lock.locked(), lock)"]  # fmt: skip
+        cells = [
+            acquire,
+            acquire,
+            "print(lock.acquire(timeout=0.01), lock)",
+            "with redmutex.lock('a'): pass",
+            "lock.release()",
+            "print(lock.locked(), lock)",
+        ]
         program = """
 import code, sys
 prompt = code.InteractiveInterpreter(globals())
@@ -172,9 +178,13 @@ for number, cell in enumerate(sys.argv[1:]):
     prompt.runsource(cell, f"cell-{number}", "exec")
 """
         done = subprocess.run(
-            [sys.executable, "-c", program, *cells], env=dict(os.environ, PYTHONPATH=PACKAGE),
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=WAIT_S,
-        )  # fmt: skip
+            [sys.executable, "-c", program, *cells],
+            env=dict(os.environ, PYTHONPATH=PACKAGE),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=WAIT_S,
+        )
         self.assertEqual(done.stderr.count("Traceback"), 1, done.stderr)
         self.assertIn("Deadlock: lock 'a' is already held by this process (acquired at cell-0:1)", done.stderr)
         self.assertEqual(

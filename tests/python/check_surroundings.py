@@ -53,14 +53,19 @@ class Surroundings(unittest.TestCase):
 
     def run_program(self, program, python=sys.executable):
         done = subprocess.run(
-            [python, "-c", program], env=dict(os.environ, PYTHONPATH=PACKAGE),
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=WAIT_S,
-        )  # fmt: skip
+            [python, "-c", program],
+            env=dict(os.environ, PYTHONPATH=PACKAGE),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=WAIT_S,
+        )
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         return done.stdout.split("\n")[:-1]
 
     def test_slow_modules_are_imported_only_on_demand(self):
-        self.run_program("""
+        self.run_program(
+            """
 import sys
 before = set(sys.modules)
 import redmutex
@@ -69,7 +74,8 @@ with redmutex.lock("a"):
 import dataclasses, inspect
 assert dataclasses.asdict(redmutex.info("a"))["name"] == "a" and dataclasses.is_dataclass(redmutex.Info)
 assert "Info" in dir(redmutex) and inspect.signature(redmutex.lock).parameters["take"].default == 1
-""")  # fmt: skip
+"""
+        )
 
     def test_queries_and_warnings_import_nothing_under_uwsgi(self):
         program = """
@@ -116,7 +122,9 @@ print(set(sys.modules) - before)
 
     def test_fork_finds_no_thread_of_the_package(self):
         """Python 3.12 and later warn if there are threads at a fork, even if a hook has just started them."""
-        printed = self.run_program(COUNTS_THREADS + """
+        printed = self.run_program(
+            COUNTS_THREADS
+            + """
 def fork():
     pid = os.fork()
     if pid == 0:
@@ -131,11 +139,13 @@ with redmutex.lock("a") as lock, redmutex.lock_all("b", "c") as locks:
     redmutex.Client().break_("a")
     assert lock.lost.wait(60) and lock.lost.reason == "broken"
     os._exit(0)
-""")  # fmt: skip
+"""
+        )
         self.assertEqual(printed, ["before 1", "after 1"] * 3)
 
     def test_loss_that_came_after_a_fork_shows_at_once(self):
-        self.run_program("""
+        self.run_program(
+            """
 import os, redmutex
 with redmutex.Client() as other:
     locks = [redmutex.acquire(name) for name in "abcd"]
@@ -153,11 +163,13 @@ for look in (lambda lock: lock.check(), lambda lock: lock.release()) * 2:
     except redmutex.LockLost:
         continue
     raise SystemExit("the loss was not reported")
-""")
+"""
+        )
 
     def test_callbacks_come_after_a_fork_too(self):
         # Their thread has to continue, although Python 3.12 warns of it.
-        self.run_program("""
+        self.run_program(
+            """
 import os, threading, warnings, redmutex
 warnings.simplefilter("ignore")
 notified = threading.Event()
@@ -166,7 +178,8 @@ if os.fork() == 0:
     redmutex.break_("a")
     os._exit(0)
 assert notified.wait(60)
-""")
+"""
+        )
 
     def test_daemon_that_hangs_does_not_stop_a_fork(self):
         with world.Daemon("[mutex *]\nurl = local:\n") as daemon:
@@ -186,13 +199,15 @@ with redmutex.Client({daemon.path!r}) as client:
 
     def test_first_use_at_the_end_of_the_program(self):
         """From Python 3.12.1 on, no thread can be started then."""
-        printed = self.run_program("""
+        printed = self.run_program(
+            """
 import atexit, redmutex
 def last():
     with redmutex.lock("a") as lock:
         print(redmutex.exists("a"), lock.held, redmutex.lock("a").acquire(False))
 atexit.register(last)
-""")
+"""
+        )
         self.assertEqual(printed, ["True True False"])
 
     def run_greenlets(self, library, patch):

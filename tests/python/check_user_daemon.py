@@ -42,9 +42,13 @@ class UserDaemon(unittest.TestCase):
 
     def run_program(self, program, **env):
         done = subprocess.run(
-            [sys.executable, "-W", "error", "-c", program], env={**ENV, **env}, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE, text=True, timeout=WAIT_S,
-        )  # fmt: skip
+            [sys.executable, "-W", "error", "-c", program],
+            env={**ENV, **env},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=WAIT_S,
+        )
         return done.stdout + done.stderr
 
     def test_first_program_starts_it_and_others_find_it(self):
@@ -52,8 +56,15 @@ class UserDaemon(unittest.TestCase):
         first = daemons()
         self.assertEqual(len(first), 1)
         self.assertEqual(self.run_program(TASKS, XDG_RUNTIME_DIR="/run/user/0/"), "gpu True\n")
-        command = [f"{PROGRAMS}/client/redmutex", "run", "gpu", "--", sys.executable, "-c",
-                   "import redmutex; print(redmutex.lock('gpu').acquire(False))"]  # fmt: skip
+        command = [
+            f"{PROGRAMS}/client/redmutex",
+            "run",
+            "gpu",
+            "--",
+            sys.executable,
+            "-c",
+            "import redmutex; print(redmutex.lock('gpu').acquire(False))",
+        ]
         self.assertEqual(subprocess.check_output(command, env=ENV, text=True, timeout=WAIT_S), "False\n")
         self.assertEqual(daemons(), first)
 
@@ -61,8 +72,15 @@ class UserDaemon(unittest.TestCase):
         self.assertEqual(self.run_program(SYNC), "gpu True\n")
         program = "import redmutex\nwith redmutex.lock('gpu'): print(redmutex.info('gpu').owner.partition(':')[0])"
         for setup, owner in (("", "pid"), ("sys.modules['ctypes'] = None", "connection")):
-            command = ["unshare", "--pid", "--fork", "--mount-proc", sys.executable, "-c",
-                       f"import os, sys\nvars(os).pop('pidfd_open', None)\n{setup}\n{program}"]  # fmt: skip
+            command = [
+                "unshare",
+                "--pid",
+                "--fork",
+                "--mount-proc",
+                sys.executable,
+                "-c",
+                f"import os, sys\nvars(os).pop('pidfd_open', None)\n{setup}\n{program}",
+            ]
             self.assertEqual(subprocess.check_output(command, env=ENV, text=True, timeout=WAIT_S), f"{owner}\n")
 
     def test_connection_owns_the_lock_if_the_daemon_has_no_pidfds(self):
@@ -112,8 +130,9 @@ os.kill(redmutex._sockets.peer(redmutex.client()._pool.current().transport.sock)
         """The daemon ends with the login or the job that has started it."""
         block = "import redmutex\nwith redmutex.lock('gpu'): input('in\\n')\ninput('out\\n')"
         for number in (signal.SIGKILL, signal.SIGTERM):
-            with subprocess.Popen([sys.executable, "-c", block], env=ENV, stdin=subprocess.PIPE,
-                                  stdout=subprocess.PIPE, text=True) as job:  # fmt: skip
+            with subprocess.Popen(
+                [sys.executable, "-c", block], env=ENV, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+            ) as job:
                 self.assertEqual(job.stdout.readline(), "in\n")
                 end_daemons(number)
                 self.assertIn("AlreadyLocked", self.run_program("import redmutex; redmutex.acquire('gpu', wait=1.5)"))
@@ -195,8 +214,10 @@ with redmutex.lock_all("gpu", "free"):
 
     @needs_no_installation
     def test_missing_command_is_reported(self):
-        self.assertIn("ConnectFailed: cannot start the user daemon: 'redmutex' is not in PATH\nhint: ",
-                      self.run_program(SYNC, PATH="/usr/bin:/bin"))  # fmt: skip
+        self.assertIn(
+            "ConnectFailed: cannot start the user daemon: 'redmutex' is not in PATH\nhint: ",
+            self.run_program(SYNC, PATH="/usr/bin:/bin"),
+        )
 
     @needs_no_installation
     def test_program_in_the_current_directory_is_never_run(self):

@@ -41,8 +41,16 @@ SITUATIONS = {
 
 
 def as_alice(command: Sequence[str]) -> tuple[int, str]:
-    done = subprocess.run(["env", *command], env=ENV, user=ALICE, group=ALICE, cwd="/", capture_output=True, text=True,
-                          timeout=world.WAIT_S)  # fmt: skip
+    done = subprocess.run(
+        ["env", *command],
+        env=ENV,
+        user=ALICE,
+        group=ALICE,
+        cwd="/",
+        capture_output=True,
+        text=True,
+        timeout=world.WAIT_S,
+    )
     return done.returncode, done.stderr
 
 

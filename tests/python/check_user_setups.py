@@ -68,8 +68,9 @@ class Setups(unittest.TestCase):
         write_configuration(f"{HOME}/.config", "[mutex *]\nurl = local:\n")
         write_configuration("/tmp/other", "[mutex *]\nurl = local:\n")
         self.assertEqual(self.output(python("redmutex.ping()")), "")
-        self.assert_same_advice(r"(?s)(?=.*/tmp/other/redmutexd.ini)(?=.*\.config/redmutexd.ini)",
-                                XDG_CONFIG_HOME="/tmp/other")  # fmt: skip
+        self.assert_same_advice(
+            r"(?s)(?=.*/tmp/other/redmutexd.ini)(?=.*\.config/redmutexd.ini)", XDG_CONFIG_HOME="/tmp/other"
+        )
 
     def test_error_in_the_configuration_is_shown(self):
         write_configuration(f"{HOME}/.config", "[mutex *]\nurl = nonsense\n")
@@ -80,8 +81,9 @@ class Setups(unittest.TestCase):
             self.skipTest("bubblewrap does not work here")
         self.assert_same_advice("redmutex --user start", before=READ_ONLY)
         self.assertEqual(run(PING).returncode, 0)
-        self.assertEqual(self.output([*READ_ONLY, "--unshare-pid", *python("print(redmutex.acquire('a').held)")]),
-                         "True\n")  # fmt: skip
+        self.assertEqual(
+            self.output([*READ_ONLY, "--unshare-pid", *python("print(redmutex.acquire('a').held)")]), "True\n"
+        )
 
     def test_daemon_of_an_older_release_is_upgraded(self):
         self.assertEqual(run([f"{releases.prefix('0.3.0')}/bin/redmutex", "--user", "ping"]).returncode, 0)

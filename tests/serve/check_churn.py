@@ -21,9 +21,22 @@ from connection import Connection
 
 NAMES = ("a", "b", "slots", "elsewhere", "mine")
 REQUESTS = (
-    "ACQUIRE {}", "ACQUIRE {} wait=forever", "ACQUIRE {} wait=20", "ACQUIRE {} wait=forever mode=shared",
-    "ACQUIRE {} wait=forever keep=100", "ACQUIRE {} wait=forever priority=5", "ACQUIRE {} ttl=30",
-    "WAIT {} wait=forever", "INFO {}", "INFO {}", "EXISTS {}", "QUEUE {}", "LIST", "STATS", "CANCEL 1", "QUIT",
+    "ACQUIRE {}",
+    "ACQUIRE {} wait=forever",
+    "ACQUIRE {} wait=20",
+    "ACQUIRE {} wait=forever mode=shared",
+    "ACQUIRE {} wait=forever keep=100",
+    "ACQUIRE {} wait=forever priority=5",
+    "ACQUIRE {} ttl=30",
+    "WAIT {} wait=forever",
+    "INFO {}",
+    "INFO {}",
+    "EXISTS {}",
+    "QUEUE {}",
+    "LIST",
+    "STATS",
+    "CANCEL 1",
+    "QUIT",
 )
 
 

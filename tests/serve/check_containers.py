@@ -44,16 +44,21 @@ class Containers(unittest.TestCase):
     def python(self, program, *before):
         done = subprocess.run(
             [*CONTAINER, *before, sys.executable, "-c", program],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=WAIT_S,
-        )  # fmt: skip
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=WAIT_S,
+        )
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         return done.stdout
 
     def holder(self):
         process = subprocess.Popen(
             [*CONTAINER, sys.executable, "-c", HOLDER],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-        )  # fmt: skip
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
         self.addCleanup(process.stdout.close)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -101,8 +106,10 @@ class Containers(unittest.TestCase):
         path = os.path.join(world.BUILD, "client") + ":" + os.environ["PATH"]
         process = subprocess.Popen(
             [*CONTAINER, "env", f"PATH={path}", "sh", "-c", script],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-        )  # fmt: skip
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
         self.assertEqual(len(process.stdout.readline()), 45)
         self.assertTrue(redmutex.info("d").owner.startswith("pid"))
         process.communicate("\n", WAIT_S)

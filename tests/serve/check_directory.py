@@ -29,8 +29,7 @@ class Directory(unittest.TestCase):
             os.chmod(daemon.directory, 0o755)
             groups = os.path.join(daemon.directory, "group")
             with open(groups, "w", encoding="ascii") as file:
-                daemon.before = ["unshare", "--mount", "sh", "-c",
-                                 'mount --bind "$0" /etc/group && exec "$@"', groups]  # fmt: skip
+                daemon.before = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/group && exec "$@"', groups]
                 daemon.start()
                 self.assertIn("ERR denied", self.answer_for_member(daemon.path))
                 print(f"late:x:{GID}:" + ",".join(f"member{i}" for i in range(8000)), file=file)

@@ -78,10 +78,19 @@ class History(unittest.TestCase):
         [entry] = self.client.log()
         self.assertLess(abs(int(entry.pop("start")) / 1000 - os.stat(self.daemon.ini).st_mtime), world.WAIT_S)
         self.assertTrue(entry.pop("waited").isdigit() and entry.pop("held").isdigit())
-        self.assertEqual(entry, {
-            "name": "Build #1", "uid": str(os.geteuid()), "pid": str(os.getpid()), "result": "released",
-            "status": "2", "note": "make", "command": "make test", "dir": "/src",
-        })
+        self.assertEqual(
+            entry,
+            {
+                "name": "Build #1",
+                "uid": str(os.geteuid()),
+                "pid": str(os.getpid()),
+                "result": "released",
+                "status": "2",
+                "note": "make",
+                "command": "make test",
+                "dir": "/src",
+            },
+        )
 
     def test_other_locks_are_recorded_if_they_were_lost_or_took_a_second(self) -> None:
         waiter = self.connect()
@@ -92,16 +101,25 @@ class History(unittest.TestCase):
         self.client.acquire("expired ttl=10")
         token = self.client.acquire("long")
         waiter.say("ACQUIRE long wait=forever")
-        world.until("a wait of a second", lambda: self.client.ok("QUEUE long") and any(
-            int(item.partition("waited=")[2].split()[0]) > 1000 for item in self.client.items))
+        world.until(
+            "a wait of a second",
+            lambda: self.client.ok("QUEUE long")
+            and any(int(item.partition("waited=")[2].split()[0]) > 1000 for item in self.client.items),
+        )
         self.client.ok(f"RELEASE long {token}")
         waiter.hear()
         waiter.close()
         world.until("the waiter's entry", lambda: len(self.client.log("long")) == 2)
         entries = [entry for entry in self.client.log() if entry["name"] != "short" or int(entry["held"]) < 1000]
-        self.assertEqual([(entry["name"], entry["result"]) for entry in entries], [
-            ("broken", "broken"), ("expired", "expired"), ("long", "released"), ("long", "owner_ended"),
-        ])
+        self.assertEqual(
+            [(entry["name"], entry["result"]) for entry in entries],
+            [
+                ("broken", "broken"),
+                ("expired", "expired"),
+                ("long", "released"),
+                ("long", "owner_ended"),
+            ],
+        )
         self.assertGreater(int(entries[2]["held"]), 1000)
         self.assertGreater(int(entries[3]["waited"]), 1000)
 
@@ -128,9 +146,14 @@ class History(unittest.TestCase):
         self.crash("train")
         self.client.run("b", "after")
         for _ in range(2):
-            self.assertEqual([(entry["command"], entry["dir"], entry["result"]) for entry in self.client.log()], [
-                ("before", "/src", "released"), ("train", "/src", "unknown"), ("after", "/src", "released"),
-            ])
+            self.assertEqual(
+                [(entry["command"], entry["dir"], entry["result"]) for entry in self.client.log()],
+                [
+                    ("before", "/src", "released"),
+                    ("train", "/src", "unknown"),
+                    ("after", "/src", "released"),
+                ],
+            )
             self.restart()
 
     def test_a_lock_that_outlasts_the_daemon_gets_its_command_when_it_ends(self) -> None:
@@ -143,8 +166,10 @@ class History(unittest.TestCase):
         self.client.ok(f"RELEASE a {inner}")
         self.client.ok(f"RELEASE a {outer}")
         self.restart()
-        self.assertEqual([(entry["command"], entry["dir"], entry["result"]) for entry in self.client.log()],
-                         [("nested", "/src", "released"), ("train", "/src", "released")])
+        self.assertEqual(
+            [(entry["command"], entry["dir"], entry["result"]) for entry in self.client.log()],
+            [("nested", "/src", "released"), ("train", "/src", "released")],
+        )
 
     def test_a_job_that_ends_during_a_restart_has_its_status(self) -> None:
         self.client.socket.sendall(b"HELLO resume=yes\n")
@@ -180,8 +205,9 @@ class History(unittest.TestCase):
         tokens = [self.client.acquire("gpu"), self.client.acquire("gpu take=2")]
         for token in tokens:
             self.client.ok(f"RELEASE gpu {token}")
-        self.assertEqual([(entry["slot"], entry.get("slot_list")) for entry in self.client.log()],
-                         [("1", None), ("2", "2,3")])
+        self.assertEqual(
+            [(entry["slot"], entry.get("slot_list")) for entry in self.client.log()], [("1", None), ("2", "2,3")]
+        )
 
     def test_a_program_names_its_command_without_having_brief_locks_recorded(self) -> None:
         program = self.connect()
@@ -194,8 +220,9 @@ class History(unittest.TestCase):
         world.until("the end of the connection", lambda: " comm=" not in self.client.ok("INFO lasting"))
         self.client.ok(f"RELEASE lasting {token}")
         entries = [entry for entry in self.client.log() if entry["name"] != "short" or int(entry["held"]) < 1000]
-        self.assertEqual([(entry["name"], entry["command"]) for entry in entries],
-                         [("lost", "app.py"), ("lasting", "app.py")])
+        self.assertEqual(
+            [(entry["name"], entry["command"]) for entry in entries], [("lost", "app.py"), ("lasting", "app.py")]
+        )
 
     def test_no_token_is_recorded(self) -> None:
         token = self.client.acquire("outer")

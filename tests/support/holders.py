@@ -33,11 +33,14 @@ class Holder:
         """socket: a path, or "user". before: a command that starts the holder, such as unshare(1)."""
         self.kind, self.name, self.shared = kind, name, shared
         mode = "shared" if shared else "exclusive"
-        self.argv = [*before, *{
-            "run": [redmutex, "run", *(["-s"] if shared else []), name, "--", "sh", "-c", JOB],
-            "c": [C_HOLDER, name, mode],
-            "python": [sys.executable, "-c", PYTHON_HOLDER, name, mode],
-        }[kind]]  # fmt: skip
+        self.argv = [
+            *before,
+            *{
+                "run": [redmutex, "run", *(["-s"] if shared else []), name, "--", "sh", "-c", JOB],
+                "c": [C_HOLDER, name, mode],
+                "python": [sys.executable, "-c", PYTHON_HOLDER, name, mode],
+            }[kind],
+        ]
         self.env = {
             **os.environ,
             "REDMUTEX_SOCKET": socket,
@@ -52,9 +55,13 @@ class Holder:
     def ask(self):
         if self.process is None:
             self.process = subprocess.Popen(
-                self.argv, env=self.env, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                self.argv,
+                env=self.env,
+                bufsize=0,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
-            )  # fmt: skip
+            )
         if self.kind != "run":
             self.send_line()
         return self
@@ -75,7 +82,7 @@ class Holder:
         assert self.has_output(world.WAIT_S), f"{self} does not print {word!r}"
         line = self.process.stdout.readline().decode()
         assert line.startswith(word), f"{self} does not print {word!r}: {line} {self.end()}"
-        return line[len(word):].strip()
+        return line[len(word) :].strip()
 
     def await_grant(self):
         """Return: the slot; 0 for a lock without slots."""

@@ -71,7 +71,7 @@ class NameServer(Mock):
     def answer(self, question: bytes, peer: tuple[str, int]) -> None:
         labels, at = [], 12
         while length := question[at]:
-            labels.append(question[at + 1:at + 1 + length].decode())
+            labels.append(question[at + 1 : at + 1 + length].decode())
             at += 1 + length
         name, kind = ".".join(labels), question[at + 2]
         family = socket.AF_INET6 if kind == TYPE_AAAA else socket.AF_INET
@@ -80,7 +80,7 @@ class NameServer(Mock):
         records = b"".join(struct.pack("!HHHIH", 0xC00C, kind, 1, 0, len(one)) + one for one in found)
         header = question[:2] + struct.pack("!5H", flags, 1, len(found), 0, 0)
         with contextlib.suppress(OSError):  # the test has ended
-            self.socket.sendto(header + question[12:at + 5] + records, peer)
+            self.socket.sendto(header + question[12 : at + 5] + records, peer)
 
 
 class Proxy(Mock):

@@ -130,8 +130,10 @@ class Sentinel(world.Process):
         port, conf = next(ports), f"{self.log}.conf"
         self.address = f"{SERVERS}:{port}"
         with open(conf, "w", encoding="utf-8") as file:
-            file.write(f"port {port}\nbind {SERVERS}\nprotected-mode no\nunixsocket {self.path}\n"
-                       f"sentinel monitor locks {SERVERS} {master.port} 1\n")
+            file.write(
+                f"port {port}\nbind {SERVERS}\nprotected-mode no\nunixsocket {self.path}\n"
+                f"sentinel monitor locks {SERVERS} {master.port} 1\n"
+            )
         self.process = world.spawn([world.REDIS, conf, "--sentinel"], self.log)
         world.until("the sentinel", lambda: world.accepts(self.path))
 

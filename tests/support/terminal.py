@@ -66,9 +66,7 @@ def start_daemon(sections):
 
 
 def redmutex(*words):
-    return subprocess.run(
-        ["client/redmutex", *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
-    )
+    return subprocess.run(["client/redmutex", *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
 class Terminal:

@@ -104,9 +104,7 @@ def spawn(argv, log):
             signal.signal(number, signal.SIG_DFL)
 
     with open(log, "a", encoding="utf-8") as file:
-        return subprocess.Popen(
-            argv, stdin=subprocess.DEVNULL, stdout=file, stderr=file, preexec_fn=die_with_parent
-        )
+        return subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=file, stderr=file, preexec_fn=die_with_parent)
 
 
 class Process:
@@ -206,9 +204,7 @@ class Redis(Process):
                 peer.settimeout(WAIT_S)
                 peer.connect(self.path)
                 parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-                peer.sendall(
-                    b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts)
-                )
+                peer.sendall(b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts))
                 with peer.makefile("rb") as answer:
                     return self.read(answer)
         except OSError:

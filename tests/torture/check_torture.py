@@ -28,8 +28,19 @@ world.limit(600 + 3 * int(SECONDS))
 
 def grant(fence, begun, ended, **more):
     """All times are in seconds. The request was sent a second before the grant."""
-    fields = {"name": "m", "who": f"c{fence}", "daemon": 0, "asked": begun - 1, "begun": begun, "ended": ended,
-              "let_go": ended, "ttl": 1000, "hold": 0, "spent": 0, **more}  # fmt: skip
+    fields = {
+        "name": "m",
+        "who": f"c{fence}",
+        "daemon": 0,
+        "asked": begun - 1,
+        "begun": begun,
+        "ended": ended,
+        "let_go": ended,
+        "ttl": 1000,
+        "hold": 0,
+        "spent": 0,
+        **more,
+    }
     for key in ("asked", "begun", "ended", "let_go", "ttl", "hold", "spent"):
         fields[key] = int(fields[key] * SECOND)
     return Grant(fence=fence, lock=f"lock {fence} {begun}", **{"outcome": "released", **fields})

@@ -91,17 +91,35 @@ class Client:
         try:
             grant = self.acquire(wish)
         except Refused as error:
-            self.write(who=self.who, daemon=self.daemon, name=wish.name, asked=asked, answered=now(),
-                       wait=int(wish.wait * SECOND), mode="shared" if wish.shared else "exclusive",
-                       queued=self.queued and wish.wait > 0, refused=str(error))  # fmt: skip
+            self.write(
+                who=self.who,
+                daemon=self.daemon,
+                name=wish.name,
+                asked=asked,
+                answered=now(),
+                wait=int(wish.wait * SECOND),
+                mode="shared" if wish.shared else "exclusive",
+                queued=self.queued and wish.wait > 0,
+                refused=str(error),
+            )
             time.sleep(0.01 if str(error) == "already_locked" else 0.02)
         else:
             self.n += 1
             if wish.hold:
                 grant["spent"] = max(0, wish.ttl * SECOND - grant["ttl"])
-            self.write(who=self.who, n=self.n, daemon=self.daemon, name=wish.name, asked=asked, begun=now(),
-                       mode="shared" if wish.shared else "exclusive", hold=int((wish.hold or 0) * SECOND),
-                       bound=wish.owner == "connection", queued=self.queued, **grant)  # fmt: skip
+            self.write(
+                who=self.who,
+                n=self.n,
+                daemon=self.daemon,
+                name=wish.name,
+                asked=asked,
+                begun=now(),
+                mode="shared" if wish.shared else "exclusive",
+                hold=int((wish.hold or 0) * SECOND),
+                bound=wish.owner == "connection",
+                queued=self.queued,
+                **grant,
+            )
             self.hold(wish)
         if self.helper:
             self.helper.kill()
@@ -140,15 +158,25 @@ class Python(Client):
         owner = self.helper.pid if self.helper else wish.owner
         try:
             self.lock = self.client.acquire(
-                wish.name, wait=wish.wait, ttl=wish.ttl, renew=wish.renew, shared=wish.shared, hold=wish.hold,
-                owner=owner, note="torture of the daemon",
-            )  # fmt: skip
+                wish.name,
+                wait=wish.wait,
+                ttl=wish.ttl,
+                renew=wish.renew,
+                shared=wish.shared,
+                hold=wish.hold,
+                owner=owner,
+                note="torture of the daemon",
+            )
         except redmutex.Error as error:
             if isinstance(error, (redmutex.Closed, redmutex.ConnectFailed)):
                 self.connect()
             raise Refused(error.code) from None
-        return {"lock": self.lock.string, "fence": self.lock.fence, "slot": self.lock.slot,
-                "ttl": max(0, self.lock._states[0].ttl_ns)}  # fmt: skip
+        return {
+            "lock": self.lock.string,
+            "fence": self.lock.fence,
+            "slot": self.lock.slot,
+            "ttl": max(0, self.lock._states[0].ttl_ns),
+        }
 
     def work(self, wish):
         if wish.extend:
@@ -254,8 +282,12 @@ class Raw(Client):
             raise Refused(words[1])
         self.lock = words[1]
         more = dict(word.split("=", 1) for word in words[2:])
-        return {"lock": self.lock, "ttl": int(more["ttl"]) * 10**6, "fence": int(more["fence"]),
-                "slot": int(more["slot"]) if "slot" in more else None}  # fmt: skip
+        return {
+            "lock": self.lock,
+            "ttl": int(more["ttl"]) * 10**6,
+            "fence": int(more["fence"]),
+            "slot": int(more["slot"]) if "slot" in more else None,
+        }
 
     def work(self, wish):
         if wish.work:
@@ -311,9 +343,17 @@ class Command(Client):
     def run_under_lock(self, wish):
         """The script `moment` records when it began and ended, and this method the outcome."""
         self.n += 1
-        record = {"who": self.who, "n": self.n, "daemon": self.daemon, "name": wish.name, "asked": now(),
-                  "mode": "shared" if wish.shared else "exclusive", "hold": int((wish.hold or 0) * SECOND),
-                  "ttl": (wish.ttl or 600) * SECOND, "spent": SECOND // 2}  # fmt: skip
+        record = {
+            "who": self.who,
+            "n": self.n,
+            "daemon": self.daemon,
+            "name": wish.name,
+            "asked": now(),
+            "mode": "shared" if wish.shared else "exclusive",
+            "hold": int((wish.hold or 0) * SECOND),
+            "ttl": (wish.ttl or 600) * SECOND,
+            "spent": SECOND // 2,
+        }
         inner = [sys.executable, "-S", "-E", os.path.join(HERE, "moment"), self.path, json.dumps(record)]
         argv = [COMMAND, "run", *self.options(wish), wish.name, "--", *inner, str(min(wish.work, 0.1))]
         status = subprocess.call(argv, stderr=subprocess.DEVNULL)
@@ -328,8 +368,12 @@ class Command(Client):
             raise Refused("already_locked" if done.returncode == 1 else f"status {done.returncode}")
         answer = json.loads(done.stdout)
         self.lock = answer["lock"]
-        return {"lock": self.lock, "ttl": answer["ttl_ms"] * 10**6, "fence": answer["fence"],
-                "slot": answer.get("slot")}  # fmt: skip
+        return {
+            "lock": self.lock,
+            "ttl": answer["ttl_ms"] * 10**6,
+            "fence": answer["fence"],
+            "slot": answer.get("slot"),
+        }
 
     def work(self, wish):
         time.sleep(min(wish.work, 0.1))

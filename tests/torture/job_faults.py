@@ -20,9 +20,18 @@ from job_plans import SLOT_COUNTS
 from job_setups import LONG_LEASE_S, Host, UrlHost
 
 SYSTEM_CALLS = (
-    "all", "sendto,sendmsg", "sendto,sendmsg", "write,writev", "pwrite64", "read,recvmsg,recvfrom", "close", "accept4",
-    "epoll_ctl", "fcntl", "openat",
-)  # fmt: skip
+    "all",
+    "sendto,sendmsg",
+    "sendto,sendmsg",
+    "write,writev",
+    "pwrite64",
+    "read,recvmsg,recvfrom",
+    "close",
+    "accept4",
+    "epoll_ctl",
+    "fcntl",
+    "openat",
+)
 
 
 def sleep(seconds: float) -> Iterator[None]:

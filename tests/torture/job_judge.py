@@ -54,9 +54,13 @@ class Job:
         self.pipe, writer = os.pipe()
         os.set_blocking(self.pipe, False)
         self.process = subprocess.Popen(
-            job_step.step("take", dataclasses.asdict(plan)), env={**host.env, "TORTURE_JOB": str(number)},
-            stdin=subprocess.DEVNULL, stdout=writer, stderr=writer, start_new_session=True,
-        )  # fmt: skip
+            job_step.step("take", dataclasses.asdict(plan)),
+            env={**host.env, "TORTURE_JOB": str(number)},
+            stdin=subprocess.DEVNULL,
+            stdout=writer,
+            stderr=writer,
+            start_new_session=True,
+        )
         os.close(writer)
 
     def __str__(self) -> str:

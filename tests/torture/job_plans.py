@@ -58,7 +58,7 @@ class Planner:
         return self.chance.random() < probability
 
     def plan(self, enclosing: Sequence[Plan] = ()) -> Plan:
-        name = self.chance.choice(NAMES[NAMES.index(enclosing[-1].name) if enclosing else 0:])
+        name = self.chance.choice(NAMES[NAMES.index(enclosing[-1].name) if enclosing else 0 :])
         parents = [outer for outer in enclosing if outer.name == name]
         # The holder for C has no options to nest or to take several slots.
         libraries = [one for one in self.libraries if one != "c" or not parents or self.nests_by_default]

@@ -169,8 +169,12 @@ class Nemesis:
 
     def daemon_reconfigured(self):
         daemon = self.daemon()
-        self.configure(daemon, slots=self.chance.choice([2, 3]), limit=self.chance.choice([1, 100]),
-                       linger=self.chance.choice([1, 100, 1000]))  # fmt: skip
+        self.configure(
+            daemon,
+            slots=self.chance.choice([2, 3]),
+            limit=self.chance.choice([1, 100]),
+            linger=self.chance.choice([1, 100, 1000]),
+        )
         daemon.signal(signal.SIGHUP)
         time.sleep(0.1)
         self.configure(daemon, slots=N_SLOTS)
@@ -266,12 +270,25 @@ class Nemesis:
             self.say(f"BREAK {name}")
 
     FAULTS = [
-        daemon_paused, daemon_killed, daemon_stopped, daemon_upgraded, daemon_reloaded,
-        daemon_upgraded_twice_and_reloaded, daemon_killed_in_upgrade, daemon_stopped_in_upgrade,
-        daemon_reconfigured, daemon_misconfigured, daemon_without_descriptors, client_paused, client_killed,
-        nonsense_said, crowd_hung_up, flood_unread, daemon_upgraded_with_locks_at_rest,
+        daemon_paused,
+        daemon_killed,
+        daemon_stopped,
+        daemon_upgraded,
+        daemon_reloaded,
+        daemon_upgraded_twice_and_reloaded,
+        daemon_killed_in_upgrade,
+        daemon_stopped_in_upgrade,
+        daemon_reconfigured,
+        daemon_misconfigured,
+        daemon_without_descriptors,
+        client_paused,
+        client_killed,
+        nonsense_said,
+        crowd_hung_up,
+        flood_unread,
+        daemon_upgraded_with_locks_at_rest,
         daemon_killed_with_locks_at_rest,
-    ]  # fmt: skip
+    ]
 
     # ---- run
 

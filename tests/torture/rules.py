@@ -30,8 +30,7 @@ def excludes(one, other):
 def is_forgiven(one, other, losses):
     """Was there a loss between the request of `one` and the grant of `other`?"""
     return any(
-        loss.name in (None, one.name) and one.asked <= loss.after and loss.before <= other.begun
-        for loss in losses
+        loss.name in (None, one.name) and one.asked <= loss.after and loss.before <= other.begun for loss in losses
     )
 
 
@@ -231,7 +230,14 @@ def left(keys):
 def judge(history, slots, allowance=BYSTANDER):
     """Applies all rules."""
     return (
-        overlaps(history) + places(history, slots) + vanished(history) + doubled(history) + fences(history)
-        + overtaken(history) + forgotten(history) + starved(history) + unanswered(history)
+        overlaps(history)
+        + places(history, slots)
+        + vanished(history)
+        + doubled(history)
+        + fences(history)
+        + overtaken(history)
+        + forgotten(history)
+        + starved(history)
+        + unanswered(history)
         + delayed(history, allowance)
-    )  # fmt: skip
+    )

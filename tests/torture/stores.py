@@ -50,10 +50,24 @@ class Server(world.Redis):
         self.port = free_port(self.host)
         self.address = f"{self.host}:{self.port}"
         super().__init__(
-            "--port", str(self.port), "--bind", self.host, "--appendonly", "yes", "--appendfsync", "always",
-            "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
-            "--replica-announce-ip", self.host, "--cluster-announce-ip", self.host, *arguments,
-        )  # fmt: skip
+            "--port",
+            str(self.port),
+            "--bind",
+            self.host,
+            "--appendonly",
+            "yes",
+            "--appendfsync",
+            "always",
+            "--auto-aof-rewrite-percentage",
+            "0",
+            "--repl-diskless-sync-delay",
+            "0",
+            "--replica-announce-ip",
+            self.host,
+            "--cluster-announce-ip",
+            self.host,
+            *arguments,
+        )
 
     def ask(self, *words):
         try:
@@ -81,10 +95,12 @@ class Sentinel(world.Redis):
         conf = os.path.join(self.directory, "conf")
         if not os.path.exists(conf):  # the sentinel stores its state there
             with open(conf, "w", encoding="utf-8") as file:
-                file.write(f"port {self.port}\nbind {self.host}\nunixsocket {self.path}\ndir {self.directory}\n"
-                           f"sentinel monitor mymaster {self.master.host} {self.master.port} 2\n"
-                           f"sentinel down-after-milliseconds mymaster {NEVER_MS}\n"
-                           "sentinel failover-timeout mymaster 4000\n")  # fmt: skip
+                file.write(
+                    f"port {self.port}\nbind {self.host}\nunixsocket {self.path}\ndir {self.directory}\n"
+                    f"sentinel monitor mymaster {self.master.host} {self.master.port} 2\n"
+                    f"sentinel down-after-milliseconds mymaster {NEVER_MS}\n"
+                    "sentinel failover-timeout mymaster 4000\n"
+                )
         self.process = world.spawn([world.REDIS, conf, "--sentinel"], self.log)
         world.until("a sentinel", lambda: self.ask("PING") == b"PONG")
         with contextlib.suppress(AssertionError):  # Redis 6 has no such command
@@ -145,9 +161,14 @@ class Store:
                 server.ask("FLUSHALL")
 
     FAULTS = [
-        server_paused, server_killed, server_forgot_its_scripts, server_cut_its_clients,
-        server_cut_its_subscribers, server_busy, server_refused_writes,
-    ]  # fmt: skip
+        server_paused,
+        server_killed,
+        server_forgot_its_scripts,
+        server_cut_its_clients,
+        server_cut_its_subscribers,
+        server_busy,
+        server_refused_writes,
+    ]
     IN_NAMESPACE = [server_cut_off]  # faults that need a network namespace
     LOSSES = [store_flushed]
 
@@ -314,8 +335,10 @@ class Replicated(Store):
 
     def master_hung(self):
         """The old master comes back, and takes itself for the master until it is told otherwise."""
-        self.fail_over(lambda old: (old.signal(signal.SIGSTOP), self.give_up_after(SOON_MS)),
-                       lambda old: old.signal(signal.SIGCONT))  # fmt: skip
+        self.fail_over(
+            lambda old: (old.signal(signal.SIGSTOP), self.give_up_after(SOON_MS)),
+            lambda old: old.signal(signal.SIGCONT),
+        )
 
     def sentinel_killed(self):
         sentinel = self.chance.choice(self.sentinels)
@@ -347,10 +370,18 @@ class Cluster(Store):
     def __init__(self, nemesis):
         super().__init__(nemesis)
         self.servers = [
-            Server("--cluster-enabled", "yes", "--cluster-node-timeout", str(NEVER_MS),
-                   "--cluster-require-full-coverage", "no", "--cluster-allow-replica-migration", "no")
+            Server(
+                "--cluster-enabled",
+                "yes",
+                "--cluster-node-timeout",
+                str(NEVER_MS),
+                "--cluster-require-full-coverage",
+                "no",
+                "--cluster-allow-replica-migration",
+                "no",
+            )
             for _ in range(6)
-        ]  # fmt: skip
+        ]
         self.ids = {server: server.ask("CLUSTER", "MYID").decode() for server in self.servers}
         first = self.servers[0]
         for i, server in enumerate(self.servers):

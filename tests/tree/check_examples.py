@@ -409,9 +409,10 @@ def install():
         return
     root = os.path.join(tmp, "root")
     subprocess.run(
-        ["make", "-s", f"DESTDIR={root}", "install-libLTLIBRARIES", "install-includeHEADERS",
-         "install-pkgconfigDATA"],
-        check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+        ["make", "-s", f"DESTDIR={root}", "install-libLTLIBRARIES", "install-includeHEADERS", "install-pkgconfigDATA"],
+        check=True,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
     )
     found = subprocess.run(["find", root, "-name", "redmutex.pc"], stdout=subprocess.PIPE, text=True)
     env = dict(
@@ -423,16 +424,17 @@ def install():
     )
     env.pop("PKG_CONFIG_PATH", None)
     said = subprocess.run(
-        ["pkg-config", "--cflags", "--libs", "redmutex"], env=env, check=True,
-        stdout=subprocess.PIPE, text=True,
+        ["pkg-config", "--cflags", "--libs", "redmutex"],
+        env=env,
+        check=True,
+        stdout=subprocess.PIPE,
+        text=True,
     )
     flags["pkg-config"] = said.stdout.split()
     directories = [word[2:] for word in flags["pkg-config"] if word.startswith("-L")]
     os.environ["LD_LIBRARY_PATH"] = ":".join(directories)
     # A library that was built with sanitizers wants programs that are, too.
-    names = subprocess.run(
-        f"nm -D {directories[0]}/libredmutex.so", shell=True, stdout=subprocess.PIPE, text=True
-    )
+    names = subprocess.run(f"nm -D {directories[0]}/libredmutex.so", shell=True, stdout=subprocess.PIPE, text=True)
     if "__asan_init" in names.stdout:
         flags["pkg-config"].append("-fsanitize=address,undefined")
 
@@ -441,7 +443,8 @@ def build(source, compiler):
     install()
     program = os.path.join(tmp, "program")
     subprocess.run(
-        compiler + ["-Wall", "-Wextra", "-Werror", "-Wno-missing-field-initializers", source, "-o", program]
+        compiler
+        + ["-Wall", "-Wextra", "-Werror", "-Wno-missing-field-initializers", source, "-o", program]
         + flags["pkg-config"],
         check=True,
     )

@@ -64,8 +64,12 @@ class Prometheus(Process):
         with open(config, "w", encoding="utf-8") as file:
             file.write("global: {scrape_interval: 200ms, evaluation_interval: 200ms}\n")
             file.write(shown.replace("127.0.0.1:9121", target))
-        argv = [PROMETHEUS, f"--config.file={config}", f"--storage.tsdb.path={self.directory}/data",
-                "--web.listen-address=127.0.0.1:0"]  # fmt: skip
+        argv = [
+            PROMETHEUS,
+            f"--config.file={config}",
+            f"--storage.tsdb.path={self.directory}/data",
+            "--web.listen-address=127.0.0.1:0",
+        ]
         self.process = spawn(argv, self.log)
         until("Prometheus", self.is_ready)
 
@@ -153,8 +157,11 @@ def check_outages(prometheus: Prometheus, redis: Redis, client: redmutex.Client)
     lock.lost.wait(60)
     with contextlib.suppress(redmutex.Unavailable):
         client.acquire("read", wait=0)
-    expected = {("RedmutexdStoreDown", redis.url), ("RedmutexdLocksLost", "unavailable"),
-                ("RedmutexdStoreUnavailable", "unavailable")}  # fmt: skip
+    expected = {
+        ("RedmutexdStoreDown", redis.url),
+        ("RedmutexdLocksLost", "unavailable"),
+        ("RedmutexdStoreUnavailable", "unavailable"),
+    }
     until("the alerts about a server that hangs", lambda: expected <= prometheus.alerts())
 
 

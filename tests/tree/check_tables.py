@@ -75,8 +75,9 @@ def camel_case(word):
     return re.sub(r"_(.)", lambda match: match[1].upper(), word)
 
 
-simulated = "".join(read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c",
-                                            "tests/sim/machine.c"])
+simulated = "".join(
+    read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c", "tests/sim/machine.c"]
+)
 python = "".join(read(path) for path in glob("client/python/redmutex/*.py", root_dir=SRCDIR))
 node = "".join(read(path) for path in glob("client/node/lib/*.js", root_dir=SRCDIR))
 typed_sources = "".join(read(path) for path in glob("client/cli/**/*.c", root_dir=SRCDIR, recursive=True))
@@ -94,8 +95,12 @@ for option in taken:
     if not re.search(rf"\b{request};", read("proto/lock_options.h")):
         expect(what, "daemon/serve/verbs.c", rf"request->{request}\b")
         expect(what, "client/lib/encode.c", rf"GIVEN\({option},")
-    expect(what, "client/lib/redmutex.h", rf"\b{field};",
-           part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))
+    expect(
+        what,
+        "client/lib/redmutex.h",
+        rf"\b{field};",
+        part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"),
+    )
     expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
     expect(what, "client/lib/encode.c", rf"(options|call)->{field}\b")
     expect(what, "client/cli/wait_options.c", rf'OPT_\w+\([^,]+, "{typed}"', typed_sources)
@@ -103,8 +108,12 @@ for option in taken:
     expect(what, "client/python/redmutex", f'"{word}"', python)
     expect(what, "doc/python.md", rf"^\| `{argument}=")
     if word not in NOT_IN_NODE:
-        expect(what, "client/node/index.d.ts", rf"^    {argument}\?: ",
-               part("client/node/index.d.ts", r"^export interface LockOptions ", r"^\}"))
+        expect(
+            what,
+            "client/node/index.d.ts",
+            rf"^    {argument}\?: ",
+            part("client/node/index.d.ts", r"^export interface LockOptions ", r"^\}"),
+        )
         expect(what, "client/node/lib", rf"^ +{word}: ", node)
         expect(what, "doc/node.md", rf"`{argument}: ")
     expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")
@@ -117,8 +126,12 @@ for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULT
     for verb in re.findall(r"IN\((\w+)\)", verbs):
         page = part("proto/PROTOCOL.md", f"^### {verb}$", "^##")
         expect(f"the option {word}= of {verb}", "proto/PROTOCOL.md", rf"^ {{4}}.*[ \[]{word}=", page)
-        expect(f"the option {word}= of {verb}", "tests/conformance/transcripts",
-               rf"> (@\S+ )?{verb} .*\b{word}=", transcripts)
+        expect(
+            f"the option {word}= of {verb}",
+            "tests/conformance/transcripts",
+            rf"> (@\S+ )?{verb} .*\b{word}=",
+            transcripts,
+        )
 
 MEMBERS = ("proto/members.def", "MEMBER")
 described = rows_of_verbs(*MEMBERS, "INFO", "LIST", "QUEUE")
@@ -127,17 +140,28 @@ for member, word in described:
     field, _, attribute = OTHER_MEMBER_NAMES.get(word, [word] * 3)
     if word not in NOT_IN_C_INFO:
         expect(what, "client/lib/decode.c", rf"\bMEMBER_{member}\b")
-        expect(what, "client/lib/redmutex.h", rf"\b{field}(_ms)?[;[]",
-               part("client/lib/redmutex.h", r"^struct redmutex_info \{", r"^\}"))
+        expect(
+            what,
+            "client/lib/redmutex.h",
+            rf"\b{field}(_ms)?[;[]",
+            part("client/lib/redmutex.h", r"^struct redmutex_info \{", r"^\}"),
+        )
     expect(what, "client/python/redmutex/_info.py", rf"^    {attribute}: ")
     expect(what, "client/node/lib/info.js", rf"^    {word}: |\boptions\.{word}\b")
-    expect(what, "client/node/index.d.ts", rf"^    {camel_case(attribute)}\??: ",
-           part("client/node/index.d.ts", r"^export interface Info ", r"^\}"))
+    expect(
+        what,
+        "client/node/index.d.ts",
+        rf"^    {camel_case(attribute)}\??: ",
+        part("client/node/index.d.ts", r"^export interface Info ", r"^\}"),
+    )
 
 for member, word in rows_of_verbs(*MEMBERS, "LOG"):
     if word != "before":  # the library turns the pages itself
-        expect(f"the member {word}= of LOG", "client/lib/history.c",
-               r"rm_reply_slot_mask" if word.startswith("slot") else rf"\bMEMBER_{member}\b")
+        expect(
+            f"the member {word}= of LOG",
+            "client/lib/history.c",
+            r"rm_reply_slot_mask" if word.startswith("slot") else rf"\bMEMBER_{member}\b",
+        )
 
 # --json of each subcommand: the verbs whose members it shows, those that it leaves out, and its source.
 JSON_MANUAL = part("client/cli/redmutex.1", r"^\.Sh JSON OUTPUT", r"^\.Sh ")
@@ -154,8 +178,12 @@ for subcommand, verbs, skipped, path in (
         key = OTHER_MEMBER_NAMES.get(word, [word] * 3)[1]
         if word not in skipped:
             expect(f"the member {word}= in `{subcommand} --json`", path, rf'"{key}(_ms)?\\?"', source)
-            expect(f"the member {word}= in `{subcommand} --json`", "client/cli/redmutex.1",
-                   rf"^\.Li .*\b{key}(_ms)?\b", entry)
+            expect(
+                f"the member {word}= in `{subcommand} --json`",
+                "client/cli/redmutex.1",
+                rf"^\.Li .*\b{key}(_ms)?\b",
+                entry,
+            )
 
 # The table has to say so if the daemon writes a member into these replies. renew= is only for other hosts.
 sent_members = set(re.findall(r"\bMEMBER_(\w+)", read("daemon/serve/report/describe.c")))
@@ -177,8 +205,12 @@ for _, word in rows("proto/errors.def", "ERROR"):
     expect(f"the error {word}", "client/node/index.d.ts", f'"{word}"')
 outcomes = read("proto/errors.def") + read("client/lib/errors.def")
 for status in sorted(set(re.findall(r", (\d+)\)$", outcomes, re.MULTILINE))):
-    expect(f"the exit status {status}", "client/cli/redmutex.1", rf"^\.It {status}$",
-           part("client/cli/redmutex.1", r"^\.Sh EXIT STATUS", r"^\.Sh "))
+    expect(
+        f"the exit status {status}",
+        "client/cli/redmutex.1",
+        rf"^\.It {status}$",
+        part("client/cli/redmutex.1", r"^\.Sh EXIT STATUS", r"^\.Sh "),
+    )
 
 callable_verbs = [verb for verb, _ in rows("proto/verbs.def", "VERB") if verb not in SILENT]
 for verb in callable_verbs:

@@ -38,9 +38,13 @@ class GVisorCase(UrlCase):
             script = f"{SERVER} >/dev/null & redmutex ping --wait 1m >/dev/null; ({script})"
         variables = environment(None, REDMUTEX_SOCKET=address, holder=" ".join(HOLDERS[self.client]))
         done = subprocess.run(
-            [*RUNSC, *AS_ANY_USER, "sh", "-c", script], env=variables, stdin=subprocess.DEVNULL, capture_output=True,
-            text=True, timeout=3 * world.WAIT_S,
-        )  # fmt: skip
+            [*RUNSC, *AS_ANY_USER, "sh", "-c", script],
+            env=variables,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=3 * world.WAIT_S,
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertNotIn("no reply from the daemon", done.stderr)
         return done.stdout.splitlines()

@@ -31,9 +31,12 @@ class Failover(UrlCase):
 
     def test_single_tries_of_idle_daemons_reach_the_new_master(self) -> None:
         tries = [
-            ("", ["--hold", "10m"]), ("", ["--shared"]), ("slots=2", []), ("announce=no", []),
+            ("", ["--hold", "10m"]),
+            ("", ["--shared"]),
+            ("slots=2", []),
+            ("announce=no", []),
             ("announce=no&fence=no", []),
-        ]  # fmt: skip
+        ]
         urls = [f"redis://primary.test:{PORT}/{db}?{PATIENT}&{keys}" for db, (keys, _) in enumerate(tries)]
         for url in urls:
             self.holder(url, client="c").lock("keeps the daemon")

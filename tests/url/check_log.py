@@ -78,11 +78,14 @@ class Jobs(LogCase):
     def test_entry_is_complete_when_the_container_has_ended(self) -> None:
         self.command("run", "nightly", "--", "true", before=container("one"))
         self.command("run", "nightly", "--", "false", before=container("two"), status=1)
-        self.assertEqual([(entry["host"], entry["result"], entry["status"], entry["note"]) for entry in self.log()],
-                         [("one", "released", 0, "true"), ("two", "released", 1, "false")])  # fmt: skip
-        self.assertRegex(self.command("log", "-n", "1", "--since", "1h").stdout,
-                         r"^START +NAME +HOST +USER +WAITED +HELD +RESULT +COMMAND\n"
-                         r".* nightly +two +me .* exit 1 +false\n$")
+        self.assertEqual(
+            [(entry["host"], entry["result"], entry["status"], entry["note"]) for entry in self.log()],
+            [("one", "released", 0, "true"), ("two", "released", 1, "false")],
+        )
+        self.assertRegex(
+            self.command("log", "-n", "1", "--since", "1h").stdout,
+            r"^START +NAME +HOST +USER +WAITED +HELD +RESULT +COMMAND\n" r".* nightly +two +me .* exit 1 +false\n$",
+        )
         self.assertEqual(self.log("--since", "2999-01-01"), [])
 
     def test_entry_is_complete_after_a_burst_of_jobs(self) -> None:
@@ -119,8 +122,9 @@ class Jobs(LogCase):
     def test_info_names_the_last_job_unless_the_lock_is_held(self) -> None:
         for name, options in ("free", []), ("cooling", ["--hold", "10m"]):
             self.command("run", *options, name, "--", "false", before=container("cron"), status=1)
-            self.assertRegex(self.command("info", name).stdout,
-                             r"(?s)Last job: me on cron, started .*Result: exit 1 after")
+            self.assertRegex(
+                self.command("info", name).stdout, r"(?s)Last job: me on cron, started .*Result: exit 1 after"
+            )
             self.assertEqual([json.loads(self.command("info", "--json", name).stdout)["last_job"]], self.log(name))
         self.start_job("free")
         self.assertNotIn("Last job", self.command("info", "free").stdout)

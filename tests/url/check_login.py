@@ -63,8 +63,7 @@ class FirstLogin(UrlCase):
         old = os.environ.get("REDMUTEX_0_6")
         if not old:
             self.skipTest("REDMUTEX_0_6 is not set")
-        pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd"),
-                 (f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd")]  # fmt: skip
+        pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd"), (f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd")]
         failing = []
         for number, programs in enumerate(pairs):
             directory = f"{self.redis.directory}/{number}"

@@ -17,13 +17,16 @@ class LogFile(UrlCase):
             holder.lock("a")
             self.redis.ask("SET", key_of("a"), "other")
             self.assertEqual(holder.ask("lost"), "lost")
-            self.assertRegex(log.read_text(),
-                             r"^earlier\n(.*\n)*\d{4}-\S+Z redmutexd\[\d+\]: warning: a: .*replaced; .*another holder")
+            self.assertRegex(
+                log.read_text(),
+                r"^earlier\n(.*\n)*\d{4}-\S+Z redmutexd\[\d+\]: warning: a: .*replaced; .*another holder",
+            )
             self.assertNotIn(PASSWORD, log.read_text())
 
     def test_log_reaches_the_output_of_a_container(self) -> None:
-        done = self.command("run", "a", "--", "redmutex", "break", "a", url=f"{URL}?log_file=/proc/1/fd/2",
-                            before=CONTAINER, status=76)  # fmt: skip
+        done = self.command(
+            "run", "a", "--", "redmutex", "break", "a", url=f"{URL}?log_file=/proc/1/fd/2", before=CONTAINER, status=76
+        )
         self.assertRegex(done.stderr, r"redmutexd\[\d+\]: info: a: lock forcibly released")
 
     def test_unusable_file_is_a_warning(self) -> None:

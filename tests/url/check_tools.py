@@ -135,8 +135,21 @@ class Workers(UrlCase):
         world.python_with("redis")
         python = world.python_with("celery")
         self.write("tasks.py", TASKS)
-        self.start(python, "-m", "celery", "-q", "-A", "tasks", "worker", "-c", "4", "--max-tasks-per-child", "5",
-                   "--without-mingle", "--without-gossip")  # fmt: skip
+        self.start(
+            python,
+            "-m",
+            "celery",
+            "-q",
+            "-A",
+            "tasks",
+            "worker",
+            "-c",
+            "4",
+            "--max-tasks-per-child",
+            "5",
+            "--without-mingle",
+            "--without-gossip",
+        )
         self.start(python, "-c", f"import tasks\nfor _ in range({N_CALLS}): tasks.task.delay()").wait()
         world.until("all tasks", lambda: self.count() == N_CALLS)
         self.assert_all_counted_through_one_daemon()

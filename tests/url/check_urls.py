@@ -56,10 +56,16 @@ class Parameters(UrlCase):
 
     def test_urls_as_other_tools_write_them(self) -> None:
         key = "key={name}"
-        for number, url in enumerate((
-            f'"{URL}?{key}"', f"'{URL}?{key}'\n", f"{URL}?{key}".replace("@", "\n@"), f"{URL}\r\n?{key}",
-            f"{SERVER}?password={PASSWORD}\n&{key}", f"{URL}//?{key}",
-        )):  # fmt: skip
+        for number, url in enumerate(
+            (
+                f'"{URL}?{key}"',
+                f"'{URL}?{key}'\n",
+                f"{URL}?{key}".replace("@", "\n@"),
+                f"{URL}\r\n?{key}",
+                f"{SERVER}?password={PASSWORD}\n&{key}",
+                f"{URL}//?{key}",
+            )
+        ):
             with self.subTest(url=url):
                 self.assertEqual(self.command("acquire", "--detach", str(number), url=url).stderr, "")
                 self.assertEqual(self.redis.ask("EXISTS", number), 1)
@@ -117,8 +123,13 @@ class Passwords(UrlCase):
         self.command("ping", url=URL.replace(PASSWORD, "wrong"), status=69)
 
     def test_options_refuse_a_password(self) -> None:
-        for url in (URL, f"{SERVER}?password={PASSWORD}", f"redis://a redis://:{PASSWORD}@b", f":{PASSWORD}@host",
-                    f"redis://:a://{PASSWORD}@host"):  # fmt: skip
+        for url in (
+            URL,
+            f"{SERVER}?password={PASSWORD}",
+            f"redis://a redis://:{PASSWORD}@b",
+            f":{PASSWORD}@host",
+            f"redis://:a://{PASSWORD}@host",
+        ):
             for option in ("--url", "-s") if "://" in url else ("--url",):
                 errors = self.command(option, url, "ping", url=None, status=64).stderr
                 self.assertRegex(errors, "REDMUTEX_URL.*password_file")
@@ -129,8 +140,16 @@ class Passwords(UrlCase):
         directory.mkdir()
         (directory / "password").write_text(PASSWORD, encoding="ascii")
         inner = "cd / && redmutex run -w 30 a -- true"
-        self.command("--url", f"{SERVER}?password_file=password", "run", "a", "-c", inner, url=None,
-                     before=["env", "-C", str(directory)])  # fmt: skip
+        self.command(
+            "--url",
+            f"{SERVER}?password_file=password",
+            "run",
+            "a",
+            "-c",
+            inner,
+            url=None,
+            before=["env", "-C", str(directory)],
+        )
         self.assertEqual(len(daemons()), 1)
 
     def test_python_hides_the_url_and_can_pickle_it(self) -> None:
@@ -171,8 +190,9 @@ class Directory(UrlCase):
     usual = f"/tmp/redmutex-url-{os.getuid()}"
 
     def socket_directory(self) -> str:
-        done = subprocess.run(["redmutex", "url-socket"], input=URL, env=environment(None), text=True,
-                              capture_output=True, check=True)  # fmt: skip
+        done = subprocess.run(
+            ["redmutex", "url-socket"], input=URL, env=environment(None), text=True, capture_output=True, check=True
+        )
         return os.path.dirname(done.stdout.split()[1])
 
     def assert_substitute_is_used(self) -> None:

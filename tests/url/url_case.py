@@ -136,7 +136,7 @@ class Holder:
         reply = self.reply()
         if not reply.startswith(word):
             raise AssertionError(f"expected {word!r}, got {reply!r}: {self.errors()}")
-        return reply[len(word):].strip()
+        return reply[len(word) :].strip()
 
     def lock(self, name: str, wait_ms: int = WAIT_MS) -> str:
         """Return the token."""
@@ -197,7 +197,7 @@ class Peer:
     def acquire_many(self, numbers: range, options: str, release: bool = False) -> None:
         """The names are n0, n1 and so on."""
         for first in range(0, len(numbers), self.BATCH):
-            grants = self.ask_all([f"@n{i} ACQUIRE n{i} {options}" for i in numbers[first:first + self.BATCH]])
+            grants = self.ask_all([f"@n{i} ACQUIRE n{i} {options}" for i in numbers[first : first + self.BATCH]])
             if release:
                 self.ask_all([f"{tag} RELEASE {tag[1:]} {token}" for tag, _, token, *_ in grants])
 
@@ -246,9 +246,14 @@ class UrlCase(unittest.TestCase):
     ) -> subprocess.CompletedProcess[str]:
         """Run redmutex(1), and check its exit status."""
         done = subprocess.run(
-            [*before, "redmutex", *words], env=environment(url, **variables), stdin=subprocess.DEVNULL,
-            capture_output=True, text=True, timeout=world.WAIT_S, check=False,
-        )  # fmt: skip
+            [*before, "redmutex", *words],
+            env=environment(url, **variables),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=world.WAIT_S,
+            check=False,
+        )
         self.assertEqual(done.returncode, status, done.stderr)
         return done
 

@@ -105,7 +105,9 @@ class Guard(BaseGuard[T]):
             raise Invalid("an async callback requires redmutex.aio.lock()")
 
     @overload
-    def acquire(self) -> T: ...
+    def acquire(self) -> T:
+        ...
+
     @overload
     def acquire(
         self,
@@ -113,7 +115,8 @@ class Guard(BaseGuard[T]):
         timeout: Optional[Seconds] = ...,
         *,
         blocking_timeout: Optional[Seconds] = ...,
-    ) -> Union[T, Literal[False]]: ...
+    ) -> Union[T, Literal[False]]:
+        ...
 
     def acquire(
         self,

@@ -26,7 +26,8 @@ fences = itertools.count(time.time_ns() // 1000 * 1024 + 1)
 
 
 class Owner(Protocol):
-    def notify(self, event: str, lock: Holder, detail: object) -> None: ...
+    def notify(self, event: str, lock: Holder, detail: object) -> None:
+        ...
 
 
 class Terms(NamedTuple):

@@ -16,8 +16,11 @@ from ._wire import Reply, encode_name, percent_decode, percent_encode
 
 #: For each verb, the possible numbers of words, and the options. `key=value` allows only that value.
 VERBS = {
-    "ACQUIRE": ({1}, "wait ttl hold note renew=yes renew=no mode=exclusive mode=shared owner=connection owner=none "
-                     "stoppable since id parent nest=no"),
+    "ACQUIRE": (
+        {1},
+        "wait ttl hold note renew=yes renew=no mode=exclusive mode=shared owner=connection owner=none "
+        "stoppable since id parent nest=no",
+    ),
     "BREAK": ({1}, "slot"),
     "CANCEL": ({1}, ""),
     "EXISTS": ({1}, ""),
@@ -30,7 +33,7 @@ VERBS = {
     "QUIT": ({0}, ""),
     "RELEASE": ({2}, "rest=no lost=yes"),
     "WAIT": ({1}, "wait parent"),
-}  # fmt: skip
+}
 
 Members = Mapping[str, object]  #: the options of a reply; those that are None are left out
 

@@ -16,7 +16,8 @@ from ._wire import percent_encode
 class Timedelta(Protocol):
     """A `datetime.timedelta`, whose module is slow to import."""
 
-    def total_seconds(self) -> float: ...
+    def total_seconds(self) -> float:
+        ...
 
 
 Seconds = Union[float, Timedelta]

@@ -242,8 +242,9 @@ class ThreadConnection(Connection):
         try:
             self.callbacks[0]()
         except SystemExit:
-            logger().exception("sys.exit() in a callback cannot stop the program\n"
-                               "hint: use os.kill(os.getpid(), signal.SIGTERM)")  # fmt: skip
+            logger().exception(
+                "sys.exit() in a callback cannot stop the program\n" "hint: use os.kill(os.getpid(), signal.SIGTERM)"
+            )
         except BaseException:
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
         finally:

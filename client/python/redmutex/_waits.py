@@ -111,5 +111,7 @@ def warn_if_still_held(locks: Sequence[LockState], seconds: float) -> None:
     for lock in [lock for lock in locks if lock.gone is None][-1:]:
         logger().warning(
             "possible deadlock: waited %gs for lock %r, which this process acquired at %s",
-            seconds, lock.name, lock.caller.line,
-        )  # fmt: skip
+            seconds,
+            lock.name,
+            lock.caller.line,
+        )

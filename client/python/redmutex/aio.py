@@ -24,10 +24,30 @@ from ._base_client import BaseClient
 from ._callers import Caller
 from ._deadlock import Block
 from ._errors import (
-    AlreadyLocked, Cancelled, Closed, ConnectFailed, Deadlock, Denied, Error, Forked, Internal, Invalid,
-    Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
-    UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
-)  # fmt: skip
+    AlreadyLocked,
+    Cancelled,
+    Closed,
+    ConnectFailed,
+    Deadlock,
+    Denied,
+    Error,
+    Forked,
+    Internal,
+    Invalid,
+    Limit,
+    LineTooLong,
+    LockLost,
+    ProtocolError,
+    ShuttingDown,
+    Superseded,
+    Syntax,
+    TimedOut,
+    Unavailable,
+    UnknownCommand,
+    UnknownMutex,
+    UnlockFail,
+    Unsupported,
+)
 from ._events import Event, add_listener, remove_listener
 from ._fields import with_fields_of
 from ._guard import BaseGuard, T
@@ -38,13 +58,56 @@ from ._loop import LoopConnection
 from ._options import LockOptions, Seconds
 
 __all__ = [
-    "AlreadyLocked", "Cancelled", "Client", "Closed", "ConnectFailed",
-    "Deadlock", "Denied", "Error", "Event", "Forked", "Guard", "Info", "Internal", "Invalid", "Limit",
-    "LineTooLong", "Lock", "LockLost", "Locks", "Lost", "ProtocolError", "ShuttingDown", "Superseded",
-    "Syntax", "TimedOut", "Unavailable", "UnknownCommand", "UnknownMutex", "UnlockFail", "Unsupported",
-    "acquire", "acquire_all", "add_listener", "break_", "client", "dequeue", "exists", "extend", "info", "list", "lock",
-    "lock_all", "ping", "queue", "release", "remove_listener", "set_slots", "stats", "wait",
-]  # fmt: skip
+    "AlreadyLocked",
+    "Cancelled",
+    "Client",
+    "Closed",
+    "ConnectFailed",
+    "Deadlock",
+    "Denied",
+    "Error",
+    "Event",
+    "Forked",
+    "Guard",
+    "Info",
+    "Internal",
+    "Invalid",
+    "Limit",
+    "LineTooLong",
+    "Lock",
+    "LockLost",
+    "Locks",
+    "Lost",
+    "ProtocolError",
+    "ShuttingDown",
+    "Superseded",
+    "Syntax",
+    "TimedOut",
+    "Unavailable",
+    "UnknownCommand",
+    "UnknownMutex",
+    "UnlockFail",
+    "Unsupported",
+    "acquire",
+    "acquire_all",
+    "add_listener",
+    "break_",
+    "client",
+    "dequeue",
+    "exists",
+    "extend",
+    "info",
+    "list",
+    "lock",
+    "lock_all",
+    "ping",
+    "queue",
+    "release",
+    "remove_listener",
+    "set_slots",
+    "stats",
+    "wait",
+]
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -142,7 +205,9 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
     _lock_class, _locks_class = Lock, Locks
 
     @overload
-    async def acquire(self) -> T: ...
+    async def acquire(self) -> T:
+        ...
+
     @overload
     async def acquire(
         self,
@@ -150,7 +215,8 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
         timeout: Optional[Seconds] = ...,
         *,
         blocking_timeout: Optional[Seconds] = ...,
-    ) -> Union[T, Literal[False]]: ...
+    ) -> Union[T, Literal[False]]:
+        ...
 
     async def acquire(
         self,
