@@ -20,7 +20,6 @@ noinst_LIBRARIES =
 noinst_PROGRAMS =
 EXTRA_PROGRAMS =
 EXTRA_LIBRARIES =
-noinst_HEADERS = common/compat/sys/queue.h
 include_HEADERS =
 pkgconfig_DATA =
 pkgconfigdir = $(libdir)/pkgconfig
@@ -103,10 +102,7 @@ nobase_dist_doc_DATA = \
 	tests/conformance/adapter.c \
 	tests/conformance/adapter.py
 EXTRA_DIST += \
-	.ci/expected-skips \
-	.ci/in-empty-tmp \
-	.ci/run \
-	.ci/steps.sh \
+	.ci \
 	.clang-format \
 	.clang-tidy \
 	.codespellrc \
@@ -114,22 +110,26 @@ EXTRA_DIST += \
 	mypy.ini \
 	client/node/prepare.js \
 	package.json \
-	scripts/common.sh \
-	scripts/compile-commands \
-	scripts/coverage \
-	scripts/debs \
-	scripts/deps \
-	doc/model/counterparts \
-	doc/model/lock.pml \
-	scripts/fuzz \
-	scripts/model \
-	scripts/mutants \
-	scripts/package \
-	scripts/program \
-	scripts/quickstart \
-	scripts/release \
-	scripts/static \
-	scripts/test
+	doc \
+	scripts
+# A build in the source tree puts objects beside these files, so their directories cannot be distributed whole.
+EXTRA_DIST += \
+	$(srcdir)/bench/load/*.h \
+	$(srcdir)/bench/load/*.js \
+	$(srcdir)/bench/load/*.py \
+	$(srcdir)/client/*.h \
+	$(srcdir)/client/cli/*.h \
+	$(srcdir)/client/cli/*/*.h \
+	$(srcdir)/client/lib/*.def \
+	$(srcdir)/client/lib/*.h \
+	$(srcdir)/common/*.h \
+	$(srcdir)/common/compat \
+	$(srcdir)/daemon/*.h \
+	$(srcdir)/daemon/*/*.def \
+	$(srcdir)/daemon/*/*.h \
+	$(srcdir)/daemon/*/*/*.h \
+	$(srcdir)/proto/*.def \
+	$(srcdir)/proto/*.h
 
 include proto/local.mk
 include common/local.mk

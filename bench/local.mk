@@ -9,7 +9,7 @@ bench_programs = \
 	bench/bench_relay
 check_PROGRAMS += $(bench_programs)
 
-bench_common = bench/load/bench.c bench/load/bench.h
+bench_common = bench/load/bench.c
 bench_bench_bare_SOURCES = bench/load/bench_bare.c $(bench_common)
 bench_bench_bare_LDADD =
 bench_bench_command_SOURCES = bench/load/bench_command.c $(bench_common)
@@ -24,33 +24,25 @@ bench_bench_relay_SOURCES = bench/load/bench_relay.c $(bench_common)
 bench_bench_relay_LDADD =
 
 EXTRA_DIST += \
-	bench/RESULTS.md \
 	bench/application \
 	bench/bystander-latency \
 	bench/chart \
 	bench/command-overhead \
 	bench/common.sh \
-	bench/counts.txt \
 	bench/crash-recovery \
 	bench/distant-hosts \
 	bench/earlier-release \
 	bench/first-lock \
 	bench/forgetting \
 	bench/host-fairness \
-	bench/load/application.js \
-	bench/load/application.py \
-	bench/load/bench_redis_py \
-	bench/load/bench_redlock.js \
-	bench/load/forgetting.js \
-	bench/load/forgetting.py \
-	bench/load/peers_host.js \
 	bench/lock-cost \
 	bench/other-services \
 	bench/run \
 	bench/throughput \
 	bench/throughput-charts \
 	bench/upgrade-pauses \
-	bench/url-memory
+	bench/url-memory \
+	bench/load/bench_redis_py
 
 bench-programs: $(bench_programs)
 .PHONY: bench-programs

@@ -21,65 +21,38 @@ lib_LTLIBRARIES += client/libredmutex.la
 REDMUTEX_VERSION_INFO = 8:0:8
 
 library_sources = \
-	client/lib/errors.def \
 	client/lib/all.c \
 	client/lib/await.c \
-	client/lib/await.h \
 	client/lib/calls.c \
 	client/lib/check.c \
 	client/lib/connection.c \
-	client/lib/connection.h \
 	client/lib/decode.c \
-	client/lib/decode.h \
 	client/lib/dispatch.c \
 	client/lib/encode.c \
-	client/lib/encode.h \
 	client/lib/entry.c \
-	client/lib/entry.h \
 	client/lib/error.c \
-	client/lib/error.h \
 	client/lib/goodbye.c \
-	client/lib/goodbye.h \
 	client/lib/history.c \
-	client/lib/status.c \
 	client/lib/input.c \
-	client/lib/input.h \
-	client/lib/internal.h \
 	client/lib/lease.c \
-	client/lib/lease.h \
 	client/lib/lifelines.c \
 	client/lib/loop.c \
-	client/lib/loop.h \
 	client/lib/nesting.c \
-	client/lib/nesting.h \
 	client/lib/output.c \
-	client/lib/output.h \
-	client/lib/url_address.c \
-	client/lib/url_address.h \
-	client/lib/url_search.c \
-	client/lib/url_search.h \
 	client/lib/reply.c \
-	client/lib/reply.h \
 	client/lib/request.c \
-	client/lib/request.h \
 	client/lib/resume.c \
-	client/lib/resume.h \
 	client/lib/spawn.c \
-	client/lib/spawn.h \
+	client/lib/status.c \
 	client/lib/structs.c \
-	client/lib/structs.h \
 	client/lib/system.c \
-	client/lib/system.h \
 	client/lib/threads.c \
-	client/lib/threads.h \
 	client/lib/url.c \
-	client/lib/url.h \
+	client/lib/url_address.c \
+	client/lib/url_search.c \
 	client/lib/user.c \
-	client/lib/user.h \
 	client/lib/user_start.c \
-	client/lib/user_start.h \
-	client/lib/watch.c \
-	client/lib/watch.h
+	client/lib/watch.c
 client_libredmutex_la_SOURCES = $(library_sources) $(common_libcommon_a_SOURCES) \
 	$(proto_libproto_a_SOURCES)
 # Flags of its own keep its objects apart from those of the programs.
@@ -122,7 +95,7 @@ client_libsingle_command_a_CFLAGS = $(AM_CFLAGS) -Wno-missing-prototypes
 client_libsingle_daemon_a_SOURCES = $(daemon_redmutexd_SOURCES)
 client_libsingle_daemon_a_CPPFLAGS = $(daemon_redmutexd_CPPFLAGS) -Dmain=redmutexd_main
 client_libsingle_daemon_a_CFLAGS = $(AM_CFLAGS) -Wno-missing-prototypes
-client_redmutex_single_SOURCES = client/single.c client/single.h
+client_redmutex_single_SOURCES = client/single.c
 client_redmutex_single_LDADD = client/single-command.o client/libsingle-daemon.a $(daemon_libs)
 # The command becomes one object that exports only its main(), so its names can't clash with the daemon's.
 client/single-command.o: client/libsingle-command.a

@@ -48,5 +48,14 @@ exclusive_tests = \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
-EXTRA_DIST += tests/README.md tests/support/await.h tests/support/connection.py tests/support/directory.h \
-	tests/support/driver tests/support/own_machine.py tests/support/splitmix.h tests/support/suite.h
+
+EXTRA_DIST += \
+	$(srcdir)/tests/*/*.h \
+	$(srcdir)/tests/*/*.js \
+	$(srcdir)/tests/*/*.py \
+	$(srcdir)/tests/*/*.sh \
+	$(srcdir)/tests/*/*.txt \
+	tests/conformance/transcripts \
+	tests/data \
+	tests/packages/other_system \
+	tests/support/driver

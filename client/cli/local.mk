@@ -3,10 +3,9 @@
 
 command_sources = \
 	client/cli/commands/admin.c \
-	client/cli/commands/commands.h \
 	client/cli/commands/completion.c \
-	client/cli/commands/info.c \
 	client/cli/commands/daemon.c \
+	client/cli/commands/info.c \
 	client/cli/commands/inspect.c \
 	client/cli/commands/lock.c \
 	client/cli/commands/log.c \
@@ -15,75 +14,40 @@ command_sources = \
 	client/cli/commands/status.c \
 	client/cli/commands/top.c \
 	client/cli/commands/url_socket.c \
-	client/cli/completion_texts.h \
 	client/cli/connection.c \
-	client/cli/connection.h \
 	client/cli/errors.c \
-	client/cli/errors.h \
 	client/cli/holder.c \
-	client/cli/holder.h \
 	client/cli/job.c \
-	client/cli/job.h \
 	client/cli/json.c \
-	client/cli/json.h \
 	client/cli/live_screen.c \
-	client/cli/live_screen.h \
 	client/cli/lock_table.c \
-	client/cli/lock_table.h \
 	client/cli/log_entry.c \
-	client/cli/log_entry.h \
 	client/cli/main.c \
 	client/cli/message.c \
-	client/cli/message.h \
 	client/cli/names.c \
-	client/cli/names.h \
 	client/cli/options.c \
-	client/cli/options.h \
 	client/cli/run/child.c \
-	client/cli/run/child.h \
 	client/cli/run/environment.c \
-	client/cli/run/environment.h \
 	client/cli/run/front.c \
-	client/cli/run/front.h \
 	client/cli/run/guard.c \
-	client/cli/run/guard.h \
 	client/cli/run/lease_watch.c \
-	client/cli/run/lease_watch.h \
 	client/cli/run/leftovers.c \
-	client/cli/run/leftovers.h \
 	client/cli/run/locks.c \
-	client/cli/run/locks.h \
 	client/cli/run/old_jobs.c \
-	client/cli/run/old_jobs.h \
 	client/cli/run/process_tree.c \
-	client/cli/run/process_tree.h \
 	client/cli/run/program.c \
-	client/cli/run/program.h \
 	client/cli/run/record.c \
-	client/cli/run/record.h \
 	client/cli/run/run.c \
 	client/cli/run/slot_env.c \
-	client/cli/run/slot_env.h \
-	client/cli/run/state.h \
 	client/cli/signals.c \
-	client/cli/signals.h \
 	client/cli/subcommand.c \
-	client/cli/subcommand.h \
 	client/cli/table.c \
-	client/cli/table.h \
 	client/cli/terminal.c \
-	client/cli/terminal.h \
 	client/cli/text.c \
-	client/cli/text.h \
 	client/cli/user_daemon.c \
-	client/cli/user_daemon.h \
-	client/cli/util.h \
 	client/cli/wait.c \
-	client/cli/wait.h \
 	client/cli/wait_options.c \
-	client/cli/wait_options.h \
-	client/cli/waiting_line.c \
-	client/cli/waiting_line.h
+	client/cli/waiting_line.c
 
 # `redmutex completion` has the scripts inside.
 nodist_client_redmutex_SOURCES = client/cli/completion_texts.c

@@ -1,95 +1,43 @@
 # SPDX-License-Identifier: MIT
 noinst_LIBRARIES += daemon/core/libcore.a
 core_sources = \
-	daemon/core/absent.h \
 	daemon/core/acquire.c \
-	daemon/core/acquire.h \
 	daemon/core/adopt.c \
-	daemon/core/adopt.h \
-	daemon/core/upgrade/mutex_load.c \
-	daemon/core/upgrade/mutex_load.h \
-	daemon/core/upgrade/presave.c \
-	daemon/core/upgrade/presave.h \
 	daemon/core/backlog.c \
-	daemon/core/backlog.h \
 	daemon/core/claim.c \
-	daemon/core/claim.h \
 	daemon/core/cleanup.c \
-	daemon/core/cleanup.h \
-	daemon/core/clock.h \
-	daemon/core/store_command.c \
-	daemon/core/store_command.h \
-	daemon/core/env.h \
 	daemon/core/fairness.c \
-	daemon/core/fairness.h \
-	daemon/core/mistake.h \
-	daemon/core/mistakes.def \
-	daemon/core/mistakes_outside.def \
-	daemon/core/grace.c \
-	daemon/core/grace.h \
-	daemon/core/grant.c \
-	daemon/core/grant.h \
-	daemon/core/holder.c \
-	daemon/core/holder.h \
-	daemon/core/host_queue.c \
-	daemon/core/host_queue.h \
-	daemon/core/inspect.c \
-	daemon/core/inspect.h \
-	daemon/core/upgrade/saved_fields.c \
-	daemon/core/upgrade/saved_fields.h \
-	daemon/core/job.c \
-	daemon/core/job.h \
-	daemon/core/keys.c \
-	daemon/core/keys.h \
-	daemon/core/lease.h \
 	daemon/core/goodbye.c \
-	daemon/core/goodbye.h \
-	daemon/core/ledger.h \
+	daemon/core/grace.c \
+	daemon/core/grant.c \
+	daemon/core/holder.c \
+	daemon/core/host_queue.c \
+	daemon/core/inspect.c \
+	daemon/core/job.c \
+	daemon/core/keys.c \
 	daemon/core/listen.c \
-	daemon/core/listen.h \
-	daemon/core/lock_request.h \
-	daemon/core/token.c \
-	daemon/core/token.h \
 	daemon/core/mutex.c \
-	daemon/core/mutex.h \
 	daemon/core/nest.c \
-	daemon/core/nest.h \
 	daemon/core/order.c \
-	daemon/core/order.h \
-	daemon/core/queue.c \
-	daemon/core/queue.h \
-	daemon/core/released.c \
-	daemon/core/released.h \
-	daemon/core/renew.c \
-	daemon/core/renew.h \
-	daemon/core/resume.c \
-	daemon/core/resume.h \
-	daemon/core/outcomes.def \
-	daemon/core/section.c \
-	daemon/core/section.h \
-	daemon/core/sections.c \
-	daemon/core/sections.h \
-	daemon/core/slot.c \
-	daemon/core/slot.h \
-	daemon/core/stagger.h \
 	daemon/core/placeholder.c \
-	daemon/core/placeholder.h \
+	daemon/core/queue.c \
+	daemon/core/released.c \
+	daemon/core/renew.c \
+	daemon/core/resume.c \
+	daemon/core/section.c \
+	daemon/core/sections.c \
+	daemon/core/slot.c \
 	daemon/core/state.c \
-	daemon/core/state.h \
-	daemon/core/stats.h \
-	daemon/core/store.h \
+	daemon/core/store_command.c \
 	daemon/core/table.c \
-	daemon/core/table.h \
-	daemon/core/upgrade/table_presave.c \
-	daemon/core/upgrade/table_presave.h \
-	daemon/core/upgrade/table_load.c \
-	daemon/core/upgrade/table_save.c \
-	daemon/core/upgrade/table_save.h \
 	daemon/core/take.c \
-	daemon/core/take.h \
 	daemon/core/task.c \
-	daemon/core/task.h \
 	daemon/core/timer.c \
-	daemon/core/timer.h \
-	daemon/core/view.h
+	daemon/core/token.c \
+	daemon/core/upgrade/mutex_load.c \
+	daemon/core/upgrade/presave.c \
+	daemon/core/upgrade/saved_fields.c \
+	daemon/core/upgrade/table_load.c \
+	daemon/core/upgrade/table_presave.c \
+	daemon/core/upgrade/table_save.c
 daemon_core_libcore_a_SOURCES = $(core_sources)

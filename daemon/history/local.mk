@@ -2,8 +2,5 @@
 noinst_LIBRARIES += daemon/history/libhistory.a
 daemon_history_libhistory_a_SOURCES = \
 	daemon/history/history.c \
-	daemon/history/history.h \
 	daemon/history/history_file.c \
-	daemon/history/history_file.h \
-	daemon/history/shared_entries.c \
-	daemon/history/shared_entries.h
+	daemon/history/shared_entries.c

@@ -2,18 +2,11 @@
 noinst_LIBRARIES += daemon/journal/libjournal.a
 daemon_journal_libjournal_a_SOURCES = \
 	daemon/journal/journal.c \
-	daemon/journal/journal.h \
+	daemon/journal/journal_cell.c \
 	daemon/journal/journal_merge.c \
 	daemon/journal/journal_origin.c \
-	daemon/journal/journal_origin.h \
 	daemon/journal/journal_recover.c \
-	daemon/journal/journal_cell.c \
-	daemon/journal/journal_cell.h \
 	daemon/journal/journal_space.c \
-	daemon/journal/journal_space.h \
 	daemon/journal/journal_v1.c \
-	daemon/journal/journal_v1.h \
 	daemon/journal/mapping.c \
-	daemon/journal/mapping.h \
-	daemon/journal/state_file.c \
-	daemon/journal/state_file.h
+	daemon/journal/state_file.c

@@ -2,78 +2,39 @@
 noinst_LIBRARIES += daemon/serve/libserve.a
 daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/account.c \
-	daemon/serve/account.h \
 	daemon/serve/answer.c \
-	daemon/serve/answer.h \
 	daemon/serve/buffer.c \
-	daemon/serve/buffer.h \
 	daemon/serve/call.c \
-	daemon/serve/call.h \
-	daemon/serve/unconfirmed.c \
-	daemon/serve/unconfirmed.h \
-	daemon/serve/env.h \
 	daemon/serve/fd_passing.c \
-	daemon/serve/fd_passing.h \
 	daemon/serve/goodbye.c \
-	daemon/serve/goodbye.h \
 	daemon/serve/holders/detached_warning.c \
-	daemon/serve/holders/detached_warning.h \
 	daemon/serve/holders/enclosing.c \
-	daemon/serve/holders/enclosing.h \
 	daemon/serve/holders/lineage.c \
-	daemon/serve/holders/lineage.h \
 	daemon/serve/holders/owner.c \
-	daemon/serve/holders/owner.h \
 	daemon/serve/holders/peer.c \
-	daemon/serve/holders/peer.h \
 	daemon/serve/holders/proof.c \
-	daemon/serve/holders/proof.h \
 	daemon/serve/holders/survivors.c \
-	daemon/serve/holders/survivors.h \
 	daemon/serve/holders/unread_proofs.c \
-	daemon/serve/holders/unread_proofs.h \
 	daemon/serve/listener.c \
-	daemon/serve/listener.h \
 	daemon/serve/report/describe.c \
-	daemon/serve/report/describe.h \
 	daemon/serve/report/elsewhere.c \
-	daemon/serve/report/elsewhere.h \
 	daemon/serve/report/gauges.c \
-	daemon/serve/report/gauges.h \
 	daemon/serve/report/key_walk.c \
-	daemon/serve/report/key_walk.h \
 	daemon/serve/report/list.c \
-	daemon/serve/report/list.h \
 	daemon/serve/report/lock_log.c \
-	daemon/serve/report/lock_log.h \
 	daemon/serve/report/log_query.c \
-	daemon/serve/report/log_query.h \
 	daemon/serve/report/metrics.c \
-	daemon/serve/report/metrics.h \
 	daemon/serve/report/shared_history.c \
-	daemon/serve/report/shared_history.h \
 	daemon/serve/report/slots_warning.c \
-	daemon/serve/report/slots_warning.h \
 	daemon/serve/report/stats.c \
-	daemon/serve/report/stats.h \
 	daemon/serve/report/status.c \
-	daemon/serve/report/status.h \
 	daemon/serve/resume.c \
-	daemon/serve/resume.h \
 	daemon/serve/scheduler.c \
-	daemon/serve/scheduler.h \
 	daemon/serve/server_sections.c \
-	daemon/serve/server_sections.h \
 	daemon/serve/session.c \
-	daemon/serve/session.h \
 	daemon/serve/session_end.c \
-	daemon/serve/session_end.h \
 	daemon/serve/session_output.c \
-	daemon/serve/session_output.h \
 	daemon/serve/socket_path.c \
-	daemon/serve/socket_path.h \
-	daemon/serve/state.h \
+	daemon/serve/unconfirmed.c \
 	daemon/serve/user_daemon.c \
-	daemon/serve/user_daemon.h \
-	daemon/serve/verbs.c \
-	daemon/serve/verbs.h
+	daemon/serve/verbs.c

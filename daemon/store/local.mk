@@ -1,68 +1,39 @@
 # SPDX-License-Identifier: MIT
 noinst_LIBRARIES += daemon/store/libstore.a
 daemon_store_libstore_a_SOURCES = \
-	daemon/store/backoff.h \
 	daemon/store/cluster/cluster.c \
-	daemon/store/cluster/cluster.h \
-	daemon/store/cluster/redirect.c \
 	daemon/store/cluster/map.c \
-	daemon/store/cluster/internal.h \
-	daemon/store/redis/log_throttle.c \
-	daemon/store/redis/log_throttle.h \
-	daemon/store/redis/conn.c \
-	daemon/store/redis/conn.h \
-	daemon/store/redis/counters.h \
-	daemon/store/env.h \
-	daemon/store/redis/handshake.c \
-	daemon/store/redis/handshake.h \
-	daemon/store/redis/link.c \
-	daemon/store/redis/link.h \
-	daemon/store/redis/link_command.c \
-	daemon/store/redis/link_private.h \
-	daemon/store/redis/login.c \
-	daemon/store/redis/login.h \
+	daemon/store/cluster/redirect.c \
 	daemon/store/memory.c \
-	daemon/store/memory.h \
 	daemon/store/message.c \
-	daemon/store/message.h \
 	daemon/store/open.c \
-	daemon/store/open.h \
-	daemon/store/quorum/quorum.c \
-	daemon/store/quorum/quorum.h \
 	daemon/store/quorum/advice.c \
 	daemon/store/quorum/decide.c \
-	daemon/store/quorum/placement.c \
-	daemon/store/quorum/internal.h \
 	daemon/store/quorum/history.c \
+	daemon/store/quorum/placement.c \
+	daemon/store/quorum/quorum.c \
 	daemon/store/quorum/scan.c \
 	daemon/store/quorum/slots.c \
 	daemon/store/quorum/watch.c \
+	daemon/store/redis/conn.c \
+	daemon/store/redis/handshake.c \
+	daemon/store/redis/link.c \
+	daemon/store/redis/link_command.c \
+	daemon/store/redis/log_throttle.c \
+	daemon/store/redis/login.c \
 	daemon/store/redis/redis.c \
-	daemon/store/redis/redis.h \
-	daemon/store/redis/redis_private.h \
 	daemon/store/redis/resolve.c \
-	daemon/store/redis/resolve.h \
 	daemon/store/redis/resp.c \
-	daemon/store/redis/resp.h \
 	daemon/store/redis/script.c \
-	daemon/store/redis/script.h \
 	daemon/store/redis/script_reply.c \
-	daemon/store/redis/server_error.c \
-	daemon/store/redis/server_error.h \
 	daemon/store/redis/sentinel.c \
-	daemon/store/redis/sentinel.h \
-	daemon/store/settings.c \
-	daemon/store/settings.h \
-	daemon/store/slots.c \
-	daemon/store/slots.h \
-	daemon/store/redis/tls.h \
+	daemon/store/redis/server_error.c \
 	daemon/store/redis/to_cluster.c \
-	daemon/store/url.c \
-	daemon/store/url.h \
 	daemon/store/redis/warnings.c \
-	daemon/store/redis/warnings.h \
 	daemon/store/redis/watch.c \
-	daemon/store/redis/watch.h
+	daemon/store/settings.c \
+	daemon/store/slots.c \
+	daemon/store/url.c
 
 # The scripts in Lua, and the blocks that they include. Each script becomes a string of C.
 lua_scripts = \

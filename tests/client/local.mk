@@ -21,11 +21,7 @@ TESTS += $(client_tests)
 
 # A scripted daemon, and helpers for shell commands.
 check_LIBRARIES += tests/client/libclientworld.a
-tests_client_libclientworld_a_SOURCES = \
-	tests/client/client_script.c \
-	tests/client/client_script.h \
-	tests/client/client_shell.c \
-	tests/client/client_shell.h
+tests_client_libclientworld_a_SOURCES = tests/client/client_script.c tests/client/client_shell.c
 
 client_world_libs = tests/client/libclientworld.a $(LDADD)
 tests_client_check_command_LDADD = $(client_world_libs) -lutil
@@ -41,32 +37,32 @@ tests_client_check_newer_calls_LINK = $(libtool_link)
 tests_client_check_hang_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_hang_LINK = $(libtool_link)
 # The same program, as it was built against each release.
-tests_client_check_old_0_1_SOURCES = tests/client/check_old.c tests/data/redmutex-0.1.0/redmutex.h
+tests_client_check_old_0_1_SOURCES = tests/client/check_old.c
 tests_client_check_old_0_1_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.1.0/redmutex.h"'
 tests_client_check_old_0_1_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_1_LINK = $(libtool_link)
-tests_client_check_old_0_2_SOURCES = tests/client/check_old.c tests/data/redmutex-0.2.0/redmutex.h
+tests_client_check_old_0_2_SOURCES = tests/client/check_old.c
 tests_client_check_old_0_2_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.2.0/redmutex.h"'
 tests_client_check_old_0_2_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_2_LINK = $(libtool_link)
-tests_client_check_old_0_3_SOURCES = tests/client/check_old.c tests/data/redmutex-0.3.0/redmutex.h
+tests_client_check_old_0_3_SOURCES = tests/client/check_old.c
 tests_client_check_old_0_3_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.3.0/redmutex.h"'
 tests_client_check_old_0_3_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_3_LINK = $(libtool_link)
-tests_client_check_old_0_4_SOURCES = tests/client/check_old.c tests/data/redmutex-0.4.0/redmutex.h
+tests_client_check_old_0_4_SOURCES = tests/client/check_old.c
 tests_client_check_old_0_4_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.4.0/redmutex.h"'
 tests_client_check_old_0_4_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_4_LINK = $(libtool_link)
-tests_client_check_old_0_5_SOURCES = tests/client/check_old.c tests/data/redmutex-0.5.0/redmutex.h
+tests_client_check_old_0_5_SOURCES = tests/client/check_old.c
 tests_client_check_old_0_5_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.5.0/redmutex.h"'
 tests_client_check_old_0_5_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_5_LINK = $(libtool_link)
-tests_client_check_old_0_6_SOURCES = tests/client/check_old.c tests/data/redmutex-0.6.0/redmutex.h
+tests_client_check_old_0_6_SOURCES = tests/client/check_old.c
 tests_client_check_old_0_6_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.6.0/redmutex.h"'
 tests_client_check_old_0_6_LDADD = client/libredmutex.la $(client_world_libs)
@@ -78,7 +74,6 @@ tests_client_check_threads_LINK = $(libtool_link)
 
 check_PROGRAMS += tests/client/resuming_holder
 tests_client_resuming_holder_LDADD = $(client_libs)
-EXTRA_DIST += tests/support/holders.py
 
 # The examples are programs that these tests run.
 client_examples = \
@@ -123,5 +118,4 @@ client_scripts = \
 	tests/client/check_user_sandboxes.py \
 	tests/client/check_waiting.py
 TESTS += $(client_scripts)
-EXTRA_DIST += $(client_scripts) tests/client/situations.py tests/client/golden \
-	tests/client/confine.py tests/client/user_case.py
+EXTRA_DIST += tests/client/golden

@@ -5,14 +5,7 @@ compat_tests = \
 	tests/compat/check_old_jobs.py \
 	tests/compat/check_programs.py
 TESTS += $(compat_tests)
-EXTRA_DIST += \
-	$(compat_tests) \
-	tests/compat/exceptions.txt \
-	tests/compat/frozen.txt \
-	tests/compat/interface.py \
-	tests/compat/machine \
-	tests/compat/releases.txt \
-	tests/support/releases.py
+EXTRA_DIST += tests/compat/machine
 
 check_PROGRAMS += tests/compat/check_state_files
 TESTS += tests/compat/check_state_files

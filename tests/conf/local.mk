@@ -5,9 +5,8 @@ conf_tests = \
 	tests/conf/check_values
 check_PROGRAMS += $(conf_tests)
 TESTS += $(conf_tests) tests/conf/check_releases.sh
-EXTRA_DIST += tests/conf/check_releases.sh
 
-conf_bench = tests/conf/conf_bench.c tests/conf/conf_bench.h
+conf_bench = tests/conf/conf_bench.c
 tests_conf_check_conf_SOURCES = tests/conf/check_conf.c $(conf_bench)
 tests_conf_check_conf_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_conf_check_faults_SOURCES = tests/conf/check_faults.c $(conf_bench)

@@ -1,11 +1,7 @@
 # SPDX-License-Identifier: MIT
 # The core in a world that the test turns; other rooms' tests link it too.
 check_LIBRARIES += tests/core/libcoreworld.a
-tests_core_libcoreworld_a_SOURCES = \
-	tests/core/core_upgrade.c \
-	tests/core/core_upgrade.h \
-	tests/core/core_world.c \
-	tests/core/core_world.h
+tests_core_libcoreworld_a_SOURCES = tests/core/core_upgrade.c tests/core/core_world.c
 core_world_libs = tests/core/libcoreworld.a $(core_libs) $(CHECK_LIBS)
 
 core_tests = \
@@ -34,7 +30,6 @@ core_tests = \
 	tests/core/check_view
 check_PROGRAMS += $(core_tests)
 TESTS += $(core_tests)
-EXTRA_DIST += tests/data
 
 tests_core_check_backlog_LDADD = $(core_world_libs)
 tests_core_check_key_conflicts_LDADD = $(core_world_libs)

@@ -11,10 +11,10 @@ fuzz_targets = \
 	tests/fuzz/fuzz_state
 check_PROGRAMS += $(fuzz_targets)
 TESTS += tests/fuzz/run.sh
-EXTRA_DIST += tests/fuzz/corpus tests/fuzz/run.sh
+EXTRA_DIST += tests/fuzz/corpus
 
-fuzz_main = tests/fuzz/fuzz.h tests/fuzz/replay_main.c
-fuzz_world = tests/fuzz/fuzz_world.c tests/fuzz/fuzz_world.h
+fuzz_main = tests/fuzz/replay_main.c
+fuzz_world = tests/fuzz/fuzz_world.c
 
 tests_fuzz_fuzz_conf_SOURCES = tests/fuzz/fuzz_conf.c $(fuzz_main)
 tests_fuzz_fuzz_conf_LDADD = $(daemon_libs)

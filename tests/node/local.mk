@@ -6,10 +6,4 @@ node_tests = \
 	tests/node/check_memory.sh \
 	tests/node/check_user.py
 TESTS += $(node_tests)
-EXTRA_DIST += $(node_tests) tests/node/install_linters.sh tests/node/need_node.sh
-EXTRA_DIST += \
-	tests/node/check_lint.sh \
-	tests/node/tools.sh \
-	tests/conformance/compare \
-	tests/conformance/memory_broker.py \
-	tests/conformance/transcripts/memory-refusals
+EXTRA_DIST += tests/conformance/compare

@@ -26,12 +26,6 @@ python_tests = \
 	tests/python/check_user_search.py \
 	tests/python/check_user_setups.py
 TESTS += $(python_tests)
-EXTRA_DIST += $(python_tests) tests/python/memory_server.py tests/support/world.py
-EXTRA_DIST += tests/python/check_lint.sh tests/python/check_types.sh
-EXTRA_DIST += \
-	examples/python/asyncio_worker.py \
-	examples/python/prefork_worker.py \
-	examples/python/wsgi_worker.py
 
 # What every daemon and every client has to do, tried with ours.
 python_conformance = \
@@ -40,21 +34,7 @@ python_conformance = \
 	tests/conformance/check_pairs.sh \
 	tests/conformance/check_python.sh
 TESTS += $(python_conformance)
-EXTRA_DIST += $(python_conformance) \
-	tests/conformance/README.md \
-	tests/conformance/adapter.py \
-	tests/conformance/run \
-	tests/conformance/transcripts/client-daemon \
-	tests/conformance/transcripts/client-lease \
-	tests/conformance/transcripts/client-older \
-	tests/conformance/transcripts/client-reconnect \
-	tests/conformance/transcripts/client-restart \
-	tests/conformance/transcripts/client-server \
-	tests/conformance/transcripts/daemon-limits \
-	tests/conformance/transcripts/daemon-lines \
-	tests/conformance/transcripts/daemon-locks \
-	tests/conformance/transcripts/daemon-order \
-	tests/conformance/transcripts/daemon-store
+EXTRA_DIST += tests/conformance/run
 check_PROGRAMS += tests/conformance/adapter
 tests_conformance_adapter_SOURCES = tests/conformance/adapter.c
 tests_conformance_adapter_LDADD = client/libredmutex.la

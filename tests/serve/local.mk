@@ -3,13 +3,9 @@
 check_LIBRARIES += tests/libharness.a
 tests_libharness_a_SOURCES = \
 	tests/support/harness.c \
-	tests/support/harness.h \
 	tests/support/hosts.c \
-	tests/support/hosts.h \
 	tests/support/stopwatch.c \
-	tests/support/stopwatch.h \
-	tests/support/test_clock.c \
-	tests/support/test_clock.h
+	tests/support/test_clock.c
 
 # Without the user's flags, which may include a sanitizer: scripts that the daemon starts load it too.
 tests/test_clock_preload.so: tests/support/test_clock_preload.c tests/support/test_clock.h
@@ -54,36 +50,21 @@ serve_tests = \
 	tests/serve/check_systemd
 check_PROGRAMS += $(serve_tests)
 TESTS += $(serve_tests) tests/serve/check_nested.py tests/serve/check_churn.py tests/serve/check_history.py
-EXTRA_DIST += tests/serve/check_nested.py tests/serve/check_churn.py tests/serve/check_history.py
 
 fleet_tests = tests/client/check_all_hosts.py tests/serve/check_fleet.py tests/serve/check_reboot.py
 TESTS += $(fleet_tests)
-EXTRA_DIST += $(fleet_tests) tests/support/network.py
 TESTS += tests/serve/check_tls.py
-EXTRA_DIST += tests/serve/check_tls.py tests/support/certificates.py
 TESTS += tests/serve/check_full_disk.py
-EXTRA_DIST += tests/serve/check_full_disk.py
 
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_saved_fields_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_clock_LDADD = $(LDADD) $(daemon_libs)
 tests_serve_check_origin_LDADD = $(daemon_libs) $(CHECK_LIBS)
-tests_serve_check_faults_SOURCES = \
-	tests/serve/check_faults.c \
-	tests/store/fake_redis.c \
-	tests/store/fake_redis.h \
-	tests/serve/proxy.c \
-	tests/serve/proxy.h
+tests_serve_check_faults_SOURCES = tests/serve/check_faults.c tests/serve/proxy.c tests/store/fake_redis.c
 tests_serve_check_faults_LDADD = $(LDADD) $(daemon_libs)
 upgrades = tests/serve/upgrades.c tests/serve/upgrades.h
 tests_serve_check_upgrade_SOURCES = tests/serve/check_upgrade.c $(upgrades)
 tests_serve_check_upgrade_changes_SOURCES = tests/serve/check_upgrade_changes.c $(upgrades)
 tests_serve_check_upgrade_load_SOURCES = tests/serve/check_upgrade_load.c $(upgrades)
-tests_serve_check_limits_SOURCES = \
-	tests/serve/check_limits.c \
-	tests/serve/bystander.c \
-	tests/serve/bystander.h
-tests_serve_check_greedy_user_SOURCES = \
-	tests/serve/check_greedy_user.c \
-	tests/serve/bystander.c \
-	tests/serve/bystander.h
+tests_serve_check_limits_SOURCES = tests/serve/bystander.c tests/serve/check_limits.c
+tests_serve_check_greedy_user_SOURCES = tests/serve/bystander.c tests/serve/check_greedy_user.c

@@ -6,49 +6,38 @@ tests_sim_libfaultycore_a_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_MISTAKES
 
 check_PROGRAMS += tests/sim/sim
 tests_sim_sim_SOURCES = \
-	daemon/store/quorum/quorum.c \
-	daemon/store/quorum/quorum.h \
 	daemon/store/message.c \
 	daemon/store/quorum/advice.c \
 	daemon/store/quorum/decide.c \
-	daemon/store/quorum/placement.c \
-	daemon/store/quorum/internal.h \
 	daemon/store/quorum/history.c \
+	daemon/store/quorum/placement.c \
+	daemon/store/quorum/quorum.c \
 	daemon/store/quorum/scan.c \
 	daemon/store/quorum/slots.c \
-	daemon/store/slots.c \
 	daemon/store/quorum/watch.c \
+	daemon/store/slots.c \
 	tests/sim/client.c \
 	tests/sim/daemon.c \
 	tests/sim/event.c \
 	tests/sim/fleet.c \
-	tests/sim/fleet.h \
 	tests/sim/jobs.c \
-	tests/sim/jobs.h \
 	tests/sim/main.c \
 	tests/sim/nodes.c \
-	tests/sim/nodes.h \
 	tests/sim/oracle.c \
-	tests/sim/oracle.h \
+	tests/sim/oracle_grants.c \
 	tests/sim/oracle_loss.c \
 	tests/sim/oracle_nest.c \
+	tests/sim/oracle_notices.c \
 	tests/sim/oracle_order.c \
 	tests/sim/oracle_requests.c \
-	tests/sim/oracle_grants.c \
-	tests/sim/oracle_notices.c \
 	tests/sim/oracle_waits.c \
-	tests/sim/random.h \
 	tests/sim/restart.c \
-	tests/sim/restart.h \
 	tests/sim/server.c \
-	tests/sim/server.h \
 	tests/sim/server_queue.c \
-	tests/sim/server_queue.h \
 	tests/sim/store.c \
 	tests/sim/trace.c \
 	tests/sim/upgrade.c \
-	tests/sim/world.c \
-	tests/sim/world.h
+	tests/sim/world.c
 tests_sim_sim_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_MISTAKES -I$(srcdir)/tests/sim
 tests_sim_sim_LDADD = tests/sim/libfaultycore.a daemon/util/libutil.a proto/libproto.a $(LIBSYSTEMD_LIBS)
 
@@ -58,10 +47,8 @@ tests_sim_machine_SOURCES = \
 	daemon/store/memory.c \
 	daemon/store/slots.c \
 	tests/sim/machine.c \
-	tests/sim/machine.h \
 	tests/sim/machine_checks.c
 tests_sim_machine_CPPFLAGS = $(tests_sim_sim_CPPFLAGS)
 tests_sim_machine_LDADD = $(tests_sim_sim_LDADD)
 
 TESTS += tests/sim/machine tests/sim/seeds.sh tests/sim/mistakes.sh
-EXTRA_DIST += tests/sim/seeds.sh tests/sim/mistakes.sh tests/sim/mistake_seeds.txt

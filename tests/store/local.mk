@@ -2,18 +2,10 @@
 
 # A redis-server of a test's own; other rooms' tests link it too.
 check_LIBRARIES += tests/libredisserver.a
-tests_libredisserver_a_SOURCES = \
-	tests/support/redis_server.c \
-	tests/support/redis_server.h
+tests_libredisserver_a_SOURCES = tests/support/redis_server.c
 
 check_LIBRARIES += tests/libstorebench.a
-tests_libstorebench_a_SOURCES = \
-	tests/store/fake_redis.c \
-	tests/store/fake_redis.h \
-	tests/store/quorum_bench.c \
-	tests/store/quorum_bench.h \
-	tests/store/store_bench.c \
-	tests/store/store_bench.h
+tests_libstorebench_a_SOURCES = tests/store/fake_redis.c tests/store/quorum_bench.c tests/store/store_bench.c
 store_bench_libs = tests/libstorebench.a tests/libredisserver.a $(daemon_libs) $(CHECK_LIBS)
 
 store_tests = \
@@ -78,7 +70,6 @@ tests_store_check_quorum_removals_LDADD = $(store_bench_libs)
 tests_store_check_quorum_slots_LDADD = $(store_bench_libs)
 
 TESTS += tests/store/check_redlock.sh
-EXTRA_DIST += tests/store/check_redlock.sh tests/store/redlock_peer.js
 
 clean-local: clean-redlock-peer
 clean-redlock-peer:

@@ -6,30 +6,11 @@ tests_torture_client_LDADD = $(client_libs)
 
 TESTS += tests/torture/check_jobs.py tests/torture/check_restarts.py tests/torture/check_torture.py
 EXTRA_DIST += \
-	tests/torture/at_rest.py \
-	tests/torture/bystander.py \
-	tests/torture/check_jobs.py \
-	tests/torture/check_restarts.py \
-	tests/torture/check_torture.py \
-	tests/torture/clients.py \
-	tests/torture/history.py \
-	tests/torture/job_containers.py \
-	tests/torture/job_faults.py \
-	tests/torture/job_judge.py \
-	tests/torture/job_plans.py \
-	tests/torture/job_setups.py \
-	tests/torture/job_step.py \
 	tests/torture/jobs \
 	tests/torture/linearizable \
 	tests/torture/linearizable.go \
 	tests/torture/moment \
-	tests/torture/nemesis.py \
-	tests/torture/operations.py \
-	tests/torture/redis_peer.py \
-	tests/torture/rules.py \
 	tests/torture/run \
-	tests/torture/stores.py \
-	tests/torture/timeline.py \
 	tests/torture/worker
 
 # The daemon once more, with the deliberate mistakes of daemon/core/mistakes_outside.def that the
@@ -45,4 +26,3 @@ tests_torture_faultyd_SOURCES = \
 tests_torture_faultyd_CPPFLAGS = $(daemon_redmutexd_CPPFLAGS) -DDAEMON_MISTAKES
 tests_torture_faultyd_LDADD = $(daemon_libs)
 CLEANFILES += tests/torture/faultyd
-EXTRA_DIST += tests/torture/mistakes.sh

@@ -22,12 +22,4 @@ tree_tests = \
 	tests/client/check_terminal.py \
 	tests/tree/check_units.sh
 TESTS += $(tree_tests)
-EXTRA_DIST += $(tree_tests) tests/support/systemd-nspawn.sh \
-	tests/systemd/packages.sh tests/systemd/restart.sh \
-	tests/systemd/samples.sh tests/systemd/service.sh tests/systemd/user.sh \
-	tests/systemd/url.sh
-EXTRA_DIST += examples/order.c tests/support/terminal.py
-EXTRA_DIST += examples/systemd/README.md examples/systemd/leader.service examples/systemd/nightly.service \
-	examples/systemd/cleanup.service \
-	examples/systemd/nightly.timer
 AM_TESTS_ENVIRONMENT += CXX='$(CXX)'; export CXX;

@@ -19,5 +19,3 @@ url_scripts = \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py
 TESTS += $(url_scripts)
-EXTRA_DIST += $(url_scripts) tests/url/holder.js tests/url/holder.py tests/url/holder.sh \
-	tests/support/mocks.py tests/url/check_gvisor.py tests/url/url_case.py

@@ -6,7 +6,6 @@ util_tests = \
 	tests/util/check_tree
 check_PROGRAMS += $(util_tests)
 TESTS += $(util_tests)
-EXTRA_DIST += tests/util/rows.h
 
 tests_util_check_hash_LDADD = $(core_libs) $(CHECK_LIBS)
 tests_util_check_path_error_LDADD = $(core_libs) $(CHECK_LIBS)
