@@ -7,13 +7,10 @@ tree_tests = \
 	tests/tree/check_examples.py \
 	tests/tree/check_includes.sh \
 	tests/tree/check_install.sh \
-	tests/tree/check_limits.sh \
 	tests/tree/check_manuals.sh \
-	tests/tree/check_model.sh \
 	tests/tree/check_monitoring.py \
 	tests/tree/check_pages.sh \
 	tests/tree/check_pkg_config.sh \
-	tests/tree/check_promises.sh \
 	tests/tree/check_release.sh \
 	tests/tree/check_rows.sh \
 	tests/tree/check_tables.py \
