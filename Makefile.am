@@ -57,15 +57,15 @@ nobase_dist_doc_DATA = \
 	doc/compatibility.md \
 	doc/containers.md \
 	doc/install.md \
+	doc/internals/limits.md \
+	doc/internals/testing.md \
 	doc/jobs.md \
-	doc/limits.md \
 	doc/monitoring.md \
 	doc/node.md \
 	doc/performance.md \
 	doc/python.md \
 	doc/safety.md \
 	doc/service.md \
-	doc/testing.md \
 	doc/troubleshooting.md \
 	doc/url.md \
 	etc/redmutexd-alerts.yml \

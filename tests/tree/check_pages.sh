@@ -46,7 +46,7 @@ done
 # A test's name is three words or more with underscores; those of pages that name tests by the dozen.
 tests=$(cat tests/*/*.c tests/*/*.h | grep -oE 'START_TEST\([a-z0-9_]+\)|VERB_TEST\([a-z0-9_]+\)' | sed 's/.*(//; s/)//' | sort -u)
 keys=$(grep -oE '\), "[a-z_]+"' daemon/conf/conf_table.c | cut -d'"' -f2)
-for page in CONTRIBUTING.md doc/testing.md; do
+for page in CONTRIBUTING.md doc/internals/testing.md; do
 	for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){3,}`' "$page" | tr -d '`' | sort -u); do
 		count=$((count + 1))
 		grep -qx "$name" <<<"$tests"$'\n'"$keys" || fault "$page: there is no test $name"
@@ -54,7 +54,7 @@ for page in CONTRIBUTING.md doc/testing.md; do
 done
 
 # Files and directories of the tree, as `scripts/test` or tests/sim/.
-for page in SECURITY.md NEWS.md CONTRIBUTING.md README.md doc/*.md; do
+for page in SECURITY.md NEWS.md CONTRIBUTING.md README.md doc/*.md doc/internals/*.md; do
 	for file in $(grep -oE '`(scripts|tests|proto|common|daemon|client|bench|doc|examples|etc|systemd|\.ci)/[A-Za-z0-9_./-]+`' "$page" |
 		tr -d '`' | sed 's/\.$//' | sort -u); do
 		count=$((count + 1))
