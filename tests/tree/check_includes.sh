@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 #
-# Checks which directory includes which, and that each header compiles by itself. Reads the sources in
-# $srcdir, compiles headers with $CC, and looks into the objects that were built in this directory.
+# Checks which directory includes which, that no files depend on each other in a cycle, and that each header
+# compiles by itself. Reads the sources in $srcdir, compiles headers with $CC, and inspects the objects that
+# were built in this directory.
 set -euo pipefail
-shopt -s extglob
 export LC_ALL=C
 
 srcdir=${srcdir:-.}
@@ -67,133 +67,14 @@ own_allowed()
 	esac
 }
 
-# The files of a layer, lowest first: each may include and call the files before it. Files joined
-# by + are parts of one state machine.
-order_of()
+# Reads lines of file names, and gives one name to the files that form one state machine. They may use each other.
+merge_state_machines()
 {
-	case $1 in
-	proto)
-		echo span error_texts lock_options proto chars line name reply request
-		;;
-	common)
-		echo input suggest url_text secrets getent process url_control
-		echo user_socket user_alias user_files user_client
-		;;
-	util)
-		echo alloc histogram keyed_hash log path_error text thread tree spares record record_row
-		;;
-	history)
-		echo history_file history shared_entries
-		;;
-	user)
-		echo state old_clients config_choice outdated slots user_config singleton
-		;;
-	core)
-		# plain data with its functions, and the contract with stores
-		echo clock mistake token timer lease claim fairness stagger keys store store_command holder
-		echo absent ledger backlog upgrade/presave section sections lock_request view stats env released
-		# the state of mutexes
-		echo state
-		# waiters, and commands that run beside the slots
-		echo order placeholder queue take task cleanup host_queue listen grace
-		# a claim of this daemon, and the command that changes it
-		echo slot
-		# its holder, and the next one
-		echo job nest grant
-		# requests of clients
-		echo renew acquire inspect goodbye
-		# one mutex
-		echo mutex
-		# all mutexes, and the state that outlives the process
-		echo table adopt resume
-		echo upgrade/{saved_fields,table_save,table_presave,mutex_load,table_load}
-		;;
-	store)
-		echo env backoff message redis/counters settings redis/{server_error,resp} slots url
-		# one connection and its commands
-		echo redis/{log_throttle,tls,resolve,login,conn,script,script_reply,handshake,warnings}
-		echo redis/link+redis/link_private+redis/link_command
-		# one server, and how to find it
-		echo redis/{watch,sentinel} redis/redis+redis/redis_private+redis/to_cluster
-		# stores made of other stores
-		echo cluster/cluster+cluster/internal+cluster/redirect+cluster/map
-		echo quorum/quorum+quorum/internal+quorum/advice+quorum/scan+quorum/history+quorum/placement+quorum/slots+quorum/decide+quorum/watch
-		# from a url to a store
-		echo memory open
-		;;
-	conf)
-		echo conf+conf_table+conf_types conf_dump conf_state conf_notes conf_value conf_read conf_url conf_file conf_files
-		echo conf_check conf_load
-		;;
-	journal)
-		echo journal_cell journal_origin state_file mapping journal_space journal_v1 journal journal_merge journal_recover
-		;;
-	serve)
-		echo buffer socket_path holders/peer account fd_passing holders/{proof,survivors}
-		# the state of clients and their requests
-		echo env state scheduler report/shared_history server_sections holders/owner call unconfirmed holders/{lineage,enclosing}
-		# replies
-		echo session_output holders/detached_warning
-		echo report/{log_query,lock_log,elsewhere,key_walk,slots_warning,describe,gauges,status,stats,metrics,list} answer
-		# requests and connections
-		echo holders/unread_proofs session_end goodbye resume user_daemon verbs session listener
-		;;
-	upgrade)
-		echo greeter sweeper saved_fields upgrade_state upgrade_save upgrade_load upgrade
-		;;
-	process)
-		echo clock random self_path impersonate background unknown_users state_path state_watch
-		echo program service_manager reload idle_exit signals lifecycle
-		;;
-	url)
-		echo first_login socket_files control doorbell outer_job url_daemon
-		;;
-	lib)
-		echo internal error system structs
-		# the URL daemon
-		echo spawn url_address url_search url
-		echo threads output resume
-		# from calls to lines, and from lines to structs
-		echo nesting encode decode
-		# held locks and open requests
-		echo lease request watch
-		# the connection
-		echo loop entry goodbye user_start user connection
-		# reading, and waiting for an outcome
-		echo reply input await
-		# the other public calls
-		echo dispatch check lifelines calls history status all
-		;;
-	cli)
-		echo util text message signals names terminal live_screen json
-		echo options completion_texts
-		# the daemon, and the arguments that select it
-		echo errors user_daemon connection subcommand
-		# describing locks
-		echo job holder table lock_table log_entry
-		# waiting for a lock
-		echo wait_options waiting_line wait
-		echo commands/commands
-		echo run/{state,old_jobs,program,record,lease_watch,slot_env,process_tree,environment,child}
-		echo run/{locks,leftovers,guard,front,run}
-		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,status,log,url_socket}
-		echo main static_nss
-		;;
-	esac
+	sed -E -e 's#(store/(cluster|quorum))/\w+#\1#g' \
+		-e 's#redis/link_(private|command)#redis/link#g' \
+		-e 's#redis/(redis_private|to_cluster)#redis/redis#g' \
+		-e 's#conf/conf_(table|types)#conf/conf#g'
 }
-ordered_layers='proto common util lib cli core store conf journal history serve upgrade user process url'
-
-# The position of each file in the order of its layer, by path without the suffix.
-declare -A rank
-for layer in $ordered_layers; do
-	n=0
-	for rung in $(order_of "$layer"); do
-		n=$((n + 1))
-		for name in ${rung//+/ }; do
-			rank[$layer/$name]=$n
-		done
-	done
-done
 
 # system headers that a layer must not include
 system_forbidden()
@@ -248,32 +129,19 @@ for layer in proto common util core store conf journal history serve server upgr
 done
 
 mapfile -t files < <(sources)
-n=0
-for file in "${files[@]}"; do
-	find_layer "$file"
-	self=${file#@(daemon|client)/}
-	n=$((n + 1))
-	[[ " $ordered_layers " != *" $layer "* || -n ${rank[${self%.[ch]}]:-} ]] ||
-		error "$file: missing from the order of files in $layer"
-done
-# One grep(1) for all of them, since thousands of processes took half a minute.
+# Lines of the form FILE:LINE:"HEADER" or FILE:LINE:<HEADER>.
+includes=$(cd "$srcdir" && grep -nE '^[[:blank:]]*#[[:blank:]]*include' "${files[@]}" |
+	sed -E 's/^([^:]*:[0-9]*:)[^"<]*(["<][^">]*[">]).*/\1\2/')
 while IFS=: read -r file line what; do
 	find_layer "$file"
-	self=${file#@(daemon|client)/}
-	mine=${rank[${self%.[ch]}]:-}
 	name=${what:1:-1}
 	case $what in
 	'"config.h"') ;;
 	'"'*) matches "$name" "${own[$layer]}" || error "$file:$line: $layer must not include $what" ;;
 	'<'*) ! matches "$name" "${system[$layer]}" || error "$file:$line: $layer must not include $what" ;;
 	esac
-	name=${name#client/}
-	[[ -n $mine && $what == \"* && $name == "$layer/"*.h ]] || continue
-	[ "${rank[${name%.h}]:-0}" -le "$mine" ] ||
-		error "$file:$line: must not include $what, which comes after it"
-done < <(cd "$srcdir" && grep -nE '^[[:blank:]]*#[[:blank:]]*include' "${files[@]}" |
-	sed -E 's/^([^:]*:[0-9]*:)[^"<]*(["<][^">]*[">]).*/\1\2/')
-echo "$n files checked for their includes"
+done <<<"$includes"
+echo "${#files[@]} files checked for their includes"
 
 # Headers are compiled twice in one file each, which proves the guard too.
 n=0
@@ -307,43 +175,37 @@ for layer in proto daemon/core; do
 	echo "$layer: $(echo "$objects" | wc -w) objects checked for forbidden calls"
 done
 
-# Nor does an include show who calls whom where a header has the insides of several files.
-for layer in $ordered_layers; do
-	dir=daemon/$layer
-	[ -d "$srcdir/$dir" ] || dir=client/$layer
-	[ -d "$srcdir/$dir" ] || dir=$layer
-	objects=$(find "$dir" -name '*.o' ! -name 'tests_*' ! -path '*/.libs/*')
-	# shellcheck disable=SC2086 # it is a list
-	hits=$(nm -A $objects | awk -v order="$(order_of "$layer" | tr '\n' ' ')" -v dir="$dir" '
-		BEGIN {
-			n = split(order, rungs, " ")
-			for (i = 1; i <= n; i++) {
-				m = split(rungs[i], names, "+")
-				for (j = 1; j <= m; j++)
-					rank[names[j]] = i
-			}
-		}
+# Prints "FILE HEADER" for each include, without the suffixes.
+list_includes()
+{
+	sed -nE 's/^(.*)\.[ch]:[0-9]+:"(.*)\.h"$/\1 \2/p' <<<"$includes"
+}
+
+# list_calls DIRECTORY...: prints "CALLER CALLEE" for the objects of one program. Includes don't show the calls
+# between files that share a header.
+list_calls()
+{
+	find "$@" -name '*.o' ! -name 'tests_*' ! -path '*/.libs/*' -exec nm -A {} + | awk -v sources=" ${files[*]} " '
 		{
 			file = $1
-			sub("^" dir "/", "", file)
 			sub(/\.o:.*$/, "", file)
 			sub(/[a-z_]+-/, "", file) # the prefix of a target with flags of its own
-			if ($(NF - 1) ~ /^[TDRB]$/)
-				home[$NF] = file
-			else if ($(NF - 1) == "U")
-				calls[file " " $NF]
 		}
+		!index(sources, " " file ".c ") { next } # the source was generated, or has been removed
+		$(NF - 1) ~ /^[TDRB]$/ { home[$NF] = file }
+		$(NF - 1) == "U" { calls[file " " $NF] }
 		END {
 			for (call in calls) {
 				split(call, part, " ")
-				other = home[part[2]]
-				if (rank[part[1]] && rank[other] > rank[part[1]])
-					print dir "/" part[1] ".c: must not call " part[2] \
-						"(), which comes after it in " other ".c"
+				if (part[2] in home)
+					print part[1], home[part[2]]
 			}
-		}')
-	[ -z "$hits" ] || error "$hits"
-	echo "$layer: $(echo "$objects" | wc -w) objects checked for the order of calls"
-done
+		}'
+}
+
+uses=$({ list_includes && list_calls daemon common proto && list_calls client; } |
+	sed -E 's#(^| )daemon/#\1#g' | merge_state_machines | sort -u)
+tsort <<<"$uses" >/dev/null || error "the files above include or call each other"
+echo "$(wc -l <<<"$uses") dependencies checked for cycles"
 
 [ ! -s "$errors" ]
