@@ -423,7 +423,7 @@ void wait_request_timed_out(struct lock_request *request)
 		await_first_answer(request);
 }
 
-void mutex_onlook(struct mutex *mutex)
+void mutex_check_waits(struct mutex *mutex)
 {
 	struct pending *pending;
 
@@ -436,10 +436,10 @@ void mutex_onlook(struct mutex *mutex)
 		return;
 	}
 	if (mutex_now_us(mutex) >= pending->wait_check_us)
-		pending->wait_check = look_start(mutex, TASK_ONLOOK, false);
+		pending->wait_check = look_start(mutex, TASK_WAIT_CHECK, false);
 }
 
-int64_t mutex_onlook_due_us(const struct mutex *mutex)
+int64_t mutex_wait_check_due_us(const struct mutex *mutex)
 {
 	return mutex->pending->n_wait_requests && !mutex->pending->wait_check &&
 			       !is_held_here_alone(mutex)
@@ -447,7 +447,7 @@ int64_t mutex_onlook_due_us(const struct mutex *mutex)
 		       : CLOCK_NEVER;
 }
 
-void onlook_done(struct task *task)
+void wait_check_done(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
 	struct pending *pending = mutex_pending(mutex);

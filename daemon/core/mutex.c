@@ -395,7 +395,7 @@ static void (*const task_done[])(struct task *task) = {
 	[TASK_RESTORE] = task_free, /* after a failure, the next comparison finds the lock lost */
 	[TASK_RENEW] = renewal_done,
 	[TASK_INSPECT] = inspect_done,
-	[TASK_ONLOOK] = onlook_done,
+	[TASK_WAIT_CHECK] = wait_check_done,
 	[TASK_EXTEND] = extend_done,
 	[TASK_BREAK] = break_done,
 	[TASK_SERVE] = host_queue_served,
@@ -541,7 +541,7 @@ static void run_due(struct mutex *mutex)
 
 static int64_t next_due_us(const struct mutex *mutex)
 {
-	int64_t due_us = min_us(watch_due_us(mutex), mutex_onlook_due_us(mutex));
+	int64_t due_us = min_us(watch_due_us(mutex), mutex_wait_check_due_us(mutex));
 
 	due_us = min_us(due_us, host_queue_due_us(mutex));
 	if (mutex->listener)
@@ -607,7 +607,7 @@ static void finish_event(struct mutex *mutex)
 	if (is_first_unanswered(mutex))
 		mutex_start_attempt(mutex);
 	host_queue_update(mutex);
-	mutex_onlook(mutex);
+	mutex_check_waits(mutex);
 	/* Time the use, for FAIR_PAUSE. An in-process store needs no pause: nobody can poll it. */
 	if (mutex->n_locks > 0 && !mutex->fairness.busy_us && !mutex->key_set->store->in_process)
 		mutex->fairness.busy_us = mutex_now_us(mutex);

@@ -15,7 +15,7 @@ enum task_kind {
 	TASK_RESTORE, /* puts a claim back into an in-process store after a crash */
 	TASK_RENEW,   /* extends a held claim, or compares it with the store */
 	TASK_INSPECT,
-	TASK_ONLOOK, /* looks whether the mutex is free, for all requests of WAIT */
+	TASK_WAIT_CHECK, /* looks whether the mutex is free, for all requests of WAIT */
 	TASK_EXTEND,
 	TASK_BREAK,
 	TASK_SERVE, /* serves the queue of hosts, or leaves it */
