@@ -252,6 +252,16 @@ check_shell()
 		! grep -nE '[^|]\| *(head|grep( -[a-zA-Z]+)* -([a-zA-Z]*q|m))' $(grep -l pipefail $files) .ci/steps.sh
 }
 
+check_black()
+{
+	local programs
+
+	need_version black 23.
+	cd "$src"
+	mapfile -t programs < <(grep -rlE '^#!.*python' bench examples scripts tests)
+	black --quiet --check --diff . "${programs[@]}"
+}
+
 check_python()
 {
 	srcdir=$src "$src/tests/python/check_lint.sh"

@@ -116,6 +116,7 @@ fish               cmd fish
 prometheus         cmd prometheus
 mypy               cmd mypy
 flake8             cmd flake8
+black              cmd black
 python3-venv       py  ensurepip
 gunicorn           py  gunicorn
 python3-celery     py  celery
