@@ -73,21 +73,35 @@ void listen_stop(struct mutex *mutex)
 	free(listener);
 }
 
+/* Of several shared locks, one is assumed to have a client. */
+static bool has_client_to_tell(const struct slot *slot)
+{
+	if (slot->n_renewed > 0)
+		return true;
+	if (slot->n_locks == 0 || CORE_MISTAKE(listen_only_if_renewed))
+		return false;
+	return slot->n_locks > 1 || TAILQ_FIRST(&slot->locks)->acquirer;
+}
+
+static bool has_room_to_listen(const struct slot *slot)
+{
+	const unsigned n_max = slot->n_renewed > 0 ? LISTENERS_MAX : LISTENERS_UNRENEWED_MAX;
+
+	return slot->mutex->listener || slot->mutex->table->n_listeners < n_max;
+}
+
 /* From when on the slot needs a listener; or CLOCK_NEVER. */
 static int64_t needed_from_us(const struct slot *slot)
 {
-	if (slot->n_renewed == 0 || slot->key_set->store->in_process ||
-	    !slot->mutex->section->settings.listen_for_loss)
+	if (!has_client_to_tell(slot) || slot->key_set->store->in_process ||
+	    !slot->mutex->section->settings.listen_for_loss || !has_room_to_listen(slot))
 		return CLOCK_NEVER;
 	return TAILQ_FIRST(&slot->locks)->granted_us + LISTEN_AFTER_US;
 }
 
 int64_t listen_start_due_us(const struct slot *slot)
 {
-	const struct mutex *mutex = slot->mutex;
-
-	if (mutex->listener || mutex->table->n_listeners >= LISTENERS_MAX ||
-	    CORE_MISTAKE(listen_starts_late))
+	if (slot->mutex->listener || CORE_MISTAKE(listen_starts_late))
 		return CLOCK_NEVER;
 	return needed_from_us(slot);
 }
@@ -114,7 +128,7 @@ void listen_update(struct mutex *mutex)
 {
 	if (!is_needed(mutex))
 		listen_stop(mutex);
-	else if (!mutex->listener && mutex->table->n_listeners < LISTENERS_MAX)
+	else if (!mutex->listener)
 		listen_start(mutex);
 }
 

@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_CORE_LISTEN_H
 #define REDMUTEXD_CORE_LISTEN_H
 /*
- * A daemon that holds a renewed lock for longer than a second listens for its loss. Other daemons
+ * A daemon that holds a client's lock for longer than a second listens for its loss. Other daemons
  * publish on the key's loss channel when they break or release the lock, or find that the store has
  * forgotten it. The holder's daemon then compares the lock with the store at once.
  *
@@ -11,7 +11,8 @@
  */
 #include "core/state.h"
 
-enum { LISTENERS_MAX = 256 };
+/* Locks with a fixed lease may be many, and must leave room for those of long jobs. */
+enum { LISTENERS_MAX = 512, LISTENERS_UNRENEWED_MAX = 256 };
 
 /* How long a holder gets to stop after the store has forgotten its lock. */
 #define GRACE_US (2 * SECOND_US)

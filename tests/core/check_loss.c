@@ -20,6 +20,14 @@ static void hold_and_listen(void)
 	ck_assert_uint_eq(world_n_listeners, 1);
 }
 
+static void hold_detached(void)
+{
+	call_of(0)->request = (struct lock_request){.owner = table_nobody(table)};
+	world_request(call_of(0), REQUEST_ACQUIRE);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	world_pass_ms(1);
+}
+
 static void lose(void)
 {
 	struct store_watch *watch = &world_mutex()->listener->watch;
@@ -64,15 +72,26 @@ START_TEST(a_lock_shorter_than_a_second_costs_nothing_more)
 	}
 END_TEST
 
-START_TEST(nobody_listens_without_the_setting_or_renewal_or_a_server)
+START_TEST(nobody_listens_without_the_setting_or_a_client_or_a_server)
 	{
 		world_settings.listen_for_loss = _i != 0;
-		world_settings.renew = _i != 1;
 		world_store.in_process = _i == 2;
 		world_reload("key");
-		upgrade_hold(0);
+		if (_i == 1)
+			hold_detached();
+		else
+			upgrade_hold(0);
 		world_pass_ms(2000);
 		ck_assert_uint_eq(world_n_listeners, 0);
+	}
+END_TEST
+
+START_TEST(a_holder_with_a_fixed_lease_hears_of_a_loss)
+	{
+		world_settings.renew = false;
+		world_reload("key");
+		hold_and_listen();
+		lose();
 	}
 END_TEST
 
@@ -184,14 +203,6 @@ START_TEST(a_local_holder_gets_its_time_without_a_subscription)
 END_TEST
 
 /* ------------------------------------------------------------------ detached locks */
-static void hold_detached(void)
-{
-	call_of(0)->request = (struct lock_request){.owner = table_nobody(table)};
-	world_request(call_of(0), REQUEST_ACQUIRE);
-	world_answer_ok(STORE_ACQUIRE, 7);
-	world_pass_ms(1);
-}
-
 static const enum store_status statuses[] = {STORE_GONE, STORE_OK, STORE_REFUSED};
 
 START_TEST(a_try_gets_a_detached_lock_only_if_the_store_says_that_it_is_gone)
@@ -224,9 +235,10 @@ int main(void)
 
 	tcase_add_checked_fixture(tc, begin, upgrade_end);
 	tcase_add_test(tc, a_lock_shorter_than_a_second_costs_nothing_more);
-	tcase_add_loop_test(tc, nobody_listens_without_the_setting_or_renewal_or_a_server, 0, 3);
+	tcase_add_loop_test(tc, nobody_listens_without_the_setting_or_a_client_or_a_server, 0, 3);
 	tcase_add_loop_test(
 		tc, a_listener_stays_for_two_seconds_after_a_loss_unless_its_client_ends, 0, 2);
+	tcase_add_test(tc, a_holder_with_a_fixed_lease_hears_of_a_loss);
 	tcase_add_test(tc, the_first_use_of_a_store_is_not_delayed);
 	tcase_add_test(tc, a_forgotten_lock_is_granted_after_two_seconds_with_its_whole_lease);
 	tcase_add_test(tc, a_second_flush_does_not_prolong_the_period);

@@ -8,7 +8,7 @@
 
 #include "nodes.h"
 
-#define OLD_US (1200 * MS) /* a renewed lock of this age is listened for */
+#define OLD_US (1200 * MS) /* a lock of this age is listened for */
 #define GRACE_MIN_US (1950 * MS)
 #define GRACE_MAX_US (2200 * MS)
 #define AT_ONCE_US (100 * MS)
@@ -42,8 +42,7 @@ void oracle_check_listening(struct daemon *daemon)
 	if (world->traits.n_nodes || daemon->reloads || !oracle_is_clear(daemon, OLD_US))
 		return;
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
-		if (!has_client(held) || !held->renew ||
-		    !daemon->settings[held->mutex].listen_for_loss)
+		if (!has_client(held) || !daemon->settings[held->mutex].listen_for_loss)
 			continue;
 		if (world->now_us - max_us(held->granted_us, held->renewed_from_us) > OLD_US &&
 		    !is_subscribed(daemon, held->key))
@@ -67,7 +66,7 @@ void oracle_forgetting(struct world *world, int index)
 	if (world->traits.flushes && key->queue.n > 0)
 		key->last_vanished_us = world->now_us;
 	TAILQ_FOREACH (held, &key->locks, key_entry)
-		if (has_client(held) && oracle_relies_on(held) && held->renew && !held->shared &&
+		if (has_client(held) && oracle_relies_on(held) && !held->shared &&
 		    world->now_us - held->granted_us > OLD_US &&
 		    is_subscribed(held->daemon, index)) {
 			key->forgotten.client = held->client;
