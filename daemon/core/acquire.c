@@ -697,15 +697,23 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 		request->acquirer->n_asking++;
 }
 
+/* A try waits until the store has confirmed the local lock, unless it would fail anyway. */
+static bool awaits_comparison(const struct mutex *mutex, const struct lock_request *request)
+{
+	const struct queue *queue = &mutex->pending->queue;
+	const bool has_room = request->state == REQUEST_WAITING ||
+			      queue->n_tries < mutex->section->settings.max_waiters;
+
+	return has_room && queue_n_waiting(queue) == 0 &&
+	       mutex_doubts_locks(mutex, request->arrived_us);
+}
+
 /* Do clients of this daemon hold the mutex, so that a try fails without a command? */
 static bool is_taken_here(const struct mutex *mutex, const struct lock_request *request)
 {
 	const struct lock *lock = mutex_lock(mutex);
 
-	if (!lock)
-		return false;
-	if (queue_n_waiting(&mutex->pending->queue) == 0 &&
-	    mutex_doubts_locks(mutex, request->arrived_us))
+	if (!lock || awaits_comparison(mutex, request))
 		return false;
 	if (mutex_slot_limit(mutex) > 1)
 		return take_n_held(mutex) + request_n_slots(request) > mutex_slot_limit(mutex) ||

@@ -245,15 +245,14 @@ static void check_missing(const struct task *task)
 	const int64_t sent_us = task->command.sent_us;
 	struct slot *slot;
 
-	if (!op->slots.n)
-		return;
 	TAILQ_FOREACH (slot, &task->mutex->slots, entry) {
+		const unsigned slot_no = op->slots.n ? slot->claim.slot_no : 1;
 		const bool is_known = slot->claim.confirmed_us >= sent_us ||
 				      (slot->renewal && slot->renewal->command.sent_us >= sent_us);
 
-		if (slot->claim.slot_no && !is_known &&
+		if (slot->state == MUTEX_HELD && slot_no && !is_known &&
 		    key_set_equal(task->key_set, slot->key_set) &&
-		    !(op->look.taken & UINT64_C(1) << (slot->claim.slot_no - 1)))
+		    !(op->look.taken & UINT64_C(1) << (slot_no - 1)))
 			slot_check_now(slot);
 	}
 }

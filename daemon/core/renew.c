@@ -194,7 +194,11 @@ static bool is_in_doubt(const struct slot *slot, int64_t since_us)
 {
 	const struct lock *lock = TAILQ_FIRST(&slot->locks);
 
-	if (!lock || lock->owner->kind != HOLDER_NOBODY || lock->placeholder || lock->ended)
+	if (!lock || lock->placeholder || lock->ended)
+		return false;
+	/* Each slot takes a command, so compare only those that another host may have released. */
+	if (lock->owner->kind != HOLDER_NOBODY &&
+	    (mutex_has_slots(slot->mutex) || CORE_MISTAKE(deleted_lock_trusted)))
 		return false;
 	return !slot->claim.internal && !slot->key_set->store->in_process &&
 	       !slot->renewal_backoff_us && slot->claim.confirmed_us < since_us &&

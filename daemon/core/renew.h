@@ -24,8 +24,8 @@ void mutex_check_by(struct mutex *mutex, int64_t by_us);
  */
 void mutex_check_old(struct mutex *mutex);
 /*
- * True if a detached lock was last compared with the store before since_us. Its token may have gone
- * to another host, so only the store can tell whether it is still held.
+ * True if a lock was last compared with the store before since_us. Its key may have been deleted or
+ * released on another host, so only the store can tell whether it is still held.
  */
 bool mutex_doubts_locks(const struct mutex *mutex, int64_t since_us);
 /* Compares all slots with the store soon, since a message does not say which one was released. */

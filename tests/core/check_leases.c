@@ -252,8 +252,9 @@ START_TEST(locks_that_were_compared_together_are_compared_apart_from_then_on)
 	}
 END_TEST
 
-START_TEST(refusals_verify_the_holder_once_a_second)
+START_TEST(refusals_verify_an_internal_claim_once_a_second)
 	{
+		world_settings.handoff = HANDOFF_LOCAL;
 		world_settings.ttl_ms = 3600000;
 		world_begin();
 		world_hold(&ra, &a);
@@ -267,7 +268,7 @@ START_TEST(refusals_verify_the_holder_once_a_second)
 		ck_assert_uint_ge(table_stats(table)->checks, 2);
 		ck_assert_uint_le(table_stats(table)->checks, 3);
 
-		/* Somebody released it through another daemon. */
+		/* Somebody has deleted the key. */
 		world_pass_ms(1000);
 		world_request(&rb, REQUEST_EXISTS);
 		ck_assert(rb.request.locked);
@@ -983,7 +984,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_lock_that_the_store_has_lost_is_lost_at_the_next_check);
 	tcase_add_test(tc, a_long_lease_is_compared_every_ten_seconds_at_least);
 	tcase_add_test(tc, locks_that_were_compared_together_are_compared_apart_from_then_on);
-	tcase_add_test(tc, refusals_verify_the_holder_once_a_second);
+	tcase_add_test(tc, refusals_verify_an_internal_claim_once_a_second);
 	tcase_add_test(tc, after_a_stop_leases_are_looked_at_first);
 	tcase_add_test(tc, extend_gives_a_fresh_lease);
 	tcase_add_loop_test(tc, a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine, 0, 2);

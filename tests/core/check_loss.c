@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Holders that listen for a loss, the grace period after one, and detached locks. */
+/* Holders that listen for a loss, the grace period after one, and locks that may be gone. */
 #include "config.h"
 
 #include "core/listen.h"
@@ -202,7 +202,7 @@ START_TEST(a_local_holder_gets_its_time_without_a_subscription)
 	}
 END_TEST
 
-/* ------------------------------------------------------------------ detached locks */
+/* ------------------------------------------------------------------ locks that may be gone */
 static const enum store_status statuses[] = {STORE_GONE, STORE_OK, STORE_REFUSED};
 
 START_TEST(a_try_gets_a_detached_lock_only_if_the_store_says_that_it_is_gone)
@@ -228,6 +228,50 @@ START_TEST(a_detached_lock_exists_unless_the_store_says_that_it_is_gone)
 	}
 END_TEST
 
+START_TEST(a_try_gets_a_deleted_lock_after_its_holder_is_told)
+	{
+		upgrade_hold(0);
+		world_pass_ms(1);
+		world_acquire(call_of(1), client_of(1), 0);
+		world_pass_ms(0);
+		world_reply(STORE_CHECK, STORE_GONE);
+		ck_assert_uint_eq(client_of(0)->n_lost, 1);
+		ck_assert(!call_of(1)->done);
+		world_answer_ok(STORE_ACQUIRE, 8);
+		expect_done(1, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(simultaneous_tries_share_one_comparison_and_meet_no_limit)
+	{
+		world_settings.max_waiters = 2;
+		world_reload("key");
+		upgrade_hold(0);
+		world_pass_ms(1);
+		for (int i = 1; i <= 3; i++)
+			world_acquire(call_of(i), client_of(i), 0);
+		world_pass_ms(0);
+		world_reply(STORE_CHECK, STORE_OK);
+		for (int i = 1; i <= 3; i++)
+			expect_done(i, OUTCOME_ALREADY_LOCKED);
+		ck_assert_uint_eq(world_n_commands, 2);
+	}
+END_TEST
+
+START_TEST(a_deleted_lock_does_not_exist_and_its_holder_is_told)
+	{
+		upgrade_hold(0);
+		world_pass_ms(1);
+		world_request(call_of(1), REQUEST_EXISTS);
+		world_reply(STORE_LOOK, STORE_GONE);
+		expect_done(1, OUTCOME_OK);
+		ck_assert(!call_of(1)->request.locked);
+		world_pass_ms(0);
+		world_reply(STORE_CHECK, STORE_GONE);
+		ck_assert_uint_eq(client_of(0)->n_lost, 1);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/loss");
@@ -250,6 +294,9 @@ int main(void)
 	tcase_add_loop_test(tc, a_try_gets_a_detached_lock_only_if_the_store_says_that_it_is_gone,
 			    0, 3);
 	tcase_add_loop_test(tc, a_detached_lock_exists_unless_the_store_says_that_it_is_gone, 0, 2);
+	tcase_add_test(tc, a_try_gets_a_deleted_lock_after_its_holder_is_told);
+	tcase_add_test(tc, simultaneous_tries_share_one_comparison_and_meet_no_limit);
+	tcase_add_test(tc, a_deleted_lock_does_not_exist_and_its_holder_is_told);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

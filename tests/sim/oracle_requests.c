@@ -400,8 +400,8 @@ static void check_granted(const struct sim_request *request)
 		oracle_check_exceptions(request);
 }
 
-/* Does the daemon still believe in a detached lock that was gone before the request came? */
-static bool trusts_detached_lock(const struct sim_request *request)
+/* Does the daemon still believe in a lock that was gone before the request came? */
+static bool trusts_lost_lock(const struct sim_request *request)
 {
 	const struct sim_lock *held;
 
@@ -410,7 +410,7 @@ static bool trusts_detached_lock(const struct sim_request *request)
 		return false;
 	TAILQ_FOREACH (held, &request->daemon->locks, daemon_entry)
 		if (held->key == request->key && held->known && (!held->live || held->vanished) &&
-		    !strcmp(held->token, held->value) && held->kind == HOLDER_NOBODY)
+		    !strcmp(held->token, held->value))
 			return true;
 	return false;
 }
@@ -432,8 +432,8 @@ static void check_refused(struct sim_request *request)
 		world_fail(world, "d%d: %s was refused as locked and was shared", daemon->index,
 			   mutex_word(request->mutex));
 	if (!request->queued_behind && world->traits.order == ORDER_PLAIN && !request->wait_us &&
-	    oracle_n_slots(world, request->mutex) == 1 && trusts_detached_lock(request))
-		world_fail(world, "d%d: %s was refused as locked and was released elsewhere",
+	    oracle_n_slots(world, request->mutex) == 1 && trusts_lost_lock(request))
+		world_fail(world, "d%d: %s was refused as locked and its key was gone",
 			   daemon->index, mutex_word(request->mutex));
 	if (!request->wait_us && only_lingered(request))
 		world_fail(world, "d%d: %s was refused as locked and only lingered", daemon->index,
