@@ -27,6 +27,12 @@
 /* A lock of another host is checked once a second, and when it is about to expire. */
 #define LOOK_US SECOND_US
 #define LOOK_MIN_US (10 * MS_US)
+/*
+ * Other libraries don't announce a release, and their waiters poll, redis-py's ten times a second.
+ * To get its share, a waiter behind such a lock does the same for the start of its wait.
+ */
+#define POLL_EVERY_US (100 * MS_US)
+#define POLL_FOR_US (10 * SECOND_US)
 /* How often an attempt at a quorum is repeated after a `contested` answer. */
 #define CONTESTED_TRIES 5
 /* The longest pause before an attempt is repeated after a `contested` answer. */
@@ -241,6 +247,20 @@ static void note_denied(struct queue *queue, bool shared, bool any_mode)
 		queue->denied_round = queue->round;
 }
 
+static bool must_poll(const struct mutex *mutex, const struct store_op *op)
+{
+	const struct lock_request *newest =
+		TAILQ_LAST(&mutex->pending->queue.members, request_list);
+	/* The locks of Redisson and Symfony are not strings. */
+	const bool is_foreign =
+		op->acquire.is_foreign || (op->kind == STORE_KIND_OTHER && op->pttl_ms >= 0);
+
+	if (op->verb != STORE_ACQUIRE || !newest || CORE_MISTAKE(foreign_lock_not_polled))
+		return false;
+	return (is_foreign || CORE_MISTAKE(own_lock_polled)) &&
+	       mutex_now_us(mutex) < newest->arrived_us + POLL_FOR_US;
+}
+
 int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 {
 	struct entropy *entropy = mutex->table->env.entropy;
@@ -248,6 +268,8 @@ int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 
 	if (CORE_MISTAKE(lookup_too_often))
 		return LOOK_MIN_US;
+	if (left_us >= POLL_EVERY_US && must_poll(mutex, op))
+		return POLL_EVERY_US;
 	if (left_us >= LOOK_US)
 		return LOOK_US + store_command_jitter_us(entropy, LOOK_US / 4);
 	/* A resting mutex has no holder who could release it: look again when the rest ends. */

@@ -244,6 +244,7 @@ struct store_acquire {
 	/* The answer. */
 	bool has_listener;     /* seeks_listener has found one */
 	uint8_t rival_n_slots; /* a holder has announced this other number of slots; 0: none seen */
+	bool is_foreign;       /* HELD, without slots: see store_value_is_foreign() */
 	bool contested;	  /* HELD: daemons may have blocked each other; retry at a random time */
 	unsigned slot_no; /* OK: number of the acquired slot, from 1 on; 0: no slots */
 	uint64_t extra_slots; /* OK: the other slots that were taken; bit 0 is slot 1 */
@@ -421,6 +422,12 @@ static inline enum store_kind store_kind(const char *value)
 	if (*value != '~' || strncmp(value, "~turn.", 6) == 0)
 		return STORE_KIND_LOCK;
 	return strncmp(value, "~shared.", 8) == 0 ? STORE_KIND_SHARED : STORE_KIND_COOLDOWN;
+}
+
+/* Has another library written this value? Its first TOKEN_LEN + 1 bytes are enough to tell. */
+static inline bool store_value_is_foreign(const char *value)
+{
+	return *value != '~' && !token_is_well_formed(value);
 }
 
 /* Identifies a value by its first 8 bytes, for store_acquire.other. */

@@ -35,6 +35,11 @@ void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE])
 	*out = '~';
 }
 
+bool token_is_well_formed(const char *text)
+{
+	return strspn(text, alphabet) == TOKEN_LEN - 1 && strcmp(text + TOKEN_LEN - 1, "=") == 0;
+}
+
 bool token_equal(const char *a, const char *b)
 {
 	unsigned char differs = 0;

@@ -281,6 +281,39 @@ START_TEST(refusals_verify_an_internal_claim_once_a_second)
 	}
 END_TEST
 
+/* Counts the attempts of ten seconds, which all find the key taken. */
+static unsigned count_attempts(bool is_foreign)
+{
+	unsigned n = 0;
+
+	for (int ms = 0; ms < 10000; ms += 10) {
+		struct store_op *op = world_first();
+
+		if (op) {
+			op->acquire.is_foreign = is_foreign;
+			op->pttl_ms = 60000;
+			world_answer(world_expect(STORE_ACQUIRE), STORE_HELD);
+			n++;
+		}
+		world_pass_ms(10);
+	}
+	return n;
+}
+
+START_TEST(only_a_foreign_lock_is_polled_and_only_for_a_new_waiter)
+	{
+		world_begin();
+		world_acquire(&ra, &a, CLOCK_NEVER);
+		ck_assert_uint_eq(count_attempts(true), 100);
+		ck_assert_uint_le(count_attempts(true), 10);
+		world_acquire(&rb, &b, CLOCK_NEVER);
+		ck_assert_uint_ge(count_attempts(true), 85);
+		world_acquire(&rc, &c, CLOCK_NEVER);
+		ck_assert_uint_le(count_attempts(false), 10);
+		world_end();
+	}
+END_TEST
+
 START_TEST(after_a_stop_leases_are_looked_at_first)
 	{
 		world_begin();
@@ -985,6 +1018,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_long_lease_is_compared_every_ten_seconds_at_least);
 	tcase_add_test(tc, locks_that_were_compared_together_are_compared_apart_from_then_on);
 	tcase_add_test(tc, refusals_verify_an_internal_claim_once_a_second);
+	tcase_add_test(tc, only_a_foreign_lock_is_polled_and_only_for_a_new_waiter);
 	tcase_add_test(tc, after_a_stop_leases_are_looked_at_first);
 	tcase_add_test(tc, extend_gives_a_fresh_lease);
 	tcase_add_loop_test(tc, a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine, 0, 2);

@@ -120,6 +120,9 @@ void oracle_note_attempt(struct daemon *daemon, const struct store_op *op, int k
 	TAILQ_FOREACH (request, &daemon->requests, entry) {
 		if (request->key != key || request->request.state != REQUEST_WAITING)
 			continue;
+		request->met_foreign_us = op->acquire.is_foreign && op->queued.position <= 1
+						  ? daemon->world->now_us
+						  : 0;
 		if (op->status == STORE_HELD && !op->acquire.plain)
 			request->denied_run_id =
 				op->kind == STORE_KIND_LOCK && !op->fence.is_new ? run_id : 0;

@@ -312,6 +312,19 @@ static void check_free(const struct sim_request *request, int64_t bound_us)
 	}
 }
 
+/* Promise 3: for 10 s, a waiter polls another library's lock ten times a second. */
+static void check_polling(const struct sim_request *request)
+{
+	struct daemon *daemon = request->daemon;
+	struct world *world = daemon->world;
+
+	if (request->met_foreign_us &&
+	    request->met_foreign_us < request->arrived_us + 10 * SECOND &&
+	    world->now_us - request->met_foreign_us > 400 * MS)
+		world_fail(world, "d%d: a waiter for %s does not poll another library's lock",
+			   daemon->index, mutex_word(request->mutex));
+}
+
 /* A shared request does not wait while others share the mutex, unless a writer waits too. */
 static void check_open(const struct sim_request *request, int64_t bound_us)
 {
@@ -384,6 +397,7 @@ void oracle_check_waiters(struct daemon *daemon)
 			continue;
 		}
 		check_free(request, bound);
+		check_polling(request);
 		check_open(request, bound);
 	}
 }

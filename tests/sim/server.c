@@ -346,6 +346,7 @@ static void answer_held(struct sim_server *server, struct server_call *call,
 	call->status = STORE_HELD;
 	if (!call->plain) {
 		call->other = store_other(key->value);
+		call->other_is_foreign = key->foreign;
 		call->kind = store_kind(key->value);
 		call->pttl_ms = pttl_ms(server, key);
 	}

@@ -26,6 +26,7 @@ struct server_call {
 	bool lasting, settled, fence_is_new, writer_waits, has_listener;
 	struct store_queued queued;
 	uint64_t other;
+	bool other_is_foreign;
 	enum store_kind kind;
 	int64_t fence, pttl_ms, contenders, receivers;
 	char broken[TOKEN_SIZE];

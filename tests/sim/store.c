@@ -233,6 +233,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 	op->fence.is_new = cmd->call.fence_is_new;
 	op->acquire.has_listener = cmd->call.has_listener;
 	op->acquire.other = cmd->call.other;
+	op->acquire.is_foreign = cmd->call.other_is_foreign;
 	op->kind = cmd->call.kind;
 	op->pttl_ms = cmd->call.pttl_ms;
 	op->contenders = cmd->call.contenders;

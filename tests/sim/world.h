@@ -276,7 +276,9 @@ void strings_deinit(struct tokens *tokens);
 /* ------------------------------------------------------------------ daemons and clients */
 struct sim_request {
 	struct lock_request request;
-	uint64_t was;	 /* the address of `request` before the last upgrade; 0: it is newer */
+	uint64_t was; /* the address of `request` before the last upgrade; 0: it is newer */
+	/* When the last attempt met another library's lock, with no other host ahead; or 0. */
+	int64_t met_foreign_us;
 	bool of_nobody;	 /* set by an upgrade: the lock will have owner=none */
 	bool comes_back; /* RELEASE: the client acquires again after the answer */
 	struct daemon *daemon;

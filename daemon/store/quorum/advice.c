@@ -178,6 +178,7 @@ static void acquire_advised(struct quorum *quorum, struct store_op *op,
 	op->kind = answer->kind;
 	op->pttl_ms = answer->pttl_ms;
 	op->acquire.other = answer->acquire.other;
+	op->acquire.is_foreign = answer->acquire.is_foreign;
 	op->done(op);
 }
 

@@ -245,6 +245,14 @@ static const char *refusal(const struct quorum *quorum)
 	return n > spare(quorum) ? word : NULL;
 }
 
+static bool has_met_foreign_lock(const struct round *round)
+{
+	for (unsigned i = 0; i < round->quorum->n; i++)
+		if (round->parts[i].answered && round->parts[i].op.acquire.is_foreign)
+			return true;
+	return false;
+}
+
 /* Answers the op of a round. Every answer is given by this function. */
 static void round_answer(struct round *round, enum store_status status)
 {
@@ -273,6 +281,7 @@ static void round_answer(struct round *round, enum store_status status)
 	op->receivers = round->receivers;
 	if (status == STORE_HELD && op->verb != STORE_LOOK)
 		op->kind = most_frequent_kind(round, 0);
+	op->acquire.is_foreign = status == STORE_HELD && has_met_foreign_lock(round);
 	op->writer_waits = round->writer_waits;
 	op->text = status_is_answer(status) && op->kind != STORE_KIND_OTHER ? NULL : round->text;
 	if (op->verb == STORE_BREAK && status == STORE_OK)

@@ -199,6 +199,7 @@ static bool script_read_held(struct store_op *op, const redisReply *reply)
 	const char *there = reply_text(reply, 3);
 
 	op->acquire.other = there ? store_other(there) : 0;
+	op->acquire.is_foreign = there && store_value_is_foreign(there);
 	op->kind = there ? store_kind(there) : STORE_KIND_LOCK;
 	return reply_pttl(reply, 1, &op->pttl_ms) && reply_count(reply, 2, &op->receivers) &&
 	       (!op->shared || reply_flag(reply, 6, &op->writer_waits));
