@@ -268,10 +268,28 @@ static void conn_connected(struct conn *conn)
 	}
 }
 
+static void set_socket_option(int fd, int level, int option, int value)
+{
+	setsockopt(fd, level, option, &value, sizeof(value));
+}
+
+/*
+ * Probes keep an idle connection in the table of a NAT, and find a dead peer after 15 + 3 * 5 s.
+ * redisEnableKeepAlive() is no substitute, because it sets these times only with glibc.
+ */
+static void set_tcp_options(int fd)
+{
+	set_socket_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+	set_socket_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, 15);
+	set_socket_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
+	set_socket_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, 5);
+	set_socket_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
 /* Keeps the hiredis context of a new socket, and sets up its events. Return: 0, or an errno. */
 static int conn_take_context(struct conn *conn, redisContext *context)
 {
-	int error = context && context->err ? errno : 0, on = 1;
+	const int error = context && context->err ? errno : 0;
 
 	if (!context)
 		return ENOMEM;
@@ -286,11 +304,8 @@ static int conn_take_context(struct conn *conn, redisContext *context)
 		     conn_read_cb, conn);
 	event_assign(&conn->write_event, conn->env->base, context->fd, EV_WRITE, conn_write_cb,
 		     conn);
-	if (context->connection_type == REDIS_CONN_TCP) {
-		setsockopt(context->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-		/* A dead peer is noticed after 15 + 3 * 5 s, also on an idle connection. */
-		redisEnableKeepAlive(context);
-	}
+	if (context->connection_type == REDIS_CONN_TCP)
+		set_tcp_options(context->fd);
 	return 0;
 }
 
