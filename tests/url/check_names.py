@@ -4,10 +4,11 @@
 
 import os
 import socket
+from pathlib import Path
 
 from url_case import PORT, UrlCase, main, world
 
-from mocks import NameServer, configure_resolver  # url_case has added its directory to the path
+from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
 
 HERE = ["127.0.0.1"]
 LONG_NAME = ".".join(["x" * 60] * 4)
@@ -43,6 +44,14 @@ class Failures(UrlCase):
     def test_silent_port_may_need_tls(self) -> None:
         with socket.create_server((*HERE, PORT + 1)):
             self.assertRegex(self.failure(f"redis://127.0.0.1:{PORT + 1}"), "\nhint: .*rediss://")
+
+    def test_port_without_tls_needs_the_plain_scheme(self) -> None:
+        if "#define HAVE_TLS" not in Path(world.BUILD, "config.h").read_text("utf-8"):
+            self.skipTest("this build has no TLS")
+        # Redis is silent or replies, depending on the random bytes of the handshake.
+        with socket.create_server((*HERE, PORT + 1)):
+            for port in PORT + 1, Proxy(self.redis, "ERR unknown command").port:
+                self.assertRegex(self.failure(f"rediss://127.0.0.1:{port}"), "\nhint: .*use redis://")
 
     def test_long_name_leaves_room_for_the_reason_and_the_hint(self) -> None:
         configure_resolver(NameServer({f"{prefix}{LONG_NAME}": HERE for prefix in ("", "a.", "b.")}).line)

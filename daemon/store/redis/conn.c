@@ -430,6 +430,22 @@ void conn_wake_in(struct conn *conn, int64_t ms)
 	timer_in_us(&conn->timer, ms * MS_US);
 }
 
+/*
+ * Return: a hint for a timeout, or "". Some TLS ports wait in silence for a handshake, and a plain
+ * port takes a handshake for an unfinished command. A server that once replied just hangs.
+ */
+static const char *conn_scheme_hint(const struct conn *conn)
+{
+	if (conn->established_us)
+		return "";
+	if (conn->state == CONN_SECURING)
+		return TLS_PLAIN_PORT_HINT;
+	if (conn->state == CONN_OPEN && !conn->session &&
+	    conn->context->connection_type == REDIS_CONN_TCP)
+		return "; hint: if the server requires TLS, use rediss://";
+	return "";
+}
+
 static void conn_time_out(struct conn *conn)
 {
 	static const char *const missing[] = {
@@ -438,15 +454,11 @@ static void conn_time_out(struct conn *conn)
 		[CONN_SECURING] = "connected, but no TLS handshake",
 		[CONN_OPEN] = "connected, but no reply",
 	};
-	/* Some TLS ports wait in silence for a handshake. A server that once replied just hangs. */
-	const bool may_need_tls = conn->state == CONN_OPEN && !conn->session &&
-				  !conn->established_us &&
-				  conn->context->connection_type == REDIS_CONN_TCP;
 
 	if (conn->state == CONN_RESOLVING)
 		store_env_note_delay(conn->env);
 	conn_fail(conn, "%s within %lld ms%s", missing[conn->state], (long long)conn->timeout_ms,
-		  may_need_tls ? "; hint: if the server requires TLS, use rediss://" : "");
+		  conn_scheme_hint(conn));
 }
 
 static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)

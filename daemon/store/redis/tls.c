@@ -485,6 +485,11 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 		explain_rejection(session, verified, why, size);
 		return true;
 	}
+	if (ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL &&
+	    ERR_GET_REASON(ERR_peek_error()) == SSL_R_WRONG_VERSION_NUMBER) {
+		message_format(why, size, "the server replied without TLS" TLS_PLAIN_PORT_HINT);
+		return true;
+	}
 	if (ERR_peek_last_error()) {
 		int reason = ERR_GET_REASON(ERR_peek_last_error());
 

@@ -19,6 +19,8 @@ struct tls;
 /* The TLS state of one connection. */
 struct tls_session;
 
+#define TLS_PLAIN_PORT_HINT "; hint: if the port has no TLS, use redis://"
+
 #ifdef HAVE_TLS
 #define TLS_FUNCTION
 #else
