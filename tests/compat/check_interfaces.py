@@ -34,8 +34,9 @@ def released(kind: str) -> interface.Interface:
 
 def type_assertions(declarations: Path) -> Iterator[str]:
     """Yield TypeScript that compiles if programs for these declarations compile with the present ones."""
-    yield f'import type * as Old from "{declarations.parent}/index.js";'
-    yield f'import type * as New from "{world.SRCDIR}/client/node/index.js";'
+    script = declarations.name.replace(".d.ts", ".js")
+    yield f'import type * as Old from "{declarations.parent}/{script}";'
+    yield f'import type * as New from "{world.SRCDIR}/client/node/{script}";'
     yield "declare function fits<_From extends To, To>(): void;"
     for kind, name, generic in re.findall(r"^export (\w+) (\w+)(<T>)?", declarations.read_text("utf-8"), re.MULTILINE):
         old, new = (f"{module}.{name}{generic and '<number>'}" for module in ("Old", "New"))
@@ -87,8 +88,9 @@ class Interfaces(unittest.TestCase):
             "es2022,webworker",
         ]
         with tempfile.TemporaryDirectory() as work:
-            for old in DATA.glob("interface-*/index.d.ts"):
-                Path(work, f"{old.parent.name}.mts").write_text("\n".join(type_assertions(old)), "utf-8")
+            for old in DATA.glob("interface-*/*.d.ts"):
+                module = old.name.removesuffix(".d.ts")
+                Path(work, f"{old.parent.name}-{module}.mts").write_text("\n".join(type_assertions(old)), "utf-8")
             subprocess.run([*tsc, *os.listdir(work)], cwd=work, check=True)
 
 

@@ -9,6 +9,7 @@ Each line of a list has a name and its facts, separated by tabs. A later release
 
 import importlib
 import inspect
+import pkgutil
 import re
 import shutil
 import string
@@ -22,7 +23,7 @@ Interface = dict[str, list[str]]
 TOP = Path(__file__).resolve().parents[2]
 PYTHON_PROTOCOLS = ("aenter", "aexit", "await", "bool", "call", "enter", "exit", "getitem", "iter", "len")
 # These objects come from calls. Programs don't construct them.
-PYTHON_RESULTS = ("Guard", "Lock", "Locks", "Lost")
+PYTHON_RESULTS = ("Broker", "Guard", "Lock", "Locks", "Lost", "OtherHolder")
 NODE_LISTING = """
 const required = require(process.argv[1]);
 import(process.argv[1]).then((imported) => {
@@ -124,7 +125,8 @@ def python_package(directory: Path) -> Interface:
     sys.dont_write_bytecode = True
     sys.path.insert(0, str(directory))
     found: Interface = {}
-    for path in ("redmutex", *sorted(f"redmutex.{file.stem}" for file in directory.glob("redmutex/[a-z]*.py"))):
+    modules = [one.name for one in pkgutil.iter_modules([str(directory / "redmutex")])]
+    for path in ("redmutex", *(f"redmutex.{name}" for name in modules if not name.startswith("_"))):
         module = importlib.import_module(path)
         exported = {name: getattr(module, name) for name in sorted(getattr(module, "__all__", ()))}
         for name, value in exported.items():
@@ -136,7 +138,13 @@ def python_package(directory: Path) -> Interface:
 
 
 def node_package(directory: Path) -> Interface:
-    return parse(output_of("node", "-e", NODE_LISTING, directory / "index.js"))
+    found: Interface = {}
+    for declarations in sorted(directory.glob("*.d.ts")):
+        module = declarations.name.removesuffix(".d.ts")
+        prefix = "" if module == "index" else f"{module}."
+        exported = parse(output_of("node", "-e", NODE_LISTING, directory / f"{module}.js"))
+        found.update({prefix + name: facts for name, facts in exported.items()})
+    return found
 
 
 def record(prefix: Path, directory: Path) -> None:
@@ -144,7 +152,8 @@ def record(prefix: Path, directory: Path) -> None:
     lists = {"commands": commands_of(prefix), "python": python_package(prefix / "python")}
     if (prefix / "node").exists():
         lists["node"] = node_package(prefix / "node")
-        shutil.copy(prefix / "node/index.d.ts", directory)
+        for declarations in prefix.glob("node/*.d.ts"):
+            shutil.copy(declarations, directory)
     for kind, interface in lists.items():
         lines = ["\t".join([name, *facts]) + "\n" for name, facts in interface.items()]
         (directory / f"{kind}.txt").write_text("".join(lines), "utf-8")
