@@ -111,7 +111,7 @@ build_release()
 	install -D daemon/redmutexd "$prefix/sbin/redmutexd"
 	install -D client/redmutex "$prefix/bin/redmutex"
 	install -D client/.libs/libredmutex.so.0 "$prefix/lib/libredmutex.so.0"
-	[ ! -d client/python/redmutex ] || install -D -t "$prefix/python/redmutex" client/python/redmutex/*.py
+	[ ! -d client/python/redmutex ] || (cd client && cp -r --parents python/redmutex "$prefix")
 	[ ! -d client/node ] || cp -r client/node "$prefix/node"
 	mv -T "$prefix" "$releases/$1"
 }
