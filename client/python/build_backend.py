@@ -35,21 +35,26 @@ def read_project() -> dict[str, Any]:
 
 PROJECT = read_project()
 VERSION = re.findall(r'__version__ = "(.*)"', (HERE / "redmutex/_version.py").read_text("utf-8"))[0]
+OWN_LICENSE: str = PROJECT["license.text"]
 STEM = f"{PROJECT['name']}-{VERSION}"
 DIST_INFO = f"{STEM}.dist-info"
 COMMAND = f"{STEM}.data/scripts/redmutex"  # installers move it to the environment's bin directory
 PROGRAM = "redmutex/bin/redmutex"  # the same file, for the library: many tools deploy only the package's directory
 
 
-def metadata() -> bytes:
+def metadata(license_expression: str = OWN_LICENSE) -> bytes:
+    # Scanners prefer a licence classifier to the field, and classifiers cannot say that several licences apply at once.
+    classifiers = [
+        one for one in PROJECT["classifiers"] if license_expression == OWN_LICENSE or not one.startswith("License ::")
+    ]
     fields = [
         ("Metadata-Version", "2.2"),
         ("Name", PROJECT["name"]),
         ("Version", VERSION),
         ("Summary", PROJECT["description"]),
-        ("License", PROJECT["license.text"]),
+        ("License", license_expression),
         ("Keywords", ",".join(PROJECT["keywords"])),
-        *(("Classifier", classifier) for classifier in PROJECT["classifiers"]),
+        *(("Classifier", classifier) for classifier in classifiers),
         ("Requires-Python", PROJECT["requires-python"]),
         ("Description-Content-Type", "text/markdown"),
     ]
@@ -92,14 +97,16 @@ def record(files: Files) -> bytes:
     return "".join([*rows, f"{DIST_INFO}/RECORD,,\n"]).encode()
 
 
-def write_wheel(directory: str, files: Files, platforms: tuple[str, ...] = ("any",)) -> str:
+def write_wheel(
+    directory: str, files: Files, platforms: tuple[str, ...] = ("any",), license_expression: str = OWN_LICENSE
+) -> str:
     """Write a wheel of the files and the metadata, and return its file name."""
     purelib = "true" if platforms == ("any",) else "false"
     tags = "".join(f"Tag: py3-none-{platform}\n" for platform in platforms)
     files = {
         **files,
         **{f"{DIST_INFO}/{name}": content for name, content in license_files().items()},
-        f"{DIST_INFO}/METADATA": metadata(),
+        f"{DIST_INFO}/METADATA": metadata(license_expression),
         f"{DIST_INFO}/WHEEL": f"Wheel-Version: 1.0\nGenerator: redmutex\nRoot-Is-Purelib: {purelib}\n{tags}".encode(),
     }
     files[f"{DIST_INFO}/RECORD"] = record(files)
@@ -126,7 +133,9 @@ def write_sdist(directory: str, files: Files) -> str:
     return f"{STEM}.tar.gz"
 
 
-def build_platform_wheel(wheel_directory: str, machine: str, program: str, licenses: str) -> str:
+def build_platform_wheel(
+    wheel_directory: str, machine: str, program: str, licenses: str, license_expression: str
+) -> str:
     """Build a wheel that includes the static program for a machine, and the licences of the libraries in it."""
     files = {
         **package_files(),
@@ -135,7 +144,7 @@ def build_platform_wheel(wheel_directory: str, machine: str, program: str, licen
     }
     # The program needs no C library, so one wheel serves glibc and musl systems.
     platforms = (f"manylinux2014_{machine}", f"manylinux_2_17_{machine}", f"musllinux_1_1_{machine}")
-    return write_wheel(wheel_directory, files, platforms)
+    return write_wheel(wheel_directory, files, platforms, license_expression)
 
 
 # ---------------------------------------------------------------------- the hooks for pip and build

@@ -148,6 +148,18 @@ class Packages(unittest.TestCase):
                 for library in (b"musl", b"libevent", b"hiredis", b"inih", b"uthash"):
                     self.assertIn(library, text)
 
+    def test_the_packages_declare_the_licences_of_what_they_contain(self):
+        def declared_by(pattern):
+            with zipfile.ZipFile(glob.glob(f"{WHEELS}/{pattern}")[0]) as wheel:
+                [name] = [name for name in wheel.namelist() if name.endswith("/METADATA")]
+                return re.findall(r"^(?:License:|Classifier: License) (.*)", wheel.read(name).decode(), re.MULTILINE)
+
+        [expression] = declared_by("*linux*.whl")
+        self.assertLessEqual({"MIT", "Apache-2.0", "BSD-3-Clause"}, set(expression.split(" AND ")))
+        with open(f"{WORK}/node_modules/redmutex/package.json", encoding="utf-8") as file:
+            self.assertEqual(json.load(file)["license"], f"({expression})")
+        self.assertEqual(declared_by("*-any.whl")[0], "MIT")
+
     def test_the_npm_package_has_declarations_and_neither_scripts_nor_dependencies(self):
         with open(f"{WORK}/node_modules/redmutex/package.json", encoding="utf-8") as file:
             package = json.load(file)
