@@ -15,6 +15,7 @@ from typing import Callable
 
 UNSUPPORTED = 125
 LOAD, JUMP_IF_EQUAL, FINISH, FAIL, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000  # of seccomp filters
+JUMP_IF_AT_LEAST = 0x35
 libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -73,6 +74,23 @@ def forbid(number: int, error: int = errno.EPERM) -> None:
     seccomp([(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, number), refuse, (FINISH, 0, 0, ALLOW)])
 
 
+def imitate_linux_4_18() -> None:
+    """That is the kernel of RHEL 8, without its backports. All later system calls have numbers from 424 on."""
+    so_peerpidfd = 77
+    seccomp(
+        [
+            (LOAD, 0, 0, 0),
+            (JUMP_IF_AT_LEAST, 0, 1, 424),
+            (FINISH, 0, 0, FAIL | errno.ENOSYS),
+            (JUMP_IF_EQUAL, 0, 3, number_on(x86_64=55, aarch64=209)),  # getsockopt(2)
+            (LOAD, 0, 0, 32),  # its third argument
+            (JUMP_IF_EQUAL, 0, 1, so_peerpidfd),
+            (FINISH, 0, 0, FAIL | errno.ENOPROTOOPT),
+            (FINISH, 0, 0, ALLOW),
+        ]
+    )
+
+
 if __name__ == "__main__":
     NO_NEW_PRIVS = 38
     libc.prctl(NO_NEW_PRIVS, 1, 0, 0, 0)
@@ -81,6 +99,7 @@ if __name__ == "__main__":
         "abstract": forbid_abstract_sockets,
         "unix": forbid_unix_sockets,
         "pidfd": lambda: forbid(434, errno.ENOSYS),  # new calls have the same number on all architectures
+        "new-calls": imitate_linux_4_18,
         "faccessat2": lambda: forbid(439),
         "prctl": lambda: forbid(number_on(x86_64=157, aarch64=167)),
         "setsid": lambda: forbid(number_on(x86_64=112, aarch64=157)),

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Machines with an old kernel, with a disk that is mounted late, and with an apt that is interrupted."""
+"""Machines with a disk that is mounted late, and with an apt that is interrupted."""
 
 import itertools
 import os
@@ -14,43 +14,11 @@ import world
 from world import WAIT_S, until
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
-# Runs its arguments as under Linux 5.0: system calls from number 424 on fail with ENOSYS.
-OLD_KERNEL = (
-    sys.executable,
-    "-c",
-    """
-import ctypes, errno, os, struct, sys
-LOAD_NUMBER, JUMP_IF_AT_LEAST, RETURN, FAIL, ALLOW = 0x20, 0x35, 0x06, 0x50000, 0x7FFF0000
-NO_NEW_PRIVS, SET_SECCOMP, FILTER = 38, 22, 2
-rules = [(LOAD_NUMBER, 0, 0, 0), (JUMP_IF_AT_LEAST, 0, 1, 424), (RETURN, 0, 0, FAIL | errno.ENOSYS),
-         (RETURN, 0, 0, ALLOW)]
-code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
-prctl = ctypes.CDLL(None).prctl
-assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
-assert prctl(SET_SECCOMP, FILTER, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
-os.execv(sys.argv[1], sys.argv[1:])
-""",
-)
 
 
 def run(*argv: str) -> tuple[int, str]:
     done = subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=WAIT_S)
     return done.returncode, done.stdout
-
-
-class OldKernel(unittest.TestCase):
-    def setUp(self) -> None:
-        daemon = world.Daemon("[mutex *]\nurl = local:\n", before=OLD_KERNEL)
-        self.addCleanup(daemon.end)
-        self.redmutex = (*OLD_KERNEL, REDMUTEX, "-s", daemon.path)
-
-    def test_run_works(self) -> None:
-        self.assertEqual(run(*self.redmutex, "run", "a", "--", "echo", "locked"), (0, "locked\n"))
-
-    def test_lock_of_a_process_is_refused_with_the_cause(self) -> None:
-        status, said = run(*self.redmutex, "acquire", "--pid", str(os.getpid()), "a")
-        self.assertNotEqual(status, 0)
-        self.assertIn("needs Linux 5.3", said)
 
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")

@@ -8,14 +8,18 @@ import subprocess
 
 from url_case import CONTAINER, PYTHON, TOOLS, URL, UrlCase, daemons, environment, for_clients, main, world
 
+LOCAL = "[mutex *]\nurl = local:\n"
 
-class Seccomp(UrlCase):
+
+class Confined(UrlCase):
     def without(self, call: str) -> list[str]:
         argv = [PYTHON, f"{TOOLS}/confine.py", call]
         if subprocess.run([*argv, "true"]).returncode != 0:
             self.skipTest("seccomp filters are not supported")
         return argv
 
+
+class Seccomp(Confined):
     def test_children_says_that_it_needs_prctl(self) -> None:
         done = self.command("run", "--children", "a", "--", "true", before=self.without("prctl"))
         self.assertIn("--children cannot follow background processes", done.stderr)
@@ -34,6 +38,52 @@ class Seccomp(UrlCase):
         self.command("ping", before=self.without("setsid"))
         (daemon,) = daemons()
         self.assertEqual(os.getpgid(daemon), daemon)
+
+
+@for_clients()
+class OldKernel(Confined):
+    def test_lock_passes_from_a_killed_holder_to_a_waiter(self) -> None:
+        old = self.without("new-calls")
+        service = world.Daemon(LOCAL, before=old)
+        for address in URL, "user", service.path:
+            with self.subTest(address):
+                holder = self.holder(None, before=old, REDMUTEX_SOCKET=address)
+                waiter = self.holder(None, before=old, REDMUTEX_SOCKET=address)
+                holder.lock("a")
+                self.assertEqual(waiter.ask("lock a 0"), "error 1")
+                os.killpg(holder.process.pid, signal.SIGKILL)
+                waiter.lock("a")
+                waiter.release()
+
+    def test_job_nests(self) -> None:
+        holder = self.holder(before=[*self.without("new-calls"), "redmutex", "run", "a", "--"])
+        holder.lock("a")
+        holder.exit()
+        self.assertEqual(holder.errors(), "")
+        self.assertFalse(self.is_held("a"))
+
+
+class ServiceOnOldKernel(Confined):
+    def setUp(self) -> None:
+        super().setUp()
+        self.old = self.without("new-calls")
+        self.service = world.Daemon(LOCAL, before=self.old)
+
+    def test_lock_of_a_process_is_refused_with_the_cause(self) -> None:
+        for words in ["acquire", "--pid", str(os.getpid()), "a"], ["run", "-F", "a", "--", "true"]:
+            done = self.command("-s", self.service.path, *words, before=self.old, status=77)
+            self.assertIn("needs Linux 5.3", done.stderr)
+
+    def test_job_outlasts_a_refused_upgrade_and_a_restart(self) -> None:
+        holder = self.holder(None, before=self.old, REDMUTEX_SOCKET=self.service.path)
+        holder.lock("a")
+        self.service.signal(signal.SIGUSR2)
+        self.service.until_it_logs("upgrade: cannot start")
+        self.service.signal(signal.SIGUSR1)
+        self.service.wait()
+        self.service.start()
+        self.command("-s", self.service.path, "run", "-n", "a", "--", "true", status=1)
+        holder.release()
 
 
 class Pid1(UrlCase):
