@@ -328,6 +328,7 @@ static const struct option_rule {
 			 FIELD(options.hold_ms), .max = PROTO_TTL_MAX_MS},
 	[OPTION_REST] = {"only 'no'", FIELD(no_cooldown), {NULL, "no"}},
 	[OPTION_LOST] = {"only 'yes'", FIELD(is_lost), {NULL, "yes"}},
+	[OPTION_FAILED] = {"only 'yes'", FIELD(has_failed), {NULL, "yes"}},
 	[OPTION_RELEASE] = {"yes or no", FIELD(keeps_locks), {"yes", "no"}},
 	[OPTION_SLOT] = {"a slot number from 1 to 64", FIELD(slot), .min = 1,
 			 .max = PROTO_SLOTS_MAX},

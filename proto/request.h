@@ -41,6 +41,7 @@ struct request {
 	int64_t job_pid;  /* ACQUIRE: from job=pid:<n>; REQUEST_JOB_PIDFD; 0: no process is named */
 	bool no_cooldown; /* RELEASE: rest=no */
 	bool is_lost;	  /* RELEASE: lost=yes */
+	bool has_failed;  /* RELEASE: failed=yes */
 	bool keeps_locks; /* GOODBYE: release=no */
 	int64_t slot;	  /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	  /* QUEUE: the first place to list; DEQUEUE; 0 when not given */

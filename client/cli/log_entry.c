@@ -42,6 +42,8 @@ struct text log_entry_result(const struct redmutex_log_entry *entry)
 		return text_of("lost (%s)", printable(entry->result).s);
 	if (entry->status >= 0)
 		return text_of("exit %jd", (intmax_t)entry->status);
+	if (entry->failed)
+		return text_of("failed");
 	return text_of("%s", is_released ? "released" : "ended");
 }
 
@@ -68,6 +70,8 @@ void log_entry_json(const struct redmutex_log_entry *entry)
 	json_text("result", entry->result);
 	json_text("cause", entry->cause);
 	json_number("status", entry->status);
+	if (entry->failed)
+		fputs(",\"failed\":true", stdout);
 	json_text("host", entry->host);
 	json_text("user", entry->user);
 	json_number("uid", entry->uid);

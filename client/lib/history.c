@@ -163,6 +163,7 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 		.host = host,
 		.user = user,
 		.comm = comm,
+		.failed = span_equals(reply_find(reply, MEMBER_FAILED), "yes"),
 	};
 
 	if (reader->stopped || percent_decode(reply->words[0], name, sizeof(name)) < 0)

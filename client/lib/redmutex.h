@@ -922,6 +922,7 @@ struct redmutex_log_entry {
 	const char *cause;	  /* as in struct redmutex_event. Since: 0.7 */
 	/* Only in the shared history, which has no uid, command or directory. Since: 0.7 */
 	const char *host, *user, *comm;
+	int64_t failed; /* 1 if the holder reported a failure, such as an exception. Since: 0.8 */
 };
 
 /* Receives one history entry. Return 0 to continue, or nonzero to stop. Since: 0.5 */

@@ -432,6 +432,8 @@ void history_write_public(struct reply_writer *w, char *line, size_t size,
 	reply_member(w, MEMBER_RESULT, record->result);
 	if (record->status != HISTORY_NO_STATUS)
 		reply_member_number(w, MEMBER_STATUS, record->status);
+	if (record->has_failed)
+		reply_member(w, MEMBER_FAILED, "yes");
 	write_text(w, MEMBER_CAUSE, record->cause);
 	write_text(w, MEMBER_COMM, record->comm);
 	write_text(w, MEMBER_NOTE, record->note);

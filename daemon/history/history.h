@@ -40,6 +40,7 @@ struct history_record {
 	uint64_t slot_mask; /* bit 0 is slot 1; 0: the mutex has no slots */
 	const char *result; /* the word for result= */
 	int status;	    /* the command's exit status, or HISTORY_NO_STATUS */
+	bool has_failed;    /* the holder has reported that its work failed */
 	const char *note;
 	const char *command, *dir; /* private to the user */
 	const char *cause;	   /* of a loss */

@@ -22,12 +22,13 @@ static const struct {
 	bool is_number;
 	int64_t max;
 } shown_members[] = {
-	{MEMBER_START, true, TIME_MAX_MS},    {MEMBER_HOST, false, PROTO_NOTE_MAX},
-	{MEMBER_USER, false, PROTO_NOTE_MAX}, {MEMBER_PID, true, INT32_MAX},
-	{MEMBER_WAITED, true, TIME_MAX_MS},   {MEMBER_HELD, true, TIME_MAX_MS},
-	{MEMBER_SLOT, true, PROTO_SLOTS_MAX}, {MEMBER_RESULT, false, PROTO_NOTE_MAX},
-	{MEMBER_STATUS, true, UINT8_MAX},     {MEMBER_CAUSE, false, PROTO_CAUSE_MAX},
-	{MEMBER_COMM, false, PROTO_NOTE_MAX}, {MEMBER_NOTE, false, PROTO_NOTE_MAX},
+	{MEMBER_START, true, TIME_MAX_MS},     {MEMBER_HOST, false, PROTO_NOTE_MAX},
+	{MEMBER_USER, false, PROTO_NOTE_MAX},  {MEMBER_PID, true, INT32_MAX},
+	{MEMBER_WAITED, true, TIME_MAX_MS},    {MEMBER_HELD, true, TIME_MAX_MS},
+	{MEMBER_SLOT, true, PROTO_SLOTS_MAX},  {MEMBER_RESULT, false, PROTO_NOTE_MAX},
+	{MEMBER_STATUS, true, UINT8_MAX},      {MEMBER_CAUSE, false, PROTO_CAUSE_MAX},
+	{MEMBER_COMM, false, PROTO_NOTE_MAX},  {MEMBER_NOTE, false, PROTO_NOTE_MAX},
+	{MEMBER_FAILED, false, sizeof("yes")},
 };
 
 /* ------------------------------------------------------------------ lines */

@@ -270,7 +270,6 @@ void session_log_stop(const struct session *session, const struct lock *lock,
 	log_loss(session, lock, "stopped its job and lost the lock", reason);
 }
 
-/* Writes an EVENT line about a lock. @detail: its last word, which is encoded */
 void session_warn(struct session *session, const struct mutex *mutex, const char *text)
 {
 	struct reply_writer w;
@@ -282,15 +281,16 @@ void session_warn(struct session *session, const struct mutex *mutex, const char
 	session_line_end(session, &w);
 }
 
-static void write_event(struct session *session, const char *event, const struct lock *lock,
-			const char *detail)
+/* Writes an EVENT line about a lock. @detail: its last word, which is encoded */
+static void write_event(struct session *session, const char *event, const struct mutex *mutex,
+			const char *token, const char *detail)
 {
 	struct reply_writer w;
 
 	session_line_begin(session, &w, NO_TAG, "EVENT");
 	reply_word(&w, event);
-	reply_name(&w, span_of(mutex_name(lock->mutex)));
-	reply_word(&w, lock->token);
+	reply_name(&w, span_of(mutex_name(mutex)));
+	reply_word(&w, token);
 	reply_name(&w, span_of(detail));
 	session_line_end(session, &w);
 	limit_events(session);
@@ -307,9 +307,22 @@ static void session_lost(struct holder *holder, const struct lock *lock, enum lo
 	else if (session->job.is_stopped)
 		session_log_stop(session, lock, reason);
 	if (*cause.text)
-		write_event(session, "CAUSE", lock, cause.text);
+		write_event(session, "CAUSE", lock->mutex, lock->token, cause.text);
 	unconfirmed_track_lock(session, lock);
-	write_event(session, "LOST", lock, lost_word(reason));
+	write_event(session, "LOST", lock->mutex, lock->token, lost_word(reason));
+}
+
+void session_report_late_loss(struct call *call, enum lost_reason reason, const char *cause)
+{
+	struct lock_request *request = &call->request;
+
+	snprintf(request->text, sizeof(request->text), "the lock was lost: %s; %s",
+		 lost_word(reason), cause);
+	/* A client without tags may take the next line for the reply. */
+	if (!call->open || call->tag_len == 0)
+		return;
+	write_event(call->session, "CAUSE", call->mutex, request->token, cause);
+	write_event(call->session, "LOST", call->mutex, request->token, lost_word(reason));
 }
 
 static void session_expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
@@ -317,7 +330,8 @@ static void session_expiring(struct holder *holder, const struct lock *lock, int
 	char left[NUMBER_LEN_MAX + 1] = "";
 
 	number_print(left_ms, left);
-	write_event(container_of(holder, struct session, holder), "EXPIRING", lock, left);
+	write_event(container_of(holder, struct session, holder), "EXPIRING", lock->mutex,
+		    lock->token, left);
 }
 
 const struct holder_class session_holder_class = {

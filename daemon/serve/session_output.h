@@ -43,6 +43,9 @@ extern const struct holder_class session_holder_class;
 void session_log_stop(const struct session *session, const struct lock *lock,
 		      enum lost_reason reason);
 
+/* Tells the client of a loss that only its RELEASE has found. Call it before the reply. */
+void session_report_late_loss(struct call *call, enum lost_reason reason, const char *cause);
+
 /* Why a lock was lost, as the word that EVENT LOST and the metrics use. */
 const char *lost_word(enum lost_reason reason);
 

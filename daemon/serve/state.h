@@ -29,6 +29,7 @@ struct log_query;
 struct metrics;
 struct owner;
 struct released_lock;
+struct request;
 struct shared_history;
 
 /* ------------------------------------------------------------------ a client */
@@ -298,7 +299,8 @@ struct server_report {
 	struct history *history; /* NULL: it is turned off */
 	struct shared_history *shared_history;
 	LIST_HEAD(, log_query) queries;
-	char host[65]; /* the host name */
+	const struct request *release; /* the RELEASE that the core is handling now; or NULL */
+	char host[65];		       /* the host name */
 };
 
 struct server {

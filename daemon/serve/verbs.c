@@ -560,7 +560,9 @@ static void verb_release(struct session *session, const struct request *request)
 	call->request.from = &session->holder;
 	call->request.no_cooldown = request->no_cooldown;
 	call->request.is_lost = request->is_lost;
+	session->server->report.release = request;
 	mutex_request(call->mutex, &call->request, REQUEST_RELEASE);
+	session->server->report.release = NULL;
 }
 
 static void verb_wait(struct session *session, const struct request *request)

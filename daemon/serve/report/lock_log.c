@@ -84,11 +84,20 @@ static bool records_all(const struct session *session)
 	return session && session->job.command && !session->job.omits_brief;
 }
 
+/* The RELEASE that is ending the lock; NULL: none. */
+static const struct request *release_of(const struct server *server, const struct lock *lock)
+{
+	const struct request *release = server->report.release;
+
+	return release && span_equals(release->token, lock->token) ? release : NULL;
+}
+
 /* Describes a lock as if it were released now. @session: from job_session() */
 static struct history_record record_of(const struct server *server, const struct lock *lock,
 				       const struct session *session)
 {
 	const int64_t held_ms = (server_now_us(server) - lock->granted_us) / MS_US;
+	const struct request *release = release_of(server, lock);
 	const bool has_slots =
 		lock_slot_mask(lock) > 1 || mutex_section(lock->mutex)->settings.n_slots > 1;
 
@@ -103,6 +112,7 @@ static struct history_record record_of(const struct server *server, const struct
 		.slot_mask = has_slots ? lock_slot_mask(lock) : 0,
 		.result = lock->owner->gone ? "owner_ended" : "released",
 		.status = HISTORY_NO_STATUS,
+		.has_failed = release && release->has_failed,
 		.ttl_ms = lock->lease.ttl_us / MS_US,
 		.is_job = lock->job,
 		.is_shared = lock->shared,
@@ -170,7 +180,7 @@ static void await_release(const struct lock *lock)
 	call->released = released;
 }
 
-void lock_log_release_failed(const struct call *call)
+void lock_log_release_failed(struct call *call)
 {
 	struct history_record record = call->released->record;
 	struct server *server = call->session->server;
@@ -179,6 +189,7 @@ void lock_log_release_failed(const struct call *call)
 	record.cause = "its key was gone or taken at the release";
 	record.held_ms++; /* of two lines of one lock, readers take the one that ends later */
 	table_count_loss(server->table, LOST_REPLACED);
+	session_report_late_loss(call, LOST_REPLACED, record.cause);
 	if (server->report.history)
 		history_correct(server->report.history, &record);
 	if (call->released->is_shareable && shared_history_covers(mutex_section(call->mutex)))
