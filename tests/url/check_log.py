@@ -232,6 +232,16 @@ class Stores(LogCase):
         self.assertEqual(self.results(name, url), ["released"])
         self.assertNotIn("history", self.command("status", url=url).stdout)
 
+    def test_exact_name_is_listed_without_a_scan(self) -> None:
+        self.holder(client="c").lock("a")
+        for url in URL, READER:
+            self.assertEqual(self.command("list", "--names", "a", url=url).stdout, "a\n")
+            self.assertEqual(self.command("list", "--names", "b", url=url).stdout, "")
+        self.assertNotIn(b"cmdstat_scan", self.redis.ask("INFO", "commandstats"))
+        client = self.connect()
+        self.redis.kill()
+        self.assertRegex(client.send("LIST b hosts=all")[0], "^ERR unavailable")
+
     def test_documented_acl(self) -> None:
         self.redis.ask("ACL", "SETUSER", "locker", *ACL)
         self.check_works(ACL_URL)

@@ -169,19 +169,35 @@ static void list_look(struct list *list, struct mutex *mutex, bool only_if_taken
 	look_send(look, mutex);
 }
 
+/* True if the pattern matches only one name. */
+static bool list_is_exact(const struct list *list)
+{
+	return *list->pattern && !strchr(list->pattern, '*');
+}
+
+/* Lists a mutex if other hosts use it, unless it is listed already. */
+static void list_elsewhere(struct list *list, const char *name)
+{
+	struct session *session = list->call->session;
+	struct mutex *mutex;
+
+	if (!list_wants(list, name) || !key_walk_note(list->walk, name))
+		return;
+	mutex = table_find(session->server->table, name, strlen(name));
+	if (mutex && server_allows(mutex_section(mutex), session))
+		list_look(list, mutex, true);
+}
+
 /* Looks at the mutex of the next key, or asks for the next batch of keys. */
 static void list_scan(struct list *list)
 {
 	struct session *session = list->call->session;
 	char *name = key_walk_next(list->walk);
-	struct mutex *mutex = NULL;
+	struct mutex *mutex;
 	struct look *look;
 
 	if (name) {
-		if (list_wants(list, name) && key_walk_note(list->walk, name))
-			mutex = table_find(session->server->table, name, strlen(name));
-		if (mutex && server_allows(mutex_section(mutex), session))
-			list_look(list, mutex, true);
+		list_elsewhere(list, name);
 		free(name);
 		return;
 	}
@@ -195,16 +211,11 @@ static void list_scan(struct list *list)
 		free(look);
 }
 
-/* Takes a batch of keys, or ends the LIST with an error. May free the struct list. */
-static void list_scanned(struct list *list, const struct lock_request *request)
+/* Ends the LIST with the error of a store. May free the struct list. */
+static void list_fail(struct list *list, const struct lock_request *request)
 {
 	struct call *call = list->call;
 
-	list->is_scanning = false;
-	if (request->outcome == OUTCOME_OK) {
-		key_walk_take(list->walk, request);
-		return;
-	}
 	session_error(call->session, call_tag(call), outcome_error(request->outcome),
 		      request->text);
 	call_answered(call);
@@ -242,7 +253,7 @@ static void list_slots_elsewhere(struct list *list)
 	struct session *session = list->call->session;
 	struct mutex *mutex;
 
-	if (list->walk || !*list->pattern || strchr(list->pattern, '*'))
+	if (list->walk || !list_is_exact(list))
 		return;
 	mutex = table_find(session->server->table, list->pattern, strlen(list->pattern));
 	if (!mutex || describe_in_use(mutex) || mutex_n_keys(mutex) <= 1 ||
@@ -280,6 +291,8 @@ static void look_done(struct lock_request *request)
 	struct list *list = look->list;
 	struct session *session = list->call->session;
 	struct mutex *mutex = look->mutex;
+	const bool replaces_scan =
+		list->walk && list_is_exact(list) && mutex_section(mutex)->family;
 	struct reply_writer w;
 
 	LIST_REMOVE(look, entry);
@@ -291,8 +304,11 @@ static void look_done(struct lock_request *request)
 		return;
 	}
 	list_tell_progress(list);
-	if (request->scans) {
-		list_scanned(list, request);
+	if (request->outcome != OUTCOME_OK && (request->scans || replaces_scan)) {
+		list_fail(list, request);
+	} else if (request->scans) {
+		list->is_scanning = false;
+		key_walk_take(list->walk, request);
 	} else if (!look->only_if_taken || may_be_in_use(request)) {
 		slots_warning_send(list->call, mutex, request);
 		item_begin(list, &w, mutex_name(mutex));
@@ -362,6 +378,9 @@ bool list_step(struct call *call)
 
 			if (mutex)
 				list_mutex(list, mutex);
+		} else if (!list->has_scanned_all && list_is_exact(list)) {
+			list->has_scanned_all = true;
+			list_elsewhere(list, list->pattern);
 		} else if (!list->has_scanned_all) {
 			list_scan(list);
 		} else if (list->next_section >= table_n_sections(table)) {
