@@ -21,6 +21,7 @@ DISK = "/var/lib/redmutexd"
 
 class Reboot(unittest.TestCase):
     def setUp(self) -> None:
+        own_machine.require()
         self.addCleanup(world.clean_up)
         for directory in (os.path.dirname(SOCKET), DISK):
             shutil.rmtree(directory, ignore_errors=True)

@@ -12,6 +12,7 @@ import threading
 from pathlib import Path
 from typing import Callable, Optional
 
+import own_machine
 import world
 
 TYPE_A, TYPE_AAAA, NO_SUCH_NAME = 1, 28, 3
@@ -19,6 +20,7 @@ TYPE_A, TYPE_AAAA, NO_SUCH_NAME = 1, 28, 3
 
 def replace_file(path: str, text: str) -> None:
     """Give a file of the system another content, in this machine's mount namespace."""
+    own_machine.require()
     own = Path("/mnt", Path(path).name)
     is_mounted = own.exists()
     own.write_text(text, encoding="ascii")

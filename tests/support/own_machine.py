@@ -24,7 +24,7 @@ ENTER = """
 set -e
 ip link set lo up
 mount -t tmpfs -o mode=755 none /mnt
-mkdir /mnt/build /mnt/tmp
+mkdir /mnt/build /mnt/tmp /mnt/own-machine
 mount --rbind "$1" /mnt/build
 mount --rbind /tmp /mnt/tmp
 mount -t tmpfs -o mode=1777 none /tmp
@@ -44,9 +44,19 @@ exec "$@"
 """
 
 
+def is_inside() -> bool:
+    return "OWN_MACHINE_UID" in os.environ and os.path.exists("/mnt/own-machine")
+
+
+def require() -> None:
+    """Call this before anything that would damage a real machine."""
+    if not is_inside():
+        raise RuntimeError("refusing to run outside the test's own namespaces")
+
+
 def enter():
     """Runs this program again in namespaces of its own, or exits as skipped. To be called first."""
-    if "OWN_MACHINE_UID" in os.environ:
+    if is_inside():
         make_homes()
         return
     if not shutil.which("ip"):
@@ -65,6 +75,7 @@ def enter():
 
 
 def make_homes():
+    require()
     with open("/mnt/passwd", "w", encoding="utf-8") as passwd:
         for name, uid in (("me", os.environ["OWN_MACHINE_UID"]), ("alice", ALICE), ("mallory", MALLORY)):
             print(f"{name}:x:{uid}:{uid}::{HOMES}/{name}:/bin/sh", file=passwd)
@@ -77,6 +88,7 @@ def make_homes():
 
 
 def daemons():
+    require()
     found = []
     for pid in filter(str.isdigit, os.listdir("/proc")):
         try:
@@ -107,6 +119,7 @@ def end_daemons(number=signal.SIGKILL):
 
 def end_all():
     """Ends all other processes of this machine."""
+    require()
     assert os.getpid() == 1
     while True:
         try:
