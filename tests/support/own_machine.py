@@ -5,6 +5,7 @@
 Without that, it would meet the daemon of whoever runs the test. All processes end with the test.
 """
 
+import contextlib
 import os
 import shutil
 import signal
@@ -113,7 +114,8 @@ def end_daemons(number=signal.SIGKILL):
     """Waits for those that ran: a job starts the next one at once."""
     ended = daemons()
     for pid in ended:
-        os.kill(pid, number)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
     world.until("the end of the daemons", lambda: all(map(has_exited, ended)))
 
 
