@@ -16,5 +16,6 @@ data:
     key = red_mutex_lock:{name}
     host_timeout_seconds = 60
     announce = yes
+    shared_history = yes
 
     [mutex *]
