@@ -68,6 +68,11 @@ void names_warn_if_misleading(const char *name)
 			     name[0] == ' ' ? "starts" : "ends");
 	else if (has_hidden)
 		print_notice("warning: lock name '%s' contains an invisible character", name);
+	else if (strncmp(name, "./", 2) == 0 || strncmp(name, "../", 3) == 0)
+		print_notice("warning: lock name '%s' is a relative path, and other paths to the "
+			     "same file are different locks" HINT
+			     "use the same fixed name in all callers",
+			     name);
 }
 
 const char *names_outer_item(const char *variable, const char *name)
