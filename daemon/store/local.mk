@@ -19,6 +19,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/handshake.c \
 	daemon/store/redis/link.c \
 	daemon/store/redis/link_command.c \
+	daemon/store/redis/link_pubsub.c \
 	daemon/store/redis/log_throttle.c \
 	daemon/store/redis/login.c \
 	daemon/store/redis/redis.c \

@@ -6,6 +6,7 @@
  *
  *	link.c		the connection: connecting, failures, unsettled commands
  *	link_command.c	the ops: queue, writing, answers
+ *	link_pubsub.c	the probes of Pub/Sub
  */
 #include "store/redis/link.h"
 
@@ -37,5 +38,11 @@ bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status 
 void link_deadline_cb(evutil_socket_t fd, short what, void *arg);
 /* Handles the next reply to a command. The connection may be closed on return. */
 void link_command_reply(struct link *link, const redisReply *reply);
+
+/* ------------------------------------------------------------------ link_pubsub.c */
+/* Writes the probes that are due before the op, and counts them in op->link.n_ahead. */
+void link_write_pubsub_probes(struct link *link, struct store_op *op);
+/* Consumes the reply to such a probe. Return: false if none is outstanding. */
+bool link_takes_pubsub_reply(struct link *link, struct store_op *op, const redisReply *reply);
 
 #endif
