@@ -403,7 +403,7 @@ struct store_op {
 	/* Only for stores in Redis. store/redis/link.h describes the members. */
 	struct {
 		unsigned char how, listens, n_ahead, counter_ttl;
-		bool again, returned, probes_publish;
+		bool again, returned, probes_publish, probes_loss;
 	} link;
 };
 
@@ -513,7 +513,8 @@ struct store_stats {
 enum store_warning {
 	STORE_WARNING_EVICTION,	 /* a server may evict held locks */
 	STORE_WARNING_NO_PUBSUB, /* known after the first LOOK, or when the first client waits */
-	STORE_WARNING_DOWN,	 /* a member of a quorum, or a master of a cluster, is down */
+	STORE_WARNING_NO_LOSS_CHANNEL, /* matters only with listen_for_loss */
+	STORE_WARNING_DOWN,	       /* a member of a quorum, or a master of a cluster, is down */
 	STORE_WARNING_OTHER,
 };
 

@@ -5,7 +5,34 @@
 import tempfile
 from pathlib import Path
 
-from url_case import CONTAINER, PASSWORD, URL, UrlCase, key_of, main
+from url_case import CONTAINER, PASSWORD, URL, UrlCase, key_of, main, world
+
+
+class LossChannel(UrlCase):
+    WARNING = "can overlap after a flush"
+
+    def warns(self, url: str) -> bool:
+        return self.WARNING in self.command("status", "--json", url=url).stdout
+
+    def test_status_says_if_a_rule_turns_the_protection_off(self) -> None:
+        rules = {"+@all": False, "-pubsub": True, "resetchannels &*:free*": True}
+        for db, (rule, is_off) in enumerate(rules.items()):
+            with self.subTest(rule):
+                self.redis.ask("ACL", "SETUSER", "app", "+@all", *rule.split())
+                self.assertEqual(self.command("run", "a", "--", "true", url=f"{URL}/{db}").stderr, "")
+                self.assertEqual(self.warns(f"{URL}/{db}"), is_off)
+                self.assertFalse(self.warns(f"{URL}/{db}?listen_for_loss=no"))
+
+    def test_service_knows_after_its_first_lock(self) -> None:
+        self.redis.ask("ACL", "SETUSER", "app", "-pubsub")
+        service = world.Daemon(f"[mutex a]\nurl = {URL}\n")
+        self.command("-s", service.path, "run", "a", "--", "true")
+        self.assertIn(self.WARNING, self.command("-s", service.path, "status", "--json").stdout)
+
+    def test_refused_subscription_of_a_holder_counts_too(self) -> None:
+        self.redis.ask("ACL", "SETUSER", "app", "-subscribe")
+        self.holder().lock("a")
+        world.until("the warning", lambda: self.warns(URL))
 
 
 class LogFile(UrlCase):

@@ -111,24 +111,37 @@ static void put_file_warnings(struct session *session, struct span tag)
 struct status_reply {
 	struct session *session;
 	struct span tag;
+	const struct store *store;
 };
+
+static bool listens_for_loss(const struct table *table, const struct store *store)
+{
+	for (size_t i = 0; i < table_n_sections(table); i++) {
+		const struct section *section = table_section_at(table, i);
+
+		if (section->store == store && section->settings.listen_for_loss)
+			return true;
+	}
+	return false;
+}
 
 static void put_store_warning(void *arg, enum store_warning kind, const char *text)
 {
 	const struct status_reply *reply = arg;
 
-	(void)kind;
+	if (kind == STORE_WARNING_NO_LOSS_CHANNEL &&
+	    !listens_for_loss(reply->session->server->table, reply->store))
+		return;
 	status_put_item(reply->session, reply->tag, "warning", "%s", text);
 }
 
 static void put_store_warnings(struct session *session, struct span tag,
 			       const struct visible_sections *visible)
 {
-	struct status_reply reply = {session, tag};
-
 	for (size_t i = 0; i < visible->n_first; i++) {
 		const struct store *store = visible->first[i]->store;
 		const struct section_access *mine = visible->first[i]->access;
+		struct status_reply reply = {session, tag, store};
 		size_t first_user = 0;
 
 		while (visible->first[first_user]->store != store)

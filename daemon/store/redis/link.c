@@ -208,7 +208,9 @@ static void link_set_up(struct link *link)
 {
 	conn_established(&link->conn);
 	link->state = LINK_UP;
-	link->origin_until_us = link->probe_publish_us = 0;
+	link->origin_until_us = 0;
+	link->probe_publish_us = 0;
+	link->probe_loss_us = 0;
 	link->lasting = false;
 	link->setup->stats->connects += !link->resumes;
 	/*

@@ -36,7 +36,8 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *	counter_ttl	the result of counters_choose() when the op was written
  *	again		the server did nothing with the op, so it is sent with the script's text
  *	returned	a node has redirected the op, or a former master has refused it
- *	probes_publish	the first of the n_ahead replies is to a PUBLISH, see link_probes_publish()
+ *	probes_publish	the first of the n_ahead replies is to a PUBLISH, see link_pubsub.c
+ *	probes_loss	the next of them is to the probe of the loss channel
  */
 
 /* How to write an op that a node of a cluster has redirected. */
@@ -53,7 +54,14 @@ enum link_how {
 /* Does this daemon subscribe to a channel? If so, the server counts it among the subscribers. */
 enum link_listens { LINK_DEAF, LINK_LISTENS, LINK_UNSURE };
 
-enum link_pubsub { LINK_PUBLISH, LINK_SUBSCRIBE, N_LINK_PUBSUB };
+/* The uses of Pub/Sub that a server may refuse. */
+enum link_pubsub {
+	LINK_PUBLISH,
+	LINK_SUBSCRIBE,
+	LINK_REPORT_LOSS,     /* PUBSUB NUMSUB and PUBLISH, on the loss channel */
+	LINK_LISTEN_FOR_LOSS, /* SUBSCRIBE to that channel */
+	N_LINK_PUBSUB
+};
 
 /*
  * Callbacks for the owner. None is called from inside link_submit(). A watcher (watch.h) uses
@@ -154,6 +162,7 @@ struct link {
 	uint32_t origin;	  /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;
 	int64_t probe_publish_us; /* when to test PUBLISH (again); CLOCK_NEVER: it works */
+	int64_t probe_loss_us;	  /* the same for the loss channel */
 	bool failed;		  /* the connection has failed since the link was last up */
 	bool hung;		  /* the last command timed out, and no reply has come since */
 	bool greets_briefly;	  /* the next connection uses handshake_resume() */

@@ -8,8 +8,8 @@
 
 #include "util/alloc.h"
 
-/* How long a refused PUBLISH is not tested again. */
-#define PROBE_PUBLISH_US (10 * SECOND_US)
+/* How long a probe that has failed is not repeated. */
+#define PROBE_PAUSE_US (10 * SECOND_US)
 
 /*
  * Is a test PUBLISH sent before the op? Scripts ignore a refusal, but people must learn of it. The
@@ -34,7 +34,7 @@ static void link_write_publish_probe(struct link *link, struct store_op *op)
 	free(channel);
 	op->link.n_ahead++;
 	op->link.probes_publish = true;
-	link->probe_publish_us = link_now_us(link) + PROBE_PUBLISH_US;
+	link->probe_publish_us = link_now_us(link) + PROBE_PAUSE_US;
 }
 
 static void link_publish_reply(struct link *link, const redisReply *reply)
@@ -47,10 +47,49 @@ static void link_publish_reply(struct link *link, const redisReply *reply)
 		link->setup->class->tried_pubsub(link->setup, LINK_PUBLISH, error);
 }
 
+/* A rule that was written before there was a loss channel may allow only the other channels. */
+static bool link_probes_loss(const struct link *link, const struct store_op *op)
+{
+	return link->probe_loss_us != CLOCK_NEVER &&
+	       (op->verb == STORE_LOOK || op->acquire.seeks_listener) &&
+	       op->link.how == LINK_PLAINLY && link->probe_loss_us <= link_now_us(link);
+}
+
+/* The probe is a script, like the real uses: a proxy may not know PUBSUB as a command. */
+static void link_write_loss_probe(struct link *link, struct store_op *op)
+{
+	static const char script[] =
+		"if redis.pcall('PUBSUB', 'NUMSUB', ARGV[1]).err then return 0 end\n"
+		"return type(redis.pcall('PUBLISH', ARGV[1], '')) == 'number' and 1 or 0";
+	char *channel = script_loss_channel(op->key, link->setup->db);
+
+	resp_command(&link->conn.out, "EVAL", 4);
+	resp_text(&link->conn.out, script);
+	resp_integer(&link->conn.out, 1);
+	resp_text(&link->conn.out, op->key->key);
+	resp_text(&link->conn.out, channel);
+	free(channel);
+	op->link.n_ahead++;
+	op->link.probes_loss = true;
+	link->probe_loss_us = link_now_us(link) + PROBE_PAUSE_US;
+}
+
+static void link_loss_reply(struct link *link, const redisReply *reply)
+{
+	if (reply->type != REDIS_REPLY_INTEGER)
+		return; /* the script did not run */
+	if (reply->integer)
+		link->probe_loss_us = CLOCK_NEVER;
+	link->setup->class->tried_pubsub(link->setup, LINK_REPORT_LOSS,
+					 reply->integer ? NULL : "refused in a script");
+}
+
 void link_write_pubsub_probes(struct link *link, struct store_op *op)
 {
 	if (link_probes_publish(link, op))
 		link_write_publish_probe(link, op);
+	if (link_probes_loss(link, op))
+		link_write_loss_probe(link, op);
 }
 
 bool link_takes_pubsub_reply(struct link *link, struct store_op *op, const redisReply *reply)
@@ -58,6 +97,11 @@ bool link_takes_pubsub_reply(struct link *link, struct store_op *op, const redis
 	if (op->link.probes_publish) {
 		op->link.probes_publish = false;
 		link_publish_reply(link, reply);
+		return true;
+	}
+	if (op->link.probes_loss) {
+		op->link.probes_loss = false;
+		link_loss_reply(link, reply);
 		return true;
 	}
 	return false;

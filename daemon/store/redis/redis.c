@@ -401,13 +401,14 @@ static void redis_tried_pubsub(const struct link_setup *setup, enum link_pubsub 
 			       const char *error)
 {
 	struct redis *redis = redis_of_setup(setup);
+	const bool was_known = redis_lacks_pubsub(redis);
 	char text[2 * LINK_TEXT_SIZE];
 
-	if (error && !redis_lacks_pubsub(redis)) {
+	redis->denies[use] = error != NULL;
+	if (error && !was_known && redis_lacks_pubsub(redis)) {
 		snprintf(text, sizeof(text), WARNING_NO_PUBSUB " (%.120s)", error);
 		redis_log_failure(redis, LOG_LEVEL_WARNING, text);
 	}
-	redis->denies[use] = error != NULL;
 }
 
 static enum link_listens redis_listens(struct link *link, const struct store_key *key)
@@ -522,6 +523,9 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 		warnings_of_server(store, &redis->shake, fn, arg);
 	if (redis_lacks_pubsub(redis))
 		warning_report(store, fn, arg, STORE_WARNING_NO_PUBSUB, WARNING_NO_PUBSUB);
+	if (redis->denies[LINK_REPORT_LOSS] || redis->denies[LINK_LISTEN_FOR_LOSS])
+		warning_report(store, fn, arg, STORE_WARNING_NO_LOSS_CHANNEL,
+			       WARNING_NO_LOSS_CHANNEL);
 	if (redis_is_unverified(redis))
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_UNVERIFIED);
 }

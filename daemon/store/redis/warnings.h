@@ -18,6 +18,10 @@ void warnings_of_server(const struct store *store, const struct handshake *shake
 #define WARNING_NO_PUBSUB                                                                          \
 	"Pub/Sub is not allowed, so hosts are not served in turn, and a busy host can starve the " \
 	"others; hint: allow the channels in the ACL rule, see redmutexd(8)"
+/* The text for STORE_WARNING_NO_LOSS_CHANNEL. */
+#define WARNING_NO_LOSS_CHANNEL                                                                    \
+	"PUBSUB NUMSUB or the channel {KEY}:lost is not allowed, so two jobs can overlap after a " \
+	"flush; hint: allow both in the ACL rule, see redmutexd(8)"
 /* The text for a store with tls_verify = no. */
 #define WARNING_UNVERIFIED                                                                         \
 	"the certificate is not verified, so anybody on the network can impersonate the server; "  \

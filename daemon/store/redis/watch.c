@@ -477,8 +477,10 @@ static void watcher_answered(struct watcher *watcher, struct watcher_channel *ch
 	const bool refused = reply->type == REDIS_REPLY_ERROR;
 
 	channel->n_pending--;
-	if (kind == REPLY_SUBSCRIBE && !channel->is_for_loss)
-		watcher->setup->class->tried_pubsub(watcher->setup, LINK_SUBSCRIBE,
+	if (kind == REPLY_SUBSCRIBE)
+		watcher->setup->class->tried_pubsub(watcher->setup,
+						    channel->is_for_loss ? LINK_LISTEN_FOR_LOSS
+									 : LINK_SUBSCRIBE,
 						    refused ? reply->str : NULL);
 	if (refused) {
 		if (kind == REPLY_SUBSCRIBE && channel->n_pending == 0) {
