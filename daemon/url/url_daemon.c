@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fnmatch.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +41,8 @@ struct url_daemon {
 	struct first_login login;
 	struct outer_jobs outer_jobs;
 	struct server *server;
-	char log_warning[512]; /* why log_file is not used; "": no problem */
+	char log_warning[512];		/* the problem with log_file; "": none */
+	char start_directory[PATH_MAX]; /* the working directory of the starter; "": not known */
 	struct event signal_event, exit_timer;
 	uint64_t n_visits;   /* clients and starters so far, as of the start of exit_timer */
 	bool is_terminating; /* a signal has asked the daemon to exit */
@@ -286,12 +288,31 @@ static void serve(struct url_daemon *daemon, struct conf *conf, int listen_fd, i
 	libevent_global_shutdown();
 }
 
+/*
+ * Return: the value of log_file if other programs take it for a keyword; otherwise NULL. The client
+ * has put its working directory before it.
+ */
+static const char *find_log_keyword(const char *directory, const char *path)
+{
+	static const char *const keywords[] = {"-",  "stderr", "stdout", "syslog",
+					       "no", "none",   "off",	 "false"};
+	const size_t len = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
+
+	if (strncmp(path, directory, len) != 0 || path[len] != '/')
+		return NULL;
+	for (size_t i = 0; i < sizeof(keywords) / sizeof(*keywords); i++)
+		if (strcasecmp(path + len + 1, keywords[i]) == 0)
+			return path + len + 1;
+	return NULL;
+}
+
 /* Locks matter more than their log, so a failure is only a warning. */
 static void open_log(struct url_daemon *daemon, const char *path)
 {
 	/* The daemon outlives the client that starts it, and so must not keep that client's output.
 	 */
 	static const char *const own_streams[] = {"/dev/std*", "/dev/fd/*", "/proc/self/fd/*"};
+	const char *keyword = find_log_keyword(daemon->start_directory, path);
 	const char *problem = NULL;
 	int error;
 
@@ -301,10 +322,15 @@ static void open_log(struct url_daemon *daemon, const char *path)
 				  "log_file=/proc/1/fd/2";
 	if (!problem && (error = log_to_file(path)) < 0)
 		problem = strerror(-error);
-	if (problem)
+	if (keyword)
+		snprintf(daemon->log_warning, sizeof(daemon->log_warning),
+			 "log_file=%s names the file '%.300s'; hint: remove the parameter, or in a "
+			 "container use log_file=/proc/1/fd/2",
+			 keyword, path);
+	else if (problem)
 		snprintf(daemon->log_warning, sizeof(daemon->log_warning),
 			 "cannot log to '%.300s': %s", path, problem);
-	else
+	if (!problem)
 		log_set_level(LOG_LEVEL_INFO);
 }
 
@@ -349,6 +375,8 @@ int url_daemon_run(void)
 		      stderr);
 		return EX_NOINPUT;
 	}
+	if (!getcwd(daemon.start_directory, sizeof(daemon.start_directory)))
+		daemon.start_directory[0] = '\0';
 	background_detach();
 	if (setrlimit(RLIMIT_CORE, &(struct rlimit){0}) < 0 && prctl(PR_SET_DUMPABLE, 0) < 0)
 		log_warning("cannot turn off core files, which would contain the password");

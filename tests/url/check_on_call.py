@@ -56,6 +56,14 @@ class LogFile(UrlCase):
         )
         self.assertRegex(done.stderr, r"redmutexd\[\d+\]: info: a: lock forcibly released")
 
+    def test_name_that_looks_like_a_keyword_is_a_warning(self) -> None:
+        for name, warns in {"stderr": True, "-": True, "no": True, "./stderr": False, "notes": False}.items():
+            with self.subTest(name), tempfile.TemporaryDirectory() as directory:
+                url = f"{URL}?log_file={name}"
+                errors = self.command("run", "a", "--", "true", url=url, before=["env", "-C", directory]).stderr
+                self.assertEqual(f"log_file={name} names the file" in errors, warns, errors)
+                self.assertTrue(Path(directory, name).exists())
+
     def test_unusable_file_is_a_warning(self) -> None:
         for path, text in ("/nowhere/log", "No such file"), ("/dev/stderr", "log_file=/proc/1/fd/2"):
             self.assertIn(text, self.command("run", "a", "--", "true", url=f"{URL}?log_file={path}").stderr)
