@@ -45,8 +45,12 @@ static const char *find_clash(const struct store_settings *settings, const struc
 	if (url->scheme == URL_LOCAL)
 		return NULL; /* an unused login is not an error: it may come from [defaults] */
 	if (url->scheme == URL_SENTINEL && settings->sentinel_username &&
-	    !settings->sentinel_password_file)
-		return "sentinel_username requires sentinel_password_file";
+	    !settings->sentinel_password_file && !url->sentinel_password)
+		return "sentinel_username requires sentinel_password_file, or sentinel_password in "
+		       "the url";
+	if (url->sentinel_password && settings->sentinel_password_file)
+		return "sentinel_password_file is set, but the url already contains "
+		       "sentinel_password; remove one";
 	if (url->user && settings->username)
 		return "username is set, but the url already contains a username; remove one";
 	if (url->password && settings->password_file)

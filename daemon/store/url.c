@@ -49,6 +49,7 @@ enum url_parameter {
 	PARAMETER_UNKNOWN,
 	PARAMETER_USER,
 	PARAMETER_PASSWORD,
+	PARAMETER_SENTINEL_PASSWORD,
 	PARAMETER_DB,
 	PARAMETER_TLS,
 	PARAMETER_CA,
@@ -74,6 +75,7 @@ static const char *const parameter_names[N_PARAMETERS] = {
 	[PARAMETER_UNKNOWN] = "",
 	[PARAMETER_USER] = "username user ",
 	[PARAMETER_PASSWORD] = "password pass ",
+	[PARAMETER_SENTINEL_PASSWORD] = "sentinel_password ",
 	[PARAMETER_DB] = "db virtual_host ",
 	[PARAMETER_TLS] = "ssl tls ",
 	[PARAMETER_CA] = "tls_ca ssl_ca_certs ",
@@ -114,8 +116,10 @@ void url_take_login(struct url *to, const struct url *from)
 {
 	free(to->user);
 	secret_free(to->password);
+	secret_free(to->sentinel_password);
 	to->user = from->user ? xstrdup(from->user) : NULL;
 	to->password = from->password ? xstrdup(from->password) : NULL;
+	to->sentinel_password = from->sentinel_password ? xstrdup(from->sentinel_password) : NULL;
 }
 
 static bool same_text(const char *a, const char *b)
@@ -367,6 +371,11 @@ static bool parse_parameter(struct parser *p, const char *name, const char *valu
 	case PARAMETER_PASSWORD:
 		p->may_be_secret = true;
 		return set_text(p, &p->url->password, xstrdup(value), "password");
+	case PARAMETER_SENTINEL_PASSWORD:
+		p->may_be_secret = true;
+		if (p->url->scheme != URL_SENTINEL)
+			return invalid(p, "sentinel_password requires a redis-sentinel:// url");
+		return set_text(p, &p->url->sentinel_password, xstrdup(value), "sentinel password");
 	case PARAMETER_DB:
 		return parse_db(p, value, value + strlen(value));
 	case PARAMETER_TLS:
@@ -685,7 +694,8 @@ static bool parameter_is_harmless(const char *name, const char *name_end, const 
 		parameter_find((struct span){name, (size_t)(name_end - name)});
 
 	return name_end < end && parameter != PARAMETER_UNKNOWN &&
-	       parameter != PARAMETER_PASSWORD && !memchr(name, '#', (size_t)(end - name));
+	       parameter != PARAMETER_PASSWORD && parameter != PARAMETER_SENTINEL_PASSWORD &&
+	       !memchr(name, '#', (size_t)(end - name));
 }
 
 /* Appends a url with `***` in place of secrets, and of parts that can't be understood. */

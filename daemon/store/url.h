@@ -51,6 +51,7 @@ struct url {
 	int db;
 	char *user;
 	char *password;
+	char *sentinel_password; /* URL_SENTINEL */
 	struct url_tls tls_parameters;
 };
 

@@ -167,7 +167,7 @@ static void try_url_daemon(const char *text)
 
 	CHECK(strcmp(absolute, again) == 0);
 	if (!strchr(text, '%') && url_parse(&url, text, why, sizeof(why))) {
-		CHECK(!url.password || url_may_have_password(text));
+		CHECK((!url.password && !url.sentinel_password) || url_may_have_password(text));
 		url_deinit(&url);
 	}
 	percent_decode(span_of(text), decoded, strlen(text) + 1);

@@ -122,6 +122,33 @@ class Passwords(UrlCase):
         self.assertEqual(len({Path(path).name.split("-")[0] for path in glob.glob("/tmp/redmutex-url-*/*")}), 1)
         self.command("ping", url=URL.replace(PASSWORD, "wrong"), status=69)
 
+    def test_sentinels_have_a_password_of_their_own(self) -> None:
+        sentinel = world.Process()
+        conf = Path(sentinel.directory, "conf")
+        conf.write_text(
+            f"port 26379\nbind 127.0.0.1\nunixsocket {sentinel.path}\nrequirepass hush&up\n"
+            f"sentinel monitor locks 127.0.0.1 {PORT} 1\n"
+        )
+        sentinel.process = world.spawn([world.REDIS, conf, "--sentinel"], sentinel.log)
+        world.until("the sentinel", lambda: world.accepts(sentinel.path))
+        url = "redis-sentinel://127.0.0.1/locks?sentinel_password=hush%26up"
+
+        self.holder(url).lock("a")
+        self.assertTrue(self.is_held("a"))
+        for words in ["status"], ["stats"], ["info", "--json", "a"]:
+            self.assertNotIn("hush", self.command(*words, url=url).stdout)
+        self.assertNotIn("hush", self.command("--url", url, "ping", url=None, status=64).stderr)
+        for wrong, status, text in (
+            (f"{url}x", 69, "\nhint: check sentinel_password"),
+            (f"{url}&sentinel_password=hush", 64, "twice"),
+            (f"{url}&sentinel_password_file={conf}", 64, "remove one"),
+            (f"{url}&hush=1", 64, "unknown parameter"),
+            (f"{URL}?sentinel_password=hush", 64, "redis-sentinel://"),
+        ):
+            errors = self.command("ping", url=wrong, status=status).stderr
+            self.assertIn(text, errors)
+            self.assertNotIn("hush", errors)
+
     def test_options_refuse_a_password(self) -> None:
         for url in (
             URL,

@@ -484,6 +484,7 @@ static void redis_set_login(struct redis *redis)
 	redis->setup.login = login_of(&redis->url, &redis->settings);
 	redis->sentinel_login = (struct login){
 		.user = redis->settings.sentinel_username,
+		.password = redis->url.sentinel_password,
 		.password_file = redis->settings.sentinel_password_file,
 	};
 }

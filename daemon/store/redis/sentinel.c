@@ -24,6 +24,7 @@
 
 #include "store/message.h"
 #include "store/redis/log_throttle.h"
+#include "store/redis/server_error.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -141,11 +142,15 @@ static void sentinel_decide(struct sentinel *sentinel)
 static void peer_log_failure(struct sentinel_peer *peer, const char *text)
 {
 	struct sentinel *sentinel = peer->sentinel;
+	const char *hint =
+		server_error_classify(text) == SERVER_ERROR_LOGIN
+			? "; hint: check sentinel_password in the URL, or sentinel_password_file"
+			: "";
 
 	peer->tried = true;
 	message_format(sentinel->why, sizeof(sentinel->why),
-		       "cannot get the address of master %s from any sentinel; %s:%d: %s",
-		       sentinel->name, peer->address.host, peer->address.port, text);
+		       "cannot get the address of master %s from any sentinel; %s:%d: %s%s",
+		       sentinel->name, peer->address.host, peer->address.port, text, hint);
 	if (log_throttle_note(&peer->log_throttle, text, sentinel_now_us(sentinel)))
 		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
 }
