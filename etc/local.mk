@@ -7,7 +7,7 @@ dist_examples_DATA = \
 	etc/redmutexd-dashboard.json \
 	etc/redmutexd.ini
 
-install-data-hook: tell-pythonpath
+install-data-hook: install-pythonpackage tell-pythonpath
 	$(MKDIR_P) $(DESTDIR)$(sysconfdir)
 	test -e $(DESTDIR)$(sysconfdir)/redmutexd.ini || \
 		$(INSTALL_DATA) $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini

@@ -32,7 +32,7 @@ def is_protected(code, offset):
 
 
 def jumps_of_protected_loops():
-    for path in sorted(PACKAGE.glob("*.py")):
+    for path in sorted(PACKAGE.rglob("*.py")):
         for code in code_objects(compile(path.read_bytes(), path.name, "exec")):
             for instruction in dis.get_instructions(code):
                 line = instruction.positions.lineno  # None for the jump that Python 3.12 has in `await`

@@ -204,7 +204,7 @@ class Uncertain(unittest.TestCase):
         self.assertIsNone(large())
 
 
-@unittest.mock.patch("redmutex._connection.LONG_WAIT", 0.05)
+@unittest.mock.patch("redmutex._connection.base.LONG_WAIT", 0.05)
 class Warnings(unittest.TestCase):
     def test_long_wait_behind_this_process_is_logged_once(self):
         waits = (

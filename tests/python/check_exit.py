@@ -81,7 +81,7 @@ while not redmutex.info("a").waiters:
     def test_failed_release_of_a_dropped_client_is_reported(self) -> None:
         program = f"""
 import gc, socket, redmutex
-redmutex._goodbye.WAIT_MAX = 0.1
+redmutex._connection.goodbye.WAIT_MAX = 0.1
 with redmutex.Client().lock("a"), socket.socket(socket.AF_UNIX) as redis:
     redis.connect({self.redis.path!r})
     redis.sendall(b"SHUTDOWN\\n")

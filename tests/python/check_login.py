@@ -87,7 +87,7 @@ class Login(unittest.TestCase):
         self.assertTrue(patient.result(WAIT_S).held)
 
     def test_caller_that_joined_late_gets_the_rest_of_its_wait(self) -> None:
-        with unittest.mock.patch("redmutex._channel.monotonic", return_value=0) as clock:
+        with unittest.mock.patch("redmutex._connection.channel.monotonic", return_value=0) as clock:
             calls = []
             for clock.return_value in (0, 500):
                 calls.append(self.pool.submit(self.client.wait, "a", 600))

@@ -19,7 +19,8 @@ sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
-from redmutex import _busy, _wire
+from redmutex import _wire
+from redmutex._operations.acquire import describe_busy
 
 
 def setUpModule():
@@ -65,7 +66,7 @@ class BusyLock(unittest.TestCase):
             ("", "lock 'a' is held on another host"),
             ("host=web1 user=bob held=90000000", "lock 'a' has been held by bob on web1 for 1d1h"),
         ):
-            self.assertEqual(_busy.describe_busy("a", _wire.Reply(f"OK holder=elsewhere {details}")), expected)
+            self.assertEqual(describe_busy("a", _wire.Reply(f"OK holder=elsewhere {details}")), expected)
 
 
 class Mistakes(unittest.TestCase):
@@ -114,7 +115,7 @@ class Mistakes(unittest.TestCase):
             )
 
 
-@unittest.mock.patch("redmutex._connection.LONG_WAIT", 0.05)
+@unittest.mock.patch("redmutex._connection.base.LONG_WAIT", 0.05)
 class FailingStore(unittest.TestCase):
     def test_waiter_is_told_the_reason_once(self):
         with world.Daemon("[mutex *]\nurl = unix:///nonexistent/redis\n") as daemon:

@@ -110,9 +110,9 @@ with redmutex.lock("a"), redmutex.lock("a"):
 
     def test_nested_lock_survives_a_crash_of_the_daemon(self):
         program = """
-import os, signal, redmutex, redmutex._sockets
+import os, signal, redmutex, redmutex._transport.sockets
 with redmutex.lock("a") as lock:
-    os.kill(redmutex._sockets.peer(lock._states[0].connection.transport.sock)[0], signal.SIGKILL)
+    os.kill(redmutex._transport.sockets.peer(lock._states[0].connection.transport.sock)[0], signal.SIGKILL)
     print(redmutex.exists("a"), lock.extend() > 0)
 """
         self.assertIn("True True\n", self.under_run(*PYTHON, program))

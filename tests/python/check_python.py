@@ -24,7 +24,8 @@ sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
 
 import redmutex
 import redmutex.aio
-from redmutex import _errors, _info, _lock_state, _options, _session, _wire
+from redmutex import _errors, _info, _options, _wire
+from redmutex._protocol import lock_state as _lock_state, session as _session
 
 SECTIONS = """
 [defaults]
@@ -343,7 +344,7 @@ class WithLocks(Base):
 
     def test_callbacks_share_one_thread_that_exits_when_idle(self):
         threads = []
-        with unittest.mock.patch("redmutex._threads.WATCHER_IDLE", WAIT_S):
+        with unittest.mock.patch("redmutex._connection.threads.WATCHER_IDLE", WAIT_S):
             for number in range(5):
                 self.client.acquire("a", on_lost=self.fail).release()
                 self.client.acquire("a", on_lost=lambda _: threads.append(threading.current_thread()))

@@ -119,7 +119,7 @@ class Crowds(unittest.TestCase):
         asyncio.run(asyncio.wait_for(main(), WAIT_S))
         self.assertEqual(served, [*range(700), *range(900, 2000)])
 
-    @unittest.mock.patch("redmutex._backlog.OPEN_MAX", 2)
+    @unittest.mock.patch("redmutex._operations.waits.OPEN_MAX", 2)
     def test_threads_move_up_when_those_ahead_give_up(self):
         def wait(seconds):
             with client.lock("crowd", wait=seconds):

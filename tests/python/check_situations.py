@@ -319,7 +319,7 @@ class Restarts(Base):
         client = redmutex.aio.Client()
         self.run_async(client.ping())
         self.daemon.kill()
-        with unittest.mock.patch("redmutex._loop.LoopConnection.sleep", sleep):
+        with unittest.mock.patch("redmutex._connection.loop.LoopConnection.sleep", sleep):
             self.run_async(client.ping())
         self.assertEqual(len(pauses), 1)
 

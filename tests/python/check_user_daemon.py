@@ -107,9 +107,9 @@ print(set(sys.modules) - before)
 
     def test_program_continues_after_the_daemon_is_killed(self):
         program = f"""
-import os, signal, redmutex, redmutex._sockets
+import os, signal, redmutex, redmutex._transport.sockets
 redmutex.ping()
-os.kill(redmutex._sockets.peer(redmutex.client()._pool.current().transport.sock)[0], signal.SIGKILL)
+os.kill(redmutex._transport.sockets.peer(redmutex.client()._pool.current().transport.sock)[0], signal.SIGKILL)
 {SYNC}
 """
         self.assertEqual(self.run_program(program), "gpu True\n")
@@ -178,10 +178,10 @@ with redmutex.lock("cards"):
 
     def test_second_client_of_a_process_cannot_reclaim_a_lock_after_a_crash(self):
         program = """
-import os, signal, redmutex, redmutex._sockets
+import os, signal, redmutex, redmutex._transport.sockets
 with redmutex.lock("gpu") as lock, redmutex.Client() as other:
     for _ in range(2):
-        os.kill(redmutex._sockets.peer(lock._states[0].connection.transport.sock)[0], signal.SIGKILL)
+        os.kill(redmutex._transport.sockets.peer(lock._states[0].connection.transport.sock)[0], signal.SIGKILL)
         print(other.lock("gpu").acquire(False), redmutex.lock("gpu").acquire(False), lock.held)
 """
         self.assertEqual(self.run_program(program), "False False True\n" * 2)

@@ -12,9 +12,9 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "client", "python"))
 
-from redmutex._memory_broker import Broker
-from redmutex._memory_peer import Peer
-from redmutex._memory_settings import UrlSettings
+from redmutex._memory.broker import Broker
+from redmutex._memory.peer import Peer
+from redmutex._memory.settings import UrlSettings
 
 
 async def main(path: str, url: str) -> None:

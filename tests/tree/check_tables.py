@@ -78,7 +78,7 @@ def camel_case(word):
 simulated = "".join(
     read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c", "tests/sim/machine.c"]
 )
-python = "".join(read(path) for path in glob("client/python/redmutex/*.py", root_dir=SRCDIR))
+python = "".join(read(path) for path in glob("client/python/redmutex/**/*.py", root_dir=SRCDIR, recursive=True))
 node = "".join(read(path) for path in glob("client/node/lib/*.js", root_dir=SRCDIR))
 typed_sources = "".join(read(path) for path in glob("client/cli/**/*.c", root_dir=SRCDIR, recursive=True))
 words = dict(rows("proto/options.def", "OPTION"))

@@ -7,18 +7,13 @@ import functools
 import sys
 from typing import TYPE_CHECKING, Any, Callable, List, Literal, Optional, TypeVar, Union, cast, overload
 
-from . import _acquire, _held, _verbs
-from ._acquire import How
-from ._base_client import BaseClient
-from ._blocking import run_blocking
-from ._callers import Caller
-from ._deadlock import Block
+from ._base import BaseClient, BaseGuard, BaseLock, BaseLocks, BaseLost, Held, T
+from ._callers import Block, Caller
+from ._connection.threads import ThreadConnection, run_blocking
 from ._errors import Invalid
-from ._fields import is_async, with_fields_of
-from ._guard import BaseGuard, T
-from ._locks import BaseLock, BaseLocks, BaseLost, Held
-from ._options import LockOptions, Seconds, in_seconds
-from ._threads import ThreadConnection
+from ._operations import held, verbs
+from ._operations.acquire import How, wait_until_free
+from ._options import LockOptions, Seconds, in_seconds, is_async, with_fields_of
 
 # Annotations name `Info` through the package, which imports it on demand.
 if TYPE_CHECKING:
@@ -36,7 +31,7 @@ class Lost(BaseLost):
     def wait(self, timeout: Optional[Seconds] = None) -> bool:
         """Wait until the lock is lost. Return False if `timeout` seconds pass first."""
         seconds = None if timeout is None else in_seconds(timeout, "timeout")
-        return run_blocking(_held.await_loss(self._states, seconds))
+        return run_blocking(held.await_loss(self._states, seconds))
 
 
 class Blocks(Held):
@@ -52,11 +47,11 @@ class Blocks(Held):
 
         This is cheap enough to call between the steps of a job. It blocks only if the lease appears to have expired.
         """
-        return run_blocking(_held.check(self._states))
+        return run_blocking(held.check(self._states))
 
     def extend(self, ttl: Optional[Seconds] = None) -> float:
         """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
-        return run_blocking(_held.extend(self._states, ttl))
+        return run_blocking(held.extend(self._states, ttl))
 
     def release(self, rest: bool = True) -> None:
         """Release the lock and wait for the daemon to confirm it.
@@ -66,14 +61,14 @@ class Blocks(Held):
         Raises `LockLost` if the lock was lost earlier. Raises `Unavailable` if the store is unreachable; the daemon
         then releases the lock as soon as it can.
         """
-        run_blocking(_held.release(self._states, rest))
+        run_blocking(held.release(self._states, rest))
 
     def __enter__(self: H) -> H:
-        _held.enter_block(self._states, Caller(), Block(sys._getframe().f_back))
+        held.enter_block(self._states, Caller(), Block(sys._getframe().f_back))
         return self
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
-        run_blocking(_held.leave_block(self._states, kind is not None))
+        run_blocking(held.leave_block(self._states, kind is not None))
 
 
 class Lock(Blocks, BaseLock):
@@ -142,15 +137,15 @@ class Guard(BaseGuard[T]):
         Raises `UnlockFail` if no lock is held, or if the caller holds no lock and its last `acquire()` failed.
         With `rest=False`, a lock with `hold=` skips its cooldown.
         """
-        run_blocking(_held.release(self._pop_to_release().states, rest))
+        run_blocking(held.release(self._pop_to_release().states, rest))
 
     def check(self) -> float:
         """Call `Lock.check()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
-        return run_blocking(_held.check(self._current().states))
+        return run_blocking(held.check(self._current().states))
 
     def extend(self, ttl: Optional[Seconds] = None) -> float:
         """Call `Lock.extend()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
-        return run_blocking(_held.extend(self._current().states, ttl))
+        return run_blocking(held.extend(self._current().states, ttl))
 
     def locked(self) -> bool:
         """Return whether the lock (or any lock in the group) is held on any host."""
@@ -159,13 +154,13 @@ class Guard(BaseGuard[T]):
     def __enter__(self) -> T:
         me = Caller()
         grant = run_blocking(self._acquire(me, self._options.time_limit, How.BLOCK))
-        _held.enter_block(grant.states, me, Block(sys._getframe().f_back))
+        held.enter_block(grant.states, me, Block(sys._getframe().f_back))
         return grant.locks
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
         grant = self._pop(in_block=True)
         if grant is not None:
-            run_blocking(_held.leave_block(grant.states, kind is not None))
+            run_blocking(held.leave_block(grant.states, kind is not None))
 
     if not TYPE_CHECKING:  # type checkers report the mistake themselves
 
@@ -246,26 +241,26 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
 
     def release(self, name: str, string: str, *, rest: bool = True) -> None:
         """Release a lock by its token (`string`), even if another client acquired it."""
-        run_blocking(_verbs.release(self._channel(), name, string, rest))
+        run_blocking(verbs.release(self._channel(), name, string, rest))
 
     def extend(self, name: str, string: str, ttl: Optional[Seconds] = None) -> float:
         """Extend a lock, given its token (`string`), to `ttl` seconds from now. Return the remaining time."""
-        return run_blocking(_verbs.extend(self._channel(), name, string, ttl))
+        return run_blocking(verbs.extend(self._channel(), name, string, ttl))
 
     def exists(self, name: str) -> bool:
         """Return whether the lock is held on any host."""
-        return run_blocking(_verbs.exists(self._channel(), name))
+        return run_blocking(verbs.exists(self._channel(), name))
 
     def wait(self, name: str, timeout: Optional[Seconds] = None) -> bool:
         """Wait until the lock is free, without acquiring it. Return False if `timeout` seconds pass first.
 
         Another client may have acquired the lock by the time this returns.
         """
-        return run_blocking(_acquire.wait_until_free(self._channel(), name, timeout))
+        return run_blocking(wait_until_free(self._channel(), name, timeout))
 
     def info(self, name: str) -> redmutex.Info:
         """Return the state of a lock and its holder."""
-        return run_blocking(_verbs.info(self._channel(), name))
+        return run_blocking(verbs.info(self._channel(), name))
 
     def list(self, pattern: Optional[str] = None, *, all_hosts: Optional[bool] = None) -> List[redmutex.Info]:
         """List the configured and active locks that this user can access. In `pattern`, * matches any text.
@@ -275,15 +270,15 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
         all_hosts: Include locks used only on other hosts. This scans all keys in each store. It is the default with a
             URL.
         """
-        return run_blocking(_verbs.list_locks(self._channel(), pattern, all_hosts))
+        return run_blocking(verbs.list_locks(self._channel(), pattern, all_hosts))
 
     def stats(self) -> dict[str, float]:
         """Return the daemon's metrics, by name."""
-        return run_blocking(_verbs.stats(self._channel()))
+        return run_blocking(verbs.stats(self._channel()))
 
     def break_(self, name: str, slot: Optional[int] = None) -> None:
         """Forcibly release a lock. Only root, the daemon's user and members of `admin_group` may do this."""
-        run_blocking(_verbs.break_(self._channel(), name, slot))
+        run_blocking(verbs.break_(self._channel(), name, slot))
 
     def queue(self, name: str, *, all_hosts: Optional[bool] = None) -> List[redmutex.Info]:
         """List a lock's waiters on this host, in the order in which they will be served.
@@ -291,22 +286,22 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
         all_hosts: Include waiters on other hosts, ordered by wait time. Their `place` is None. This requires
             `announce = yes`. It is the default with a URL.
         """
-        return run_blocking(_verbs.queue(self._channel(), name, all_hosts))
+        return run_blocking(verbs.queue(self._channel(), name, all_hosts))
 
     def dequeue(self, name: str, place: int) -> redmutex.Info:
         """Remove and return the waiter at the given position in `queue()` (1-based). The waiter gets `Cancelled`.
 
         Only an administrator can remove another user's waiter.
         """
-        return run_blocking(_verbs.dequeue(self._channel(), name, place))
+        return run_blocking(verbs.dequeue(self._channel(), name, place))
 
     def set_slots(self, name: str, slots: int) -> None:
         """Set how many callers can hold a lock at once. This requires the user daemon, which saves the setting."""
-        run_blocking(_verbs.set_slots(self._channel(), name, slots))
+        run_blocking(verbs.set_slots(self._channel(), name, slots))
 
     def ping(self) -> None:
         """Check that the daemon responds, and raise an exception if it does not."""
-        run_blocking(_verbs.ping(self._channel()))
+        run_blocking(verbs.ping(self._channel()))
 
 
 _shared = Client()

@@ -6,8 +6,8 @@ from __future__ import annotations
 import contextlib
 from typing import Callable, Literal, NamedTuple, Optional, TypeVar
 
-from ._fields import is_async
 from ._log import logger
+from ._options import is_async
 
 
 class Event(NamedTuple):

@@ -18,11 +18,9 @@ import functools
 import inspect
 from typing import Any, AsyncContextManager, Callable, List, Literal, Optional, Sequence, TypeVar, Union, cast, overload
 
-from . import _acquire, _held, _verbs
-from ._acquire import How
-from ._base_client import BaseClient
-from ._callers import Caller
-from ._deadlock import Block
+from ._base import BaseClient, BaseGuard, BaseLock, BaseLocks, BaseLost, Held, T
+from ._callers import Block, Caller
+from ._connection.loop import LoopConnection
 from ._errors import (
     AlreadyLocked,
     Cancelled,
@@ -49,13 +47,11 @@ from ._errors import (
     Unsupported,
 )
 from ._events import Event, add_listener, remove_listener
-from ._fields import with_fields_of
-from ._guard import BaseGuard, T
 from ._info import Info
-from ._lock_state import LockState
-from ._locks import BaseLock, BaseLocks, BaseLost, Held
-from ._loop import LoopConnection
-from ._options import LockOptions, Seconds
+from ._operations import held, verbs
+from ._operations.acquire import How, wait_until_free
+from ._options import LockOptions, Seconds, with_fields_of
+from ._protocol.lock_state import LockState
 
 __all__ = [
     "AlreadyLocked",
@@ -117,7 +113,7 @@ class Lost(BaseLost):
 
     async def wait(self) -> bool:
         """Wait until the lock is lost."""
-        return await _held.await_loss(self._states, None)
+        return await held.await_loss(self._states, None)
 
 
 class Interruption:
@@ -129,7 +125,7 @@ class Interruption:
         self.over = self.cancelled = False
         for lock in locks:
             lock.interrupt = self.cancel
-        if _held.first_lost(locks):
+        if held.first_lost(locks):
             asyncio.get_running_loop().call_soon(self.cancel)
 
     def cancel(self) -> None:
@@ -159,30 +155,30 @@ class Blocks(Held):
 
     async def check(self) -> float:
         """Return the remaining lease time in seconds, or raise `LockLost` if the lock was lost."""
-        return await _held.check(self._states)
+        return await held.check(self._states)
 
     async def extend(self, ttl: Optional[Seconds] = None) -> float:
         """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
-        return await _held.extend(self._states, ttl)
+        return await held.extend(self._states, ttl)
 
     async def release(self, rest: bool = True) -> None:
         """Release the lock and wait for the daemon to confirm it."""
-        await _held.release(self._states, rest)
+        await held.release(self._states, rest)
 
     async def __aenter__(self: H) -> H:
         return self._enter(Caller())
 
     def _enter(self: H, caller: Caller) -> H:
-        _held.enter_block(self._states, caller, Block(None))  # its task ends it
+        held.enter_block(self._states, caller, Block(None))  # its task ends it
         if self._states[0].options.cancel:
             self._interruption = Interruption(self._states)
         return self
 
     async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
         interrupted = self._interruption is not None and self._interruption.ended(kind)
-        lost = _held.first_lost(self._states) if interrupted else None
+        lost = held.first_lost(self._states) if interrupted else None
         loss = lost.take_error() if lost else None
-        await _held.leave_block(self._states, kind is not None)
+        await held.leave_block(self._states, kind is not None)
         if loss is not None:
             raise loss from error
 
@@ -230,15 +226,15 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
 
     async def release(self, rest: bool = True) -> None:
         """Release the lock most recently acquired by this thread or task or, failing that, by any other."""
-        await _held.release(self._pop_to_release().states, rest)
+        await held.release(self._pop_to_release().states, rest)
 
     async def check(self) -> float:
         """Call `Lock.check()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
-        return await _held.check(self._current().states)
+        return await held.check(self._current().states)
 
     async def extend(self, ttl: Optional[Seconds] = None) -> float:
         """Call `Lock.extend()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
-        return await _held.extend(self._current().states, ttl)
+        return await held.extend(self._current().states, ttl)
 
     async def locked(self) -> bool:
         """Return whether the lock (or any lock in the group) is held on any host."""
@@ -324,51 +320,51 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
 
     async def release(self, name: str, string: str, *, rest: bool = True) -> None:
         """Release a lock by its token (`string`), even if another client acquired it."""
-        await _verbs.release(self._channel(), name, string, rest)
+        await verbs.release(self._channel(), name, string, rest)
 
     async def extend(self, name: str, string: str, ttl: Optional[Seconds] = None) -> float:
         """Extend a lock, given its token (`string`), to `ttl` seconds from now. Return the remaining time."""
-        return await _verbs.extend(self._channel(), name, string, ttl)
+        return await verbs.extend(self._channel(), name, string, ttl)
 
     async def exists(self, name: str) -> bool:
         """Return whether the lock is held on any host."""
-        return await _verbs.exists(self._channel(), name)
+        return await verbs.exists(self._channel(), name)
 
     async def wait(self, name: str, timeout: Optional[Seconds] = None) -> bool:
         """Wait until the lock is free, without acquiring it. Return False if `timeout` seconds pass first."""
-        return await _acquire.wait_until_free(self._channel(), name, timeout)
+        return await wait_until_free(self._channel(), name, timeout)
 
     async def info(self, name: str) -> Info:
         """Return the state of a lock and its holder."""
-        return await _verbs.info(self._channel(), name)
+        return await verbs.info(self._channel(), name)
 
     async def list(self, pattern: Optional[str] = None, *, all_hosts: Optional[bool] = None) -> List[Info]:
         """List the configured and active locks that this user can access. In `pattern`, * matches any text."""
-        return await _verbs.list_locks(self._channel(), pattern, all_hosts)
+        return await verbs.list_locks(self._channel(), pattern, all_hosts)
 
     async def stats(self) -> dict[str, float]:
         """Return the daemon's metrics, by name."""
-        return await _verbs.stats(self._channel())
+        return await verbs.stats(self._channel())
 
     async def break_(self, name: str, slot: Optional[int] = None) -> None:
         """Forcibly release a lock. Only root, the daemon's user and members of `admin_group` may do this."""
-        await _verbs.break_(self._channel(), name, slot)
+        await verbs.break_(self._channel(), name, slot)
 
     async def queue(self, name: str, *, all_hosts: Optional[bool] = None) -> List[Info]:
         """List a lock's waiters on this host, in the order in which they will be served."""
-        return await _verbs.queue(self._channel(), name, all_hosts)
+        return await verbs.queue(self._channel(), name, all_hosts)
 
     async def dequeue(self, name: str, place: int) -> Info:
         """Remove and return the waiter at the given position in `queue()` (1-based). The waiter gets `Cancelled`."""
-        return await _verbs.dequeue(self._channel(), name, place)
+        return await verbs.dequeue(self._channel(), name, place)
 
     async def set_slots(self, name: str, slots: int) -> None:
         """Set how many callers can hold a lock at once. This requires the user daemon, which saves the setting."""
-        await _verbs.set_slots(self._channel(), name, slots)
+        await verbs.set_slots(self._channel(), name, slots)
 
     async def ping(self) -> None:
         """Check that the daemon responds, and raise an exception if it does not."""
-        await _verbs.ping(self._channel())
+        await verbs.ping(self._channel())
 
 
 _shared = Client()

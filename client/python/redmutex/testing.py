@@ -13,12 +13,13 @@ import contextlib
 from typing import Iterator, Mapping, Optional
 from urllib.parse import quote
 
-from . import _memory, _memory_broker
 from ._address import Url, is_in_memory
-from ._connection import all_connections
+from ._connection.base import Realm, all_connections, realm_for_test
 from ._errors import LOSS_CAUSES, AlreadyLocked, Invalid, UnlockFail, Unsupported
-from ._memory_settings import UrlSettings
-from ._realm import Realm, realm_for_test
+from ._memory.broker import Broker as Store
+from ._memory.broker import Holder, Terms
+from ._memory.settings import UrlSettings
+from ._memory.transport import brokers
 
 __all__ = ["Broker", "OtherHolder", "broker"]
 
@@ -26,7 +27,7 @@ __all__ = ["Broker", "OtherHolder", "broker"]
 class OtherHolder:
     """A lock that another host holds. It lasts until `release()`, or until its `with` block or the test ends."""
 
-    def __init__(self, store: _memory_broker.Broker, settings: UrlSettings, holder: _memory_broker.Holder) -> None:
+    def __init__(self, store: Store, settings: UrlSettings, holder: Holder) -> None:
         self._store, self._settings, self._holder = store, settings, holder
 
     def release(self) -> None:
@@ -46,14 +47,14 @@ class Broker:
     """What `broker()` gives to a test."""
 
     def __init__(self, realm: Realm, settings: UrlSettings) -> None:
-        self._realm, self._settings, self._store = realm, settings, _memory.brokers[realm]
+        self._realm, self._settings, self._store = realm, settings, brokers[realm]
 
     def hold(self, name: str, *, shared: bool = False) -> OtherHolder:
         """Take a lock, or one of its slots, as another host would. Raises `AlreadyLocked` if it is not free."""
         with self._store.use(name, self._settings) as mutex:
             if shared and len(mutex.slots) > 1:
                 raise Unsupported("a shared lock cannot have slots")
-            holder = mutex.grant(_memory_broker.Terms(None, self._settings.ttl_ms, renew=True, shared=shared))
+            holder = mutex.grant(Terms(None, self._settings.ttl_ms, renew=True, shared=shared))
         if holder is None:
             raise AlreadyLocked(f"cannot hold lock {name!r}: it is not free")
         return OtherHolder(self._store, self._settings, holder)
@@ -94,11 +95,11 @@ def broker(*, slots: Optional[Mapping[str, int]] = None) -> Iterator[Broker]:
     url = Url("memory://?" + "&".join(f"slots.{quote(name)}={number}" for name, number in (slots or {}).items()))
     settings = UrlSettings(url)
     with realm_for_test(url) as realm:
-        _memory.brokers[realm] = _memory_broker.Broker()
+        brokers[realm] = Store()
         try:
             yield Broker(realm, settings)
         finally:
-            _memory.brokers.pop(realm).close()
+            brokers.pop(realm).close()
             for connection in all_connections(realm):
                 connection.closed = True
                 connection.call_from_any_thread(connection.close_now, "the test's broker was closed")

@@ -6,13 +6,13 @@ from __future__ import annotations
 import os
 from typing import Callable, ContextManager, Iterable, Mapping, Optional
 
-from ._clock import MS_NS, NEVER_NS, now_ns
-from ._errors import Cancelled, Error, ProtocolError, Syntax, Unavailable, UnlockFail, Unsupported
-from ._memory_broker import OUTAGE, Broker, Holder, Mutex, Outcome, Terms, Waiter
-from ._memory_settings import UrlSettings, matches
-from ._options import NOTE_MAX, SLOTS_MAX, TIME_MAX_MS, TTL_MIN_MS
-from ._version import __version__
-from ._wire import Reply, encode_name, percent_decode, percent_encode
+from .._clock import MS_NS, NEVER_NS, now_ns
+from .._errors import Cancelled, Error, ProtocolError, Syntax, Unavailable, UnlockFail, Unsupported
+from .._options import NOTE_MAX, SLOTS_MAX, TIME_MAX_MS, TTL_MIN_MS
+from .._version import __version__
+from .._wire import Reply, encode_name, percent_decode, percent_encode
+from .broker import OUTAGE, Broker, Holder, Mutex, Outcome, Terms, Waiter
+from .settings import UrlSettings, matches
 
 #: For each verb, the possible numbers of words, and the options. `key=value` allows only that value.
 VERBS = {

@@ -8,8 +8,8 @@ import math
 import re
 from urllib.parse import unquote
 
-from ._errors import Invalid
-from ._options import SLOTS_MAX, TIME_MAX_MS
+from .._errors import Invalid
+from .._options import SLOTS_MAX, TIME_MAX_MS
 
 
 def matches(pattern: str, name: str) -> bool:

@@ -10,13 +10,13 @@ import sys
 from collections import deque
 from typing import TYPE_CHECKING, Callable, Optional
 
-from ._log import logger
-from ._memory_broker import Broker
-from ._memory_peer import Peer
-from ._memory_settings import UrlSettings
-from ._realm import IMPORTER_PID, Realm
-from ._threads import Bell
-from ._transport import Input, Output, Transport
+from .._connection.base import IMPORTER_PID, Realm
+from .._connection.threads import Bell
+from .._log import logger
+from .._transport import Input, Output, Transport
+from .broker import Broker
+from .peer import Peer
+from .settings import UrlSettings
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop

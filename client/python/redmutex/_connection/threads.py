@@ -11,14 +11,13 @@ import time
 from collections import deque
 from typing import Any, Callable, Coroutine, Optional
 
-from ._blocking import run_blocking
-from ._clock import monotonic, now_ns
-from ._connection import Attempt, Connection, Failure, R
-from ._lock_state import LockState
-from ._log import logger
-from ._realm import Realm
-from ._session import Call
-from ._transport import Transport
+from .._clock import monotonic, now_ns
+from .._errors import Error
+from .._log import logger
+from .._protocol.lock_state import LockState
+from .._protocol.session import Call
+from .._transport import Transport
+from .base import Attempt, Connection, Failure, R, Realm
 
 WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
 WATCHER_IDLE = 1.0  # it exits after this long without work
@@ -249,3 +248,16 @@ class ThreadConnection(Connection):
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
         finally:
             self.callbacks.popleft()
+
+
+def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
+    """Run a coroutine that never suspends."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        result: R = end.value
+        return result
+    except Error as error:
+        # The package's own frames would only bury the message.
+        raise error.with_traceback(None)
+    raise RuntimeError("internal error: coroutine suspended in the blocking client")

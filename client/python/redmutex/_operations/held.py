@@ -6,14 +6,13 @@ from __future__ import annotations
 import copy
 from typing import Optional, Sequence
 
-from . import _verbs
-from ._callers import Caller
-from ._channel import Request
-from ._clock import now_ns
-from ._deadlock import Block
-from ._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
-from ._lock_state import LockState
-from ._options import Seconds
+from .._callers import Block, Caller
+from .._clock import now_ns
+from .._connection.channel import Request
+from .._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
+from .._options import Seconds
+from .._protocol.lock_state import LockState
+from . import verbs
 
 
 def left(locks: Sequence[LockState]) -> float:
@@ -43,7 +42,7 @@ async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
         lock.left()
         lock.raise_if_gone()
         try:
-            leases.append(await _verbs.extend(lock.channel.for_caller(), lock.name, lock.token, ttl))
+            leases.append(await verbs.extend(lock.channel.for_caller(), lock.name, lock.token, ttl))
         except UnlockFail as error:
             lock.raise_if_gone()
             lock.is_end_reported = True

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Optional
 
-from ._address import Url
-from ._channel import Channel, Request
-from ._options import TTL_MIN_MS, Seconds, checked_name, checked_token, integer, milliseconds
+from .._address import Url
+from .._connection.channel import Channel, Request
+from .._options import TTL_MIN_MS, Seconds, checked_name, checked_token, integer, milliseconds
 
 if TYPE_CHECKING:
-    from ._info import Info
+    from .._info import Info
 
 
 async def release(channel: Channel, name: str, token: str, rest: bool) -> None:
@@ -31,7 +31,7 @@ async def exists(channel: Channel, name: str) -> bool:
 
 
 async def info(channel: Channel, name: str) -> Info:
-    from ._info import info_of
+    from .._info import info_of
 
     call = await channel.send(Request("INFO", [checked_name(name)]))
     return info_of(name, call.reply, [info_of(name, slot) for slot in call.items])
@@ -43,7 +43,7 @@ def covers_all_hosts(channel: Channel, all_hosts: Optional[bool]) -> bool:
 
 
 async def list_locks(channel: Channel, pattern: Optional[str], all_hosts: Optional[bool]) -> list[Info]:
-    from ._info import infos_of_list
+    from .._info import infos_of_list
 
     all_hosts = covers_all_hosts(channel, all_hosts)
     words = ["*"] if all_hosts else []
@@ -53,7 +53,7 @@ async def list_locks(channel: Channel, pattern: Optional[str], all_hosts: Option
 
 
 async def queue(channel: Channel, name: str, all_hosts: Optional[bool]) -> list[Info]:
-    from ._info import info_of, merge_waiters
+    from .._info import info_of, merge_waiters
 
     all_hosts = covers_all_hosts(channel, all_hosts)
     here: list[Info] = []
@@ -69,7 +69,7 @@ async def queue(channel: Channel, name: str, all_hosts: Optional[bool]) -> list[
 
 
 async def dequeue(channel: Channel, name: str, place: int) -> Info:
-    from ._info import info_of
+    from .._info import info_of
 
     options = {"place": integer("place", place, 1, 2**31 - 1)}
     call = await channel.send(Request("DEQUEUE", [checked_name(name)], options), repeat=False)

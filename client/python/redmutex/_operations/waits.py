@@ -5,16 +5,19 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 from typing import Any, Callable, Mapping, Optional, Sequence
 
-from ._callers import Caller
-from ._channel import Channel, Request
-from ._clock import now_ns
-from ._lock_state import LockState
-from ._log import logger
-from ._nesting import add_parents
-from ._options import LockOptions, to_ms
-from ._session import Call
+from .._callers import Caller
+from .._clock import now_ns
+from .._connection.base import Connection
+from .._connection.channel import Channel, Request
+from .._errors import AlreadyLocked
+from .._log import logger
+from .._options import LockOptions, to_ms
+from .._protocol.lock_state import LockState
+from .._protocol.session import Call
+from .._wire import LINE_MAX, TOKEN_LENGTH, percent_decode, request_line
 
 
 class Wait(Request):
@@ -115,3 +118,79 @@ def warn_if_still_held(locks: Sequence[LockState], seconds: float) -> None:
             lock.name,
             lock.caller.line,
         )
+
+
+# ---- the locks of enclosing `redmutex run` commands; the daemon decides whether a request nests under one
+
+PARENTS_MAX = 8
+LONGEST_TAG = "9" * 20
+
+_ENTRY = re.compile(r"([A-Za-z0-9+/]{43}=):(.+)")
+
+
+def add_parents(call: Call) -> None:
+    """Add parent= to an ACQUIRE or WAIT, from REDMUTEX_HELD: the innermost tokens of its name that fit on the line."""
+    held = os.environ.get("REDMUTEX_HELD")
+    if not held:
+        return
+    entries = filter(None, map(_ENTRY.fullmatch, reversed(held.split())))
+    tokens = [entry[1] for entry in entries if percent_decode(entry[2]) == call.words[0]]
+    if tokens:
+        used = len(request_line(call.tag, call.verb, call.words, call.options) + f"{LONGEST_TAG} parent=".encode())
+        room = min((LINE_MAX - used) // (TOKEN_LENGTH + 1), PARENTS_MAX)
+        if room > 0:
+            call.options = {**call.options, "parent": ",".join(tokens[:room])}
+
+
+# ---- the backlog: any number of callers can wait, although the daemon limits a connection's open requests
+
+OPEN_MAX = 768  # three quarters of the daemon's default limit; the rest is for other names and held locks
+
+
+def may_need_backlog(connection: Connection) -> bool:
+    session = connection.session
+    return bool(connection.backlog) or session.ended is not None or len(session.calls) >= OPEN_MAX
+
+
+def is_crowded(connection: Connection, name: str) -> bool:
+    """Whether a request has to stay in the client. The first for a name never does: a holder may be waiting for it."""
+    calls = connection.session.calls.values()
+    return len(calls) >= OPEN_MAX and any(
+        call.verb == "ACQUIRE" and call.words[0] == name and not call.abandoned for call in calls
+    )
+
+
+async def await_turn(connection: Connection, name: str, timeout: Optional[float]) -> None:
+    """Return when an ACQUIRE may be sent. When that has ended, the caller must call pass_turn()."""
+    with connection.mutex:
+        if name not in connection.backlog and not is_crowded(connection, name):
+            return
+        turn = Call("ACQUIRE", [name])
+        connection.backlog.setdefault(name, {})[turn] = None
+    try:
+        if not await connection.wait_without_reading(turn, timeout):
+            raise AlreadyLocked(f"timed out waiting for lock {name!r} behind other callers in this process")
+    except BaseException:
+        with connection.mutex:
+            if turn.done:
+                pass_turn(connection, name)
+            else:
+                _remove(connection, name, turn)
+        raise
+
+
+def pass_turn(connection: Connection, name: str) -> None:
+    """An ACQUIRE has ended. Let the next one for its name proceed, if there is room."""
+    with connection.mutex:
+        if name in connection.backlog and not is_crowded(connection, name):
+            turn = next(iter(connection.backlog[name]))
+            turn.done = True
+            _remove(connection, name, turn)
+            if turn.wake is not None:
+                turn.wake()
+
+
+def _remove(connection: Connection, name: str, turn: Call) -> None:
+    del connection.backlog[name][turn]
+    if not connection.backlog[name]:
+        del connection.backlog[name]

@@ -13,16 +13,16 @@ import threading
 from collections import deque
 from typing import Any, Callable, Coroutine, Mapping
 
-from ._address import Url, is_in_memory
-from ._blocking import run_blocking
-from ._clock import MS_NS, monotonic
-from ._connection import Connection, all_connections
-from ._errors import Closed, Unavailable, UnknownCommand
-from ._lock_state import unreported
-from ._log import logger
-from ._options import to_ms
-from ._session import Call
-from ._wire import percent_decode
+from .._address import Url, is_in_memory
+from .._clock import MS_NS, monotonic
+from .._errors import Closed, Unavailable, UnknownCommand
+from .._log import logger
+from .._options import to_ms
+from .._protocol.lock_state import unreported
+from .._protocol.session import Call
+from .._wire import percent_decode
+from .base import Connection, all_connections
+from .threads import run_blocking
 
 WAIT_MAX = 5.0  # for the store to confirm the releases of one process
 WAIT_MIN = 0.1

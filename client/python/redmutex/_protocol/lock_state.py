@@ -8,17 +8,16 @@ import os
 import weakref
 from typing import TYPE_CHECKING, Any, Callable, Optional
 
-from ._callers import Caller
-from ._clock import MS_NS, NEVER_NS, now_ns
-from ._deadlock import Block
-from ._errors import Error, LockLost, UnlockFail
-from ._events import Event, emit
-from ._log import logger
-from ._options import LockOptions
-from ._wire import Reply
+from .._callers import Block, Caller
+from .._clock import MS_NS, NEVER_NS, now_ns
+from .._errors import Error, LockLost, UnlockFail
+from .._events import Event, emit
+from .._log import logger
+from .._options import LockOptions
+from .._wire import Reply
 
 if TYPE_CHECKING:
-    from ._channel import Channel
+    from .._connection.channel import Channel
 
 PAUSE_NS = 10 * MS_NS  # minimum interval between two checks of all leases
 POLL_NS = 1000 * MS_NS  # interval between queries for a lock that gets no events

@@ -11,12 +11,12 @@ import threading
 import time
 from typing import Callable, Iterator, NamedTuple, Optional, Protocol, Union
 
-from ._clock import MS_NS, NEVER_NS, now_ns
-from ._errors import AlreadyLocked, Error, Unavailable
-from ._lock_state import NOTICE_NS
-from ._memory_settings import UrlSettings
-from ._options import checked_name
-from ._threads import Bell, start_thread
+from .._clock import MS_NS, NEVER_NS, now_ns
+from .._connection.threads import Bell, start_thread
+from .._errors import AlreadyLocked, Error, Unavailable
+from .._options import checked_name
+from .._protocol.lock_state import NOTICE_NS
+from .settings import UrlSettings
 
 RENEWED_TTL_MS = 24 * 86_400_000  # what a daemon reports for a renewed local lock
 OUTAGE = "memory://: the test has made the store unavailable"

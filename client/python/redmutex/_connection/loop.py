@@ -11,14 +11,13 @@ import math
 import os
 from typing import Any, AsyncGenerator, Callable, Coroutine, Optional
 
-from . import _goodbye
-from ._clock import monotonic, now_ns
-from ._connection import Attempt, Connection, Failure, R
-from ._lock_state import LockState
-from ._realm import Realm
-from ._session import Call
-from ._threads import start_thread
-from ._transport import Transport
+from .._clock import monotonic, now_ns
+from .._protocol.lock_state import LockState
+from .._protocol.session import Call
+from .._transport import Transport
+from . import goodbye
+from .base import Attempt, Connection, Failure, R, Realm
+from .threads import start_thread
 
 running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
 
@@ -81,7 +80,7 @@ class LoopConnection(Connection):
             yield
         finally:
             self.end_of_loop = None
-            await _goodbye.close(self, "the event loop was closed")
+            await goodbye.close(self, "the event loop was closed")
 
     def open(self, transport: Transport, address: str) -> None:
         super().open(transport, address)

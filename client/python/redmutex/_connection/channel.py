@@ -6,18 +6,17 @@ from __future__ import annotations
 import contextlib
 import copy
 import math
-from typing import Mapping, Optional, Protocol, Sequence
+import sys
+from typing import Mapping, NamedTuple, Optional, Protocol, Sequence
 
-from . import _goodbye
-from ._address import Url, daemon_address, is_in_memory, was_stopped
-from ._clock import monotonic
-from ._connect import Target, open_transport
-from ._connection import Connection, Failure
-from ._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut, Unavailable
-from ._lock_state import LockState
-from ._realm import current_realm
-from ._session import Call
-from ._transport import RETRY
+from .._address import Url, daemon_address, is_in_memory, was_stopped
+from .._clock import monotonic
+from .._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut, Unavailable
+from .._protocol.lock_state import LockState
+from .._protocol.session import Call
+from .._transport import RETRY, Transport
+from . import goodbye
+from .base import Connection, Failure, current_realm
 
 RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
 RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
@@ -118,7 +117,7 @@ class Channel:
                 if not call.was_too_new:
                     raise call.error
             except (Unavailable, TimedOut):
-                _goodbye.keep_until_exit(connection)
+                goodbye.keep_until_exit(connection)
                 raise
             except (Closed, ShuttingDown):
                 if not (reconnect and (repeat or not call.is_written) and await self._await_end(n_ended)):
@@ -238,4 +237,56 @@ class Channel:
                 with contextlib.suppress(Error):
                     await self._connect()  # the daemon was restarted, and the next one has the locks
         connection.closed = True
-        await _goodbye.close(connection, "the client was closed")
+        await goodbye.close(connection, "the client was closed")
+
+
+# ---- opening the transport, and starting its daemon if clients do that
+
+
+class Target(NamedTuple):
+    address: str
+    timeout: float  #: how long to wait while the daemon's backlog is full
+    wait: Optional[float]  #: how long the caller would wait for a lock, which can extend a login
+    is_first: bool  #: the client has never been connected
+
+
+if sys.platform == "linux":
+    # These are not imported on demand, because a child that is forked during an import hangs in it.
+    from .._transport import program, sockets, user
+
+    def connect_to_url_daemon(url: Url, wait: Optional[float]) -> Transport:
+        """This blocks until the daemon has logged in to the server."""
+        for _ in range(user.ATTEMPTS - 1):
+            path = program.start_url_daemon(url, wait)
+            with contextlib.suppress(ConnectFailed, TimedOut):
+                return sockets.connect(path)
+        return sockets.connect(program.start_url_daemon(url, wait))
+
+    async def connect_to_daemon(connection: Connection, target: Target) -> Transport:
+        """Raises ConnectFailed, Denied, Invalid or TimedOut."""
+        if isinstance(target.address, Url):
+            return await connection.call_blocking(connect_to_url_daemon, target.address, target.wait)
+        if target.address == "user":
+            return await connection.call_blocking(user.connect, target.is_first)
+        deadline = monotonic() + target.timeout
+        while monotonic() < deadline:
+            with contextlib.suppress(TimedOut):
+                return sockets.connect(target.address)
+            await connection.sleep(RETRY)
+        return sockets.connect(target.address)
+
+else:
+
+    async def connect_to_daemon(connection: Connection, target: Target) -> Transport:
+        raise ConnectFailed(
+            "redmutexd runs only on Linux\n"
+            "hint: set REDMUTEX_URL=memory:// for locks within this process, or use WSL or a container"
+        )
+
+
+async def open_transport(connection: Connection, target: Target) -> Transport:
+    if is_in_memory(target.address):
+        from .._memory.transport import connect
+
+        return connect(connection.realm, target.address)
+    return await connect_to_daemon(connection, target)

@@ -3,20 +3,24 @@
 
 from __future__ import annotations
 
+import contextlib
 import enum
+import sys
 from typing import Any, Callable, Optional, Sequence, Union
 
-from . import _backlog, _held, _verbs
-from ._busy import describe_busy
-from ._callers import Caller
-from ._channel import Channel, Request, time_left
-from ._clock import monotonic
-from ._deadlock import is_stuck
-from ._errors import AlreadyLocked, Deadlock, Denied, Error
-from ._events import Event, emit, listeners
-from ._lock_state import LockState
-from ._options import LockOptions, Seconds, checked_name, checked_wait
-from ._waits import Acquire, Wait
+from .._callers import Caller, is_stuck
+from .._clock import monotonic
+from .._connection.channel import Channel, Request, time_left
+from .._errors import AlreadyLocked, Deadlock, Denied, Error
+from .._events import Event, emit, listeners
+from .._options import LockOptions, Seconds, checked_name, checked_wait
+from .._protocol.lock_state import LockState
+from .._wire import Reply
+from . import held, verbs
+from .waits import Acquire, Wait, await_turn, may_need_backlog, pass_turn
+
+if sys.platform != "win32":
+    import pwd
 
 NO_LOCK = " instead of a lock"  # in the daemon's message, if the key holds the application's data
 
@@ -55,7 +59,7 @@ async def acquire_all(
         for lock in locks[:-1]:
             lock.raise_if_gone()
     except BaseException:
-        await _held.release(locks, rest=False, ignored=(Error,))
+        await held.release(locks, rest=False, ignored=(Error,))
         raise
     return handles
 
@@ -83,10 +87,10 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
         request.wait = 0  # still try once, because both locks may be shared
         if own.is_nested:
             request.options = {"nest": "yes", **request.options}  # a single try would not nest by default
-    if _backlog.may_be_needed(connection) and request.wait != 0 and request.wanted.keeps_order:
+    if may_need_backlog(connection) and request.wait != 0 and request.wanted.keeps_order:
         start = monotonic()
         await channel.ensure_connected(request, start)  # the tasks that wait for this must not all pass at once
-        await _backlog.await_turn(connection, name, time_left(request.wait, start))
+        await await_turn(connection, name, time_left(request.wait, start))
         request.wait = time_left(request.wait, start)
     try:
         try:
@@ -108,13 +112,13 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     finally:
         request.close()
         if connection.backlog:
-            _backlog.pass_turn(connection, name)
+            pass_turn(connection, name)
 
 
 async def wait_until_free(channel: Channel, name: str, timeout: Optional[Seconds]) -> bool:
     name, wait = checked_name(name), checked_wait("timeout", timeout)
     own = None if wait == 0 else await own_lock(channel, name, Caller())
-    if own and await _verbs.exists(channel, name):
+    if own and await verbs.exists(channel, name):
         raise Deadlock(own.held_here())
     try:
         await channel.send(Wait(channel, name, wait))
@@ -146,3 +150,52 @@ async def describe_holder(channel: Channel, name: str) -> Optional[str]:
         return describe_busy(name, (await channel.send(Request("INFO", [name]), reconnect=False)).reply)
     except Error:
         return None
+
+
+# ---- the message of AlreadyLocked
+
+
+def describe_busy(name: str, info: Reply) -> Optional[str]:
+    """Say why a lock is not available. Return None if the reply to INFO does not tell, or if the lock is free again."""
+    if (slots := info.number("slots")) is not None:
+        taken = info.number("taken")
+        return f"lock {name!r} has {taken} of {slots} slots in use" if taken else None
+    if (resting := info.seconds("resting")) is not None:
+        return f"lock {name!r} is cooling down for another {duration(resting)}"
+    holder, held, uid, pid = info.decoded("holder"), info.seconds("held"), info.number("uid"), info.number("pid")
+    if holder not in ("here", "elsewhere"):
+        return None
+    text = f"lock {name!r} {'is' if held is None else 'has been'} held"
+    if user := info.decoded("user") or (None if uid is None else user_name(uid)):
+        text += f" by {user}"
+    if holder == "elsewhere":
+        text += f" on {info.decoded('host') or 'another host'}"
+    if details := ", ".join(filter(None, [info.decoded("note") or info.decoded("comm"), f"pid {pid}" if pid else ""])):
+        text += f" ({details})"
+    if held is not None:
+        text += f" for {duration(held)}"
+    if (silent := info.seconds("silent")) is not None:
+        text += f", but its host has not renewed it for {duration(silent)}"
+    if (holders := info.number("holders") or 0) > 1:
+        text += f", shared by {holders} holders"
+    # Another user chose the note, and the message may end up in a terminal.
+    return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text)
+
+
+def user_name(uid: int) -> str:
+    if sys.platform != "win32":
+        with contextlib.suppress(KeyError):
+            return pwd.getpwuid(uid).pw_name
+    return f"uid {uid}"
+
+
+def duration(seconds: float) -> str:
+    """Format a time in its two largest units, such as 3h59m."""
+    minutes, seconds = divmod(int(seconds), 60)
+    hours, minutes = divmod(minutes, 60)
+    days, hours = divmod(hours, 24)
+    if days:
+        return f"{days}d{hours}h"
+    if hours:
+        return f"{hours}h{minutes}m"
+    return f"{minutes}m{seconds}s" if minutes else f"{seconds}s"

@@ -10,12 +10,12 @@ import socket
 import sys
 from typing import Iterable, Iterator, Mapping, Optional
 
-from ._errors import ConnectFailed, Denied, Invalid
-from ._log import logger
+from .._errors import ConnectFailed, Denied, Invalid
+from .._log import logger
 
 assert sys.platform == "linux"
 
-BUNDLED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "bin", "redmutex")
+BUNDLED = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "bin", "redmutex")
 NO_PROGRAM = (
     "'redmutex' is not in PATH\n"
     "hint: this copy of the package has no program; install a wheel for Linux, or set REDMUTEX_PROGRAM to the program"

@@ -16,11 +16,11 @@ from typing import Iterator, Mapping, Optional
 
 assert sys.platform == "linux"
 
-from ._errors import ConnectFailed
-from ._program import find_program, start_user_daemon, user_daemon_sockets
-from ._sockets import SocketTransport, peer
-from ._version import __version__
-from ._wire import REPLY_MAX, Reply, version_numbers
+from .._errors import ConnectFailed
+from .._version import __version__
+from .._wire import REPLY_MAX, Reply, version_numbers
+from .program import find_program, start_user_daemon, user_daemon_sockets
+from .sockets import SocketTransport, peer
 
 HELLO_TIMEOUT = 1.0  # a daemon that stays silent for this long is running, but busy
 ATTEMPTS = 8  # the daemon may exit between being started and being contacted

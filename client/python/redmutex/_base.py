@@ -1,0 +1,367 @@
+# SPDX-License-Identifier: MIT
+"""The parts of the public classes that are the same with and without asyncio."""
+
+from __future__ import annotations
+
+import functools
+import os
+import sys
+import threading
+from typing import Any, ClassVar, Generic, Optional, Sequence, TypeVar, Union
+
+from ._address import Url
+from ._callers import Caller, current_job
+from ._connection.base import Connection
+from ._connection.channel import Channel, Pool
+from ._errors import AlreadyLocked, Deadlock, Error, Invalid, UnlockFail
+from ._operations import held, verbs
+from ._operations.acquire import How, acquire_all
+from ._options import LockOptions, Seconds, checked_names, checked_wait, in_seconds, lock_options, with_fields_of
+from ._protocol.lock_state import LockState
+
+
+def class_name(instance: object) -> str:
+    """The public name of the object's class."""
+    return f"{type(instance).__module__}.{type(instance).__name__}".replace("._client", "")
+
+
+class Held:
+    """One lock, or several that were acquired together."""
+
+    _states: Sequence[LockState]
+
+    @property
+    def held(self) -> bool:
+        """True until the lock is released or lost, or its lease expires."""
+        return held.left(self._states) > 0
+
+    @property
+    def left(self) -> float:
+        """Remaining lease time in seconds, or 0 if the lock is not held.
+
+        This is a lower bound. It is measured from before the request was sent, and accounts for system suspend.
+        """
+        return held.left(self._states)
+
+
+class BaseLost:
+    """An event that is set when a lock is lost."""
+
+    def __init__(self, locks: Sequence[LockState]) -> None:
+        self._states = locks
+
+    @property
+    def reason(self) -> str:
+        """Why the lock was lost, as in `LockLost.reason`; empty if it was not."""
+        held.left(self._states)
+        return next((lock.loss.reason for lock in self._states if lock.loss), "")
+
+    def is_set(self) -> bool:
+        """Return whether the lock was lost."""
+        return self.reason != ""
+
+    __bool__ = is_set
+
+    def __repr__(self) -> str:
+        return f"<lost: {self.reason}>" if self else "<not lost>"
+
+
+class BaseLock(Held):
+    def __init__(self, *arguments: Any, **_: Any) -> None:
+        state = arguments[0] if arguments else None
+        if not isinstance(state, LockState):
+            module = class_name(self).rpartition(".")[0]
+            raise TypeError(f"{module}.Lock is a lock that has been acquired; use {module}.lock(name) to create one")
+        self._states = (state,)
+        #: The lock's name.
+        self.name = state.name
+        #: The lock's token. Anyone who knows it can release the lock, so don't log it.
+        self.token = state.token
+        #: A number that increases with every grant of this name; None with `fence = no`.
+        self.fence = state.fence
+        #: The numbers of the slots that are held, from 1; empty if the lock has no slots.
+        self.slots = state.slots
+        #: The first of `slots`, or None.
+        self.slot = self.slots[0] if self.slots else None
+        #: Whether the lock is held in shared mode.
+        self.shared = state.options.shared
+
+    @property
+    def string(self) -> str:
+        """An alias of `token`."""
+        return self.token
+
+    def __repr__(self) -> str:
+        (state,) = self._states
+        state.left()
+        if state.loss:
+            status = f"lost ({state.loss.reason})"
+        else:
+            status = "not held" if state.gone else f"acquired at {state.caller.line}"
+        details = [f" {key}={value}" for key in ("fence", "slot") if (value := getattr(self, key)) is not None]
+        return f"<{class_name(self)} {self.name}{''.join(details)}: {status}>"
+
+
+L = TypeVar("L", bound=BaseLock)
+
+
+class BaseLocks(Held, Sequence[L]):
+    """Several locks that are held together, sorted by name."""
+
+    def __init__(self, locks: Sequence[L]) -> None:
+        self._locks = [*locks]
+        self._states = [state for lock in locks for state in lock._states]
+
+    def __getitem__(self, index: Any) -> Any:
+        """Return one of the locks, by index or by name."""
+        return {lock.name: lock for lock in self._locks}[index] if isinstance(index, str) else self._locks[index]
+
+    def __len__(self) -> int:
+        return len(self._locks)
+
+    @property
+    def fences(self) -> dict[str, Optional[int]]:
+        """The fence of each lock, by name."""
+        return {lock.name: lock.fence for lock in self._locks}
+
+
+# ---- the object that lock() returns
+
+T = TypeVar("T", bound=Held)
+
+
+class Grant(Generic[T]):
+    """The locks that one caller acquired, for a `with` block or with acquire()."""
+
+    def __init__(self, caller: Caller, in_block: bool, locks: T) -> None:
+        self.caller, self.in_block, self.locks = caller, in_block, locks
+        self.states = locks._states
+
+
+class BaseGuard(Generic[T]):
+    _lock_class: ClassVar[type[Any]]
+    _locks_class: ClassVar[type[Any]]
+
+    def __init__(self, client: AnyClient, requests: Sequence[LockOptions], several: bool) -> None:
+        self._client, self._requests, self._several = client, requests, several
+        self._options = requests[0]  # the others differ only in their names
+        self._grants: list[Grant[T]] = []
+        self._failed: dict[object, object] = {}  # the callers whose last attempt failed, each with its job
+        self._check_options()
+
+    def _check_options(self) -> None:
+        """Raise Invalid for an option that this kind of client cannot serve."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle the guard without its locks."""
+        return type(self), (self._client, self._requests, self._several)
+
+    def __repr__(self) -> str:
+        lines = [grant.caller.line for grant in self._grants if grant.locks.held]
+        state = f"acquired at {', '.join(lines)}" if lines else "not held"
+        return f"<{class_name(self)} {self._names()}: {state}>"
+
+    @property
+    def left(self) -> float:
+        """The remaining lease time in seconds of the lock that `release()` would release, or 0 if there is none."""
+        try:
+            return held.left(self._current().states)
+        except UnlockFail:
+            return 0.0
+
+    def _names(self) -> str:
+        return ", ".join(request.name for request in self._requests)
+
+    def _is_owned(self) -> bool:
+        """Called by threading.Condition."""
+        me = Caller()
+        return any(grant.caller.is_same(me) for grant in self._grants)
+
+    async def _locked(self) -> bool:
+        for request in self._requests:
+            if await verbs.exists(self._client._channel(), request.name):
+                return True
+        return False
+
+    async def _acquire_with(
+        self, me: Caller, blocking: Optional[bool], timeout: Optional[Seconds], blocking_timeout: Optional[Seconds]
+    ) -> Optional[T]:
+        """Return None if the lock is busy and the caller passed any of the arguments."""
+        if blocking_timeout is not None and (blocking is None or blocking):
+            if timeout is not None:
+                raise Invalid("timeout and blocking_timeout cannot be used together")
+            timeout = blocking_timeout
+        wait, how = self._options.time_limit, How.PLAIN if blocking is None else How.QUIET
+        if blocking is not None and not blocking:
+            if timeout not in (None, -1):
+                raise Invalid("timeout cannot be used with blocking=False")
+            wait = 0
+        elif timeout is not None:
+            if in_seconds(timeout, "timeout") > threading.TIMEOUT_MAX:
+                raise OverflowError("timeout is too large")
+            wait, how = None if timeout == -1 else checked_wait("timeout", timeout), How.TIMED
+        try:
+            return (await self._acquire(me, wait, how)).locks
+        except AlreadyLocked as error:
+            has_time_limit = how is How.TIMED and wait is not None
+            if how is How.PLAIN or (isinstance(error, Deadlock) and not has_time_limit):
+                raise
+            return None
+
+    async def _acquire(self, me: Caller, wait: Optional[float], how: How) -> Grant[T]:
+        try:
+            locks = await acquire_all(self._client._channel(), self._requests, wait, me, how, self._lock_class)
+        except BaseException as error:
+            self._failed[me.key(self._failed.pop)] = current_job()
+            if isinstance(error, Error):
+                # See run_blocking().
+                raise error.with_traceback(None)
+            raise
+        if self._failed:
+            self._failed.pop(me.key(), None)
+        # Drop the grants that were released directly, and the caller's own lost ones.
+        for grant in [*self._grants]:
+            ended = all(lock.gone for lock in grant.states)
+            if ended and not grant.in_block and (grant.caller.is_same(me) or not held.first_lost(grant.states)):
+                self._remove(grant)
+        grant = Grant(me, how is How.BLOCK, self._locks_class(locks) if self._several else locks[0])
+        self._grants.append(grant)
+        return grant
+
+    def _remove(self, grant: Grant[T]) -> bool:
+        """Return False if another thread removed the grant first."""
+        try:
+            self._grants.remove(grant)
+        except ValueError:
+            return False
+        return True
+
+    def _is_cleaning_up_failure(self) -> bool:
+        """Whether release() follows a failed acquire(), as in a `finally` clause. It must not free another's lock."""
+        if not self._failed:
+            return False
+        me = Caller()
+        return self._failed.pop(me.key(), None) == current_job() and not self._is_owned()
+
+    def _current(self) -> Grant[T]:
+        """The locks that release() would release."""
+        me, grants = Caller(), self._grants[::-1]
+        has_failed = bool(self._failed) and self._failed.get(me.key()) == current_job() and not self._is_owned()
+        if has_failed or not grants:
+            raise UnlockFail(f"lock {self._names()!r} was not acquired through this object, or is already released")
+        return closest(grants, me, in_block=False)
+
+    def _pop(self, in_block: bool) -> Optional[Grant[T]]:
+        """Remove and return the locks to release: those of the same call, task or thread, or else the newest."""
+        while grants := self._grants[::-1]:
+            grant = grants[0] if len(grants) == 1 else closest(grants, Caller(), in_block)
+            if self._remove(grant):
+                return grant
+        return None
+
+    def _pop_to_release(self) -> Grant[T]:
+        if self._is_cleaning_up_failure():
+            raise UnlockFail(f"cannot release {self._names()!r}: the preceding acquire() failed")
+        grant = self._pop(in_block=False)
+        if grant is None:
+            raise UnlockFail(f"cannot release {self._names()!r}: not acquired through this object, or already released")
+        return grant
+
+
+def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
+    def likeness(grant: Grant[T]) -> tuple[bool, ...]:
+        return in_block and grant.caller.frame == me.frame, grant.caller.is_same(me), grant.in_block == in_block
+
+    return max(grants, key=likeness)
+
+
+# ---- the client
+
+One = TypeVar("One")
+All = TypeVar("All")
+
+CONNECT_TIMEOUT = 10.0
+REPLY_TIMEOUT = 30.0
+
+
+class BaseClient(Generic[One, All]):
+    """`One` and `All` are the types that `lock()` and `lock_all()` return."""
+
+    _guard_class: ClassVar[type[Any]]
+    _connection_class: ClassVar[type[Connection]]
+
+    def __init__(
+        self,
+        socket: Union[str, os.PathLike[str], None] = None,
+        *,
+        url: Optional[str] = None,
+        timeout: Seconds = REPLY_TIMEOUT,
+        connect_timeout: Seconds = CONNECT_TIMEOUT,
+        reconnect: Optional[Seconds] = None,
+    ) -> None:
+        if socket and url is not None:
+            raise Invalid("socket and url cannot be used together")
+        path = os.fspath(socket) if isinstance(socket, os.PathLike) else socket
+        self.socket = path if url is None else Url(url)
+        self.timeout = in_seconds(timeout, "timeout")
+        self.connect_timeout = in_seconds(connect_timeout, "connect_timeout")
+        self.reconnect = None if reconnect is None else in_seconds(reconnect, "reconnect")
+        self._pool = Pool(self._connection_class)
+
+    def __reduce__(self) -> Union[str, tuple[Any, ...]]:
+        """Pickle the client without its connections."""
+        if self is getattr(sys.modules[type(self).__module__], "_shared", None):
+            return "_shared"
+        times = {name: getattr(self, name) for name in ("timeout", "connect_timeout", "reconnect")}
+        if isinstance(self.socket, Url):
+            return functools.partial(type(self), url=str(self.socket), **times), ()
+        return functools.partial(type(self), self.socket, **times), ()
+
+    def _channel(self) -> Channel:
+        return Channel(self, self._pool)
+
+    @with_fields_of(LockOptions)
+    def lock(self, name: str, **options: Any) -> One:
+        """Return a lock object for use in a `with` statement. This does not acquire the lock yet.
+
+        All times are in seconds, or a `datetime.timedelta`.
+
+        wait: Raise `AlreadyLocked` after waiting this long. 0 tries once. The default is no limit.
+        blocking_timeout: redis-py's name for `wait`.
+        ttl: The lease duration. The lock expires after this time unless it is extended or renewed.
+        renew: Whether the daemon renews the lease while the owner is alive. Defaults to True if `ttl` is not set,
+            and to the configured value otherwise.
+        shared: Take a shared lock instead of an exclusive one.
+        take: How many slots to hold, or "all". They are granted together, and listed in the lock's `slots`.
+        hold: Block others for at least this long after acquiring the lock, even if it is released earlier.
+        newest: Replace an earlier waiter on this host that passed `newest=True`. That waiter gets `Superseded`.
+        priority: 0 to 100. Among this user's waiters, the highest priority is served first.
+        keep: If the lock is not acquired, keep the queue position for this long.
+        ticket: Identifies a kept position, so that a later request with `keep` and the same ticket can reclaim it.
+        nested: Reuse the lock if a parent `redmutex run` holds it. This is the default with the user daemon, unless
+            `wait=0`. If True, a lock held by any parent process is reused as well.
+        owner: What the lock's lifetime is tied to: "connection", a process ID, or "none" (held until it is released or
+            expires). The default is this client.
+        owner_pidfd: The owner as a pidfd, for a process in any pid namespace.
+        note: A description of the holder, shown by `info()`.
+        on_lost: Called with the lock when it is lost.
+        on_expiring: Called with the lock and the remaining seconds shortly before the lease expires (5 seconds or a
+            third of the lease, whichever is less), in time to call `extend()`.
+        cancel: In `redmutex.aio`, cancel the `async with` block when the lock is lost.
+
+        If the lock is lost, leaving the block raises `LockLost`, unless the block raised an exception of its own.
+        """
+        guard: One = self._guard_class(self, [lock_options(name, options)], False)
+        return guard
+
+    def lock_all(self, *names: str, **options: Any) -> All:
+        """Return a lock object that acquires all of the names or none. It takes the same options as `lock()`.
+
+        The locks are acquired in sorted order, so two such calls cannot deadlock. `wait` limits the total time; when it
+        runs out, the locks acquired so far are released.
+        """
+        guard: All = self._guard_class(self, [lock_options(name, options) for name in checked_names(names)], True)
+        return guard
+
+
+AnyClient = BaseClient[Any, Any]
