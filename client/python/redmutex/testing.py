@@ -14,7 +14,7 @@ from typing import Iterator, Mapping, Optional
 from urllib.parse import quote
 
 from ._address import Url, is_in_memory
-from ._connection.base import Realm, all_connections, realm_for_test
+from ._connection.base import ProcessState, all_connections, process_state_for_test
 from ._errors import LOSS_CAUSES, AlreadyLocked, Invalid, UnlockFail, Unsupported
 from ._memory.broker import Broker as Store
 from ._memory.broker import Holder, Terms
@@ -46,8 +46,8 @@ class OtherHolder:
 class Broker:
     """What `broker()` gives to a test."""
 
-    def __init__(self, realm: Realm, settings: UrlSettings) -> None:
-        self._realm, self._settings, self._store = realm, settings, brokers[realm]
+    def __init__(self, process: ProcessState, settings: UrlSettings) -> None:
+        self._process, self._settings, self._store = process, settings, brokers[process]
 
     def hold(self, name: str, *, shared: bool = False) -> OtherHolder:
         """Take a lock, or one of its slots, as another host would. Raises `AlreadyLocked` if it is not free."""
@@ -72,7 +72,7 @@ class Broker:
                 raise UnlockFail(f"cannot lose lock {name!r}: the code under test does not hold it")
             for holder in holders:
                 mutex.end(holder, reason, cools_down=False)
-        for connection in all_connections(self._realm):
+        for connection in all_connections(self._process):
             connection.call_from_any_thread(connection.tick)  # so that the holder's very next check() fails
 
     def set_available(self, available: bool) -> None:
@@ -94,12 +94,12 @@ def broker(*, slots: Optional[Mapping[str, int]] = None) -> Iterator[Broker]:
                 raise Invalid(f"cannot switch to a test's broker while the real lock {name!r} is in use")
     url = Url("memory://?" + "&".join(f"slots.{quote(name)}={number}" for name, number in (slots or {}).items()))
     settings = UrlSettings(url)
-    with realm_for_test(url) as realm:
-        brokers[realm] = Store()
+    with process_state_for_test(url) as process:
+        brokers[process] = Store()
         try:
-            yield Broker(realm, settings)
+            yield Broker(process, settings)
         finally:
-            brokers.pop(realm).close()
-            for connection in all_connections(realm):
+            brokers.pop(process).close()
+            for connection in all_connections(process):
                 connection.closed = True
                 connection.call_from_any_thread(connection.close_now, "the test's broker was closed")

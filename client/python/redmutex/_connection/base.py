@@ -44,8 +44,8 @@ class Connection(ABC):
     loop: object = None  #: what current_loop() returns for its callers
     transport: Transport  #: the current one, or the last one
 
-    def __init__(self, realm: Realm) -> None:
-        self.realm = realm
+    def __init__(self, process: ProcessState) -> None:
+        self.process = process
         self.mutex = threading.RLock()  # protects the session; never held while waiting
         self.session = Session()
         self.address = ""  # a socket path, "user", or a Url
@@ -118,7 +118,7 @@ class Connection(ABC):
 
     def close_if_obsolete(self) -> bool:
         """If no caller can use the connection again, close it and return True."""
-        return self.realm.has_ended  # that has closed it
+        return self.process.has_ended  # that has closed it
 
     @abstractmethod
     def _update(self, lock: LockState) -> None:
@@ -284,7 +284,7 @@ class Connection(ABC):
 
     def update(self, lock: LockState) -> None:
         """Bring a lock up to date with the daemon's messages and the clock."""
-        if self.realm.pid == os.getpid():
+        if self.process.pid == os.getpid():
             self._update(lock)
         else:
             self.leave_to_parent()  # after a fork that bypassed Python's hooks
@@ -355,9 +355,9 @@ class Connection(ABC):
 _connections: set[weakref.ref[Connection]] = set()  # a WeakSet cannot be copied while other threads add to it
 
 
-def all_connections(realm: Optional[Realm] = None) -> list[Connection]:
+def all_connections(process: Optional[ProcessState] = None) -> list[Connection]:
     living = filter(None, (reference() for reference in _connections.copy()))
-    return [connection for connection in living if realm in (None, connection.realm)]
+    return [connection for connection in living if process in (None, connection.process)]
 
 
 def _after_fork_in_child() -> None:
@@ -375,11 +375,11 @@ if sys.platform != "win32":
 IMPORTER_PID = os.getpid()
 
 
-class Realm:
+class ProcessState:
     """The locks that this process holds.
 
-    A forked child starts with an empty realm, and so does a test with its own broker. Clients have separate connections
-    for each realm.
+    A forked child starts with an empty state, and so does a test with its own broker. Clients have separate connections
+    for each state.
     """
 
     has_ended = False
@@ -400,26 +400,26 @@ class Realm:
                 del self.locks[lock.name]
 
 
-_realms: dict[int, Realm] = {}  # by pid, because uWSGI forks without calling Python's hooks
+_processes: dict[int, ProcessState] = {}  # by pid, because uWSGI forks without calling Python's hooks
 _test_url: Optional[Url] = None
 
 if sys.platform != "win32":
-    os.register_at_fork(after_in_child=_realms.clear)
+    os.register_at_fork(after_in_child=_processes.clear)
 
 
-def current_realm() -> Realm:
+def current_process() -> ProcessState:
     pid = os.getpid()
-    return _realms.get(pid) or _realms.setdefault(pid, Realm())
+    return _processes.get(pid) or _processes.setdefault(pid, ProcessState())
 
 
 @contextlib.contextmanager
-def realm_for_test(url: Url) -> Iterator[Realm]:
+def process_state_for_test(url: Url) -> Iterator[ProcessState]:
     global _test_url
-    outer = current_realm()
+    outer = current_process()
     _test_url = url
-    _realms[outer.pid] = realm = Realm()
+    _processes[outer.pid] = process = ProcessState()
     try:
-        yield realm
+        yield process
     finally:
-        realm.has_ended = True
-        _realms[outer.pid], _test_url = outer, outer.test_url
+        process.has_ended = True
+        _processes[outer.pid], _test_url = outer, outer.test_url

@@ -16,7 +16,7 @@ from .._protocol.lock_state import LockState
 from .._protocol.session import Call
 from .._transport import RETRY, Transport
 from . import goodbye
-from .base import Connection, Failure, current_realm
+from .base import Connection, Failure, current_process
 
 RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
 RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
@@ -37,7 +37,7 @@ class Settings(Protocol):
 
 
 class Pool:
-    """A client's connections: one for each realm, and with asyncio one for each event loop."""
+    """A client's connections: one for each process, and with asyncio one for each event loop."""
 
     def __init__(self, kind: type[Connection]) -> None:
         self.kind = kind
@@ -45,9 +45,9 @@ class Pool:
         self.was_connected = False  # if so, forked children and later event loops also wait for a restart
 
     def current(self) -> Connection:
-        realm = current_realm()
-        scope = realm, self.kind.current_loop()
-        connection = self.connections.get(scope) or self.connections.setdefault(scope, self.kind(realm))
+        process = current_process()
+        scope = process, self.kind.current_loop()
+        connection = self.connections.get(scope) or self.connections.setdefault(scope, self.kind(process))
         if len(self.connections) > 1:
             for key, other in [*self.connections.items()]:
                 if other.close_if_obsolete():
@@ -86,11 +86,11 @@ class Channel:
         return self if self.connection.loop is self.connection.current_loop() else Channel(self.settings, self.pool)
 
     def address(self) -> str:
-        return self.connection.realm.test_url or daemon_address(self.settings.socket)
+        return self.connection.process.test_url or daemon_address(self.settings.socket)
 
     def held_by_process(self, name: str) -> list[LockState]:
         """The locks of this name that any client in this process holds at the same daemon, oldest first."""
-        locks = self.connection.realm.locks.get(name)
+        locks = self.connection.process.locks.get(name)
         if not locks:
             return []
         address = self.address()
@@ -288,5 +288,5 @@ async def open_transport(connection: Connection, target: Target) -> Transport:
     if is_in_memory(target.address):
         from .._memory.transport import connect
 
-        return connect(connection.realm, target.address)
+        return connect(connection.process, target.address)
     return await connect_to_daemon(connection, target)

@@ -110,7 +110,7 @@ def may_program_continue(connections: list[Connection]) -> bool:
 
 @atexit.register
 def at_exit() -> None:
-    connections = [connection for connection in all_connections() if connection.realm.pid == os.getpid()]
+    connections = [connection for connection in all_connections() if connection.process.pid == os.getpid()]
     for connection in connections:
         if connection.session.locks:
             connection.read_events()

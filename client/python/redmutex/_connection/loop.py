@@ -16,7 +16,7 @@ from .._protocol.lock_state import LockState
 from .._protocol.session import Call
 from .._transport import Transport
 from . import goodbye
-from .base import Attempt, Connection, Failure, R, Realm
+from .base import Attempt, Connection, Failure, ProcessState, R
 from .threads import start_thread
 
 running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
@@ -28,8 +28,8 @@ class LoopConnection(Connection):
     blocks_thread = False
     loop: asyncio.AbstractEventLoop
 
-    def __init__(self, realm: Realm) -> None:
-        super().__init__(realm)
+    def __init__(self, process: ProcessState) -> None:
+        super().__init__(process)
         self.attempts: dict[object, asyncio.Task[Optional[Failure]]] = {}
         self.loop = asyncio.get_running_loop()
         self.timer: Optional[asyncio.TimerHandle] = None
@@ -69,7 +69,7 @@ class LoopConnection(Connection):
         return await asyncio.wrap_future(future) if start_thread(run) else function(*args)
 
     def close_if_obsolete(self) -> bool:
-        if not self.loop.is_closed() or self.realm.pid != os.getpid():
+        if not self.loop.is_closed() or self.process.pid != os.getpid():
             return super().close_if_obsolete()
         self.close_now("the event loop was closed")
         return True
@@ -159,7 +159,7 @@ class LoopConnection(Connection):
         self.call_from_any_thread(self.tick)
 
     def catch_up(self) -> None:
-        if self.loop is asyncio.get_running_loop() and self.realm.pid == os.getpid():
+        if self.loop is asyncio.get_running_loop() and self.process.pid == os.getpid():
             # A block that never yields has missed the events about its lock.
             with self.mutex:
                 self.tick_until_idle()

@@ -17,7 +17,7 @@ from .._log import logger
 from .._protocol.lock_state import LockState
 from .._protocol.session import Call
 from .._transport import Transport
-from .base import Attempt, Connection, Failure, R, Realm
+from .base import Attempt, Connection, Failure, ProcessState, R
 
 WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
 WATCHER_IDLE = 1.0  # it exits after this long without work
@@ -73,8 +73,8 @@ class ThreadConnection(Connection):
 
     blocks_thread = True
 
-    def __init__(self, realm: Realm) -> None:
-        super().__init__(realm)
+    def __init__(self, process: ProcessState) -> None:
+        super().__init__(process)
         self.attempts: dict[object, Outcome] = {}
         self.leader: Optional[Bell] = None
         self.polled: Optional[Transport] = None  # the leader is polling it, and closes it if it has ended

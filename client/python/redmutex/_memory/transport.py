@@ -10,7 +10,7 @@ import sys
 from collections import deque
 from typing import TYPE_CHECKING, Callable, Optional
 
-from .._connection.base import IMPORTER_PID, Realm
+from .._connection.base import IMPORTER_PID, ProcessState
 from .._connection.threads import Bell
 from .._log import logger
 from .._transport import Input, Output, Transport
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 SLEEP_MAX = 0.5  # on Windows, Ctrl-C does not end the wait for a threading.Lock
 PF_FORKNOEXEC = 0x40  # in the flags of proc_pid_stat(5)
 
-brokers: dict[Realm, Broker] = {}
+brokers: dict[ProcessState, Broker] = {}
 
 
 class MemoryTransport(Transport):
@@ -85,10 +85,10 @@ def is_worker() -> bool:
     return False
 
 
-def connect(realm: Realm, url: str) -> MemoryTransport:
-    """All URLs share the realm's broker."""
+def connect(process: ProcessState, url: str) -> MemoryTransport:
+    """All URLs share the process's broker."""
     settings, new = UrlSettings(url), Broker()
-    broker = brokers.setdefault(realm, new)
+    broker = brokers.setdefault(process, new)
     if broker is new and is_worker():
         logger().warning("memory:// locks are not shared between processes, so this worker has its own")
     return MemoryTransport(broker, settings)

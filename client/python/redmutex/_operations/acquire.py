@@ -81,7 +81,7 @@ async def acquire_and_announce(channel: Channel, request: Acquire, how: How) -> 
 
 async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     connection, name, own = channel.connection, request.wanted.name, None
-    if name in connection.realm.locks and how is not How.TIMED and request.wait != 0:
+    if name in connection.process.locks and how is not How.TIMED and request.wait != 0:
         own = await own_lock(channel, name, request.caller, request.wanted.take)
     if own:
         request.wait = 0  # still try once, because both locks may be shared

@@ -87,7 +87,7 @@ class Acquire(Wait):
         is_possible = self.may_name_process and connection.session.can_name_process
         self.names_process = is_possible and wanted.owner is None and wanted.ends_with_client
         if self.names_process:
-            self._set_owner(call, options, connection.realm.pid)
+            self._set_owner(call, options, connection.process.pid)
             options["stoppable"] = "yes"
             # The new program reclaims it. That must never hit a lock that only lacks a connection at the moment.
             others = self.channel.held_by_process(wanted.name)
@@ -103,7 +103,7 @@ class Acquire(Wait):
         is_bound = "owner" not in call.options
         self.lock = lock = LockState(self.channel, self.caller, self.wanted, call.reply, call.sent_ns, is_bound)
         self.handle = lock.handle = self._new_handle(lock)
-        lock.connection.realm.add(lock)
+        lock.connection.process.add(lock)
         if self.wanted.has_callbacks:
             lock.connection.watch(lock)
         return lock

@@ -147,7 +147,7 @@ class LockState:
     def log_loss(self) -> None:
         """Log a loss that the program has not been told of."""
         unreported.discard(self)
-        if self.loss and not self.is_end_reported and self.connection.realm.pid == os.getpid():
+        if self.loss and not self.is_end_reported and self.connection.process.pid == os.getpid():
             self.is_end_reported = True
             if not self._has_ended_as_intended():
                 logger().warning("%s", self.loss)
@@ -179,7 +179,7 @@ class LockState:
             self.connection.call_back(self.announce_end)
         if self.options.has_callbacks:
             self.connection.unwatch(self)
-        self.connection.realm.discard(self)
+        self.connection.process.discard(self)
         self.handle = None
 
     # ---- listeners
@@ -192,7 +192,7 @@ class LockState:
 
     def announce_end(self) -> None:
         """Does nothing if the lock is still held, or if its end has been announced."""
-        if self.gone is None or not self.announced or self.connection.realm.pid != os.getpid():
+        if self.gone is None or not self.announced or self.connection.process.pid != os.getpid():
             return
         try:
             waited = self.announced.pop().waited
