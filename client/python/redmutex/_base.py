@@ -134,7 +134,9 @@ class Grant(Generic[T]):
     """The locks that one caller acquired, for a `with` block or with acquire()."""
 
     def __init__(self, caller: Caller, in_block: bool, locks: T) -> None:
-        self.caller, self.in_block, self.locks = caller, in_block, locks
+        self.caller = caller
+        self.in_block = in_block
+        self.locks = locks
         self.states = locks._states
 
 
@@ -143,7 +145,9 @@ class BaseGuard(Generic[T]):
     _locks_class: ClassVar[type[Any]]
 
     def __init__(self, client: AnyClient, requests: Sequence[LockOptions], several: bool) -> None:
-        self._client, self._requests, self._several = client, requests, several
+        self._client = client
+        self._requests = requests
+        self._several = several
         self._options = requests[0]  # the others differ only in their names
         self._grants: list[Grant[T]] = []
         self._failed: dict[object, object] = {}  # the callers whose last attempt failed, each with its job
@@ -191,7 +195,8 @@ class BaseGuard(Generic[T]):
             if timeout is not None:
                 raise Invalid("timeout and blocking_timeout cannot be used together")
             timeout = blocking_timeout
-        wait, how = self._options.time_limit, How.PLAIN if blocking is None else How.QUIET
+        wait = self._options.time_limit
+        how = How.PLAIN if blocking is None else How.QUIET
         if blocking is not None and not blocking:
             if timeout not in (None, -1):
                 raise Invalid("timeout cannot be used with blocking=False")
@@ -199,7 +204,8 @@ class BaseGuard(Generic[T]):
         elif timeout is not None:
             if in_seconds(timeout, "timeout") > threading.TIMEOUT_MAX:
                 raise OverflowError("timeout is too large")
-            wait, how = None if timeout == -1 else checked_wait("timeout", timeout), How.TIMED
+            wait = None if timeout == -1 else checked_wait("timeout", timeout)
+            how = How.TIMED
         try:
             return (await self._acquire(me, wait, how)).locks
         except AlreadyLocked as error:
@@ -245,7 +251,8 @@ class BaseGuard(Generic[T]):
 
     def _current(self) -> Grant[T]:
         """The locks that release() would release."""
-        me, grants = Caller(), self._grants[::-1]
+        me = Caller()
+        grants = self._grants[::-1]
         has_failed = bool(self._failed) and self._failed.get(me.key()) == current_job() and not self._is_owned()
         if has_failed or not grants:
             raise UnlockFail(f"lock {self._names()!r} was not acquired through this object, or is already released")

@@ -28,7 +28,8 @@ class Caller:
         self.thread = threading.current_thread()
         self.task = current_task()
         self.frame = id(frame)  # distinguishes two calls of the same function
-        self.filename, self.lineno = frame.f_code.co_filename, frame.f_lineno
+        self.filename = frame.f_code.co_filename
+        self.lineno = frame.f_lineno
         #: Whether the call was typed at a prompt or into a notebook cell.
         self.at_prompt = "ps1" in vars(sys) and any(map(is_typed, running_frames()))
 
@@ -89,7 +90,8 @@ FIXTURE_RUNNERS = {("_pytest.fixtures", "call_fixture_func"), ("unittest.case", 
 
 def is_entering(frame: FrameType) -> bool:
     """Whether the frame is executing the start of a `with` statement."""
-    code, offset = frame.f_code.co_code, frame.f_lasti
+    code = frame.f_code.co_code
+    offset = frame.f_lasti
     while code[offset] == opcode.EXTENDED_ARG:
         offset += 2
     return code[offset] == WITH or code[offset - 2] == LOAD_SPECIAL
@@ -110,7 +112,8 @@ class Block:
         self.frames: list[int] = []
         uses_exit_stack = False
         while frame is not None:
-            name, is_generator = frame.f_code.co_name, frame.f_code.co_flags & CO_GENERATOR
+            name = frame.f_code.co_name
+            is_generator = frame.f_code.co_flags & CO_GENERATOR
             if name in ("__enter__", "enter_context"):  # a wrapper; its caller is responsible
                 uses_exit_stack = name == "enter_context"
             elif uses_exit_stack or is_entering(frame):

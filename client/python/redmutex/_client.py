@@ -90,7 +90,8 @@ class Guard(BaseGuard[T]):
     pickled for another process, and used as a decorator.
     """
 
-    _lock_class, _locks_class = Lock, Locks
+    _lock_class = Lock
+    _locks_class = Locks
 
     def _check_options(self) -> None:
         options = self._options

@@ -21,4 +21,5 @@ else:
     import importlib.util
 
     _time = importlib.util.module_from_spec(vars(time)["__spec__"])  # a second instance, which nobody patches
-    now_ns, monotonic = _time.perf_counter_ns, _time.perf_counter
+    now_ns = _time.perf_counter_ns
+    monotonic = _time.perf_counter

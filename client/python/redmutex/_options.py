@@ -178,7 +178,8 @@ class LockOptions:
         if self.blocking_timeout is not None:
             if self.wait is not None:
                 raise Invalid("wait and blocking_timeout cannot be used together")
-            self.wait, self.blocking_timeout = checked_wait("blocking_timeout", self.blocking_timeout), None
+            self.wait = checked_wait("blocking_timeout", self.blocking_timeout)
+            self.blocking_timeout = None
         self.wait = checked_wait("wait", self.wait)
         #: Whether closing the client releases the lock.
         self.ends_with_client = self.owner in (None, "connection") and self.owner_pidfd is None

@@ -122,7 +122,8 @@ class Interruption:
     def __init__(self, locks: Sequence[LockState]) -> None:
         self.task: Any = asyncio.current_task()
         self.others = self.task.cancelling() if hasattr(self.task, "cancelling") else 0  # Python 3.11
-        self.over = self.cancelled = False
+        self.over = False
+        self.cancelled = False
         for lock in locks:
             lock.interrupt = self.cancel
         if held.first_lost(locks):
@@ -198,7 +199,8 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
     used as a decorator on an `async def`.
     """
 
-    _lock_class, _locks_class = Lock, Locks
+    _lock_class = Lock
+    _locks_class = Locks
 
     @overload
     async def acquire(self) -> T:

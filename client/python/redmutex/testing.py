@@ -28,7 +28,9 @@ class OtherHolder:
     """A lock that another host holds. It lasts until `release()`, or until its `with` block or the test ends."""
 
     def __init__(self, store: Store, settings: UrlSettings, holder: Holder) -> None:
-        self._store, self._settings, self._holder = store, settings, holder
+        self._store = store
+        self._settings = settings
+        self._holder = holder
 
     def release(self) -> None:
         """Let the next waiter in. Any thread may call this, and further calls do nothing."""
@@ -47,7 +49,9 @@ class Broker:
     """What `broker()` gives to a test."""
 
     def __init__(self, process: ProcessState, settings: UrlSettings) -> None:
-        self._process, self._settings, self._store = process, settings, brokers[process]
+        self._process = process
+        self._settings = settings
+        self._store = brokers[process]
 
     def hold(self, name: str, *, shared: bool = False) -> OtherHolder:
         """Take a lock, or one of its slots, as another host would. Raises `AlreadyLocked` if it is not free."""

@@ -132,7 +132,9 @@ class Connection(ABC):
 
     def open(self, transport: Transport, address: str) -> None:
         with self.mutex:
-            self.transport, self.address, self.is_broken = transport, address, False
+            self.transport = transport
+            self.address = address
+            self.is_broken = False
             self.session.open()
             if self.session.n_ended > 0:  # the first HELLO goes out with the first request
                 self.flush()
@@ -160,13 +162,16 @@ class Connection(ABC):
             pass
 
     def _tick(self) -> bool:
-        session, size, got_proof = self.session, -1, False
+        session = self.session
+        size = -1
+        got_proof = False
         try:
             if session.ended is None:
                 size = self.transport.receive(session.received)
                 if session.received:
                     if not session.has_proof:
-                        session.has_proof = got_proof = self.transport.take_proof(session.received)  # it ends a read
+                        got_proof = self.transport.take_proof(session.received)  # it ends a read
+                        session.has_proof = got_proof
                     session.feed()
                 if size == 0:
                     self.end(Closed())
@@ -188,7 +193,9 @@ class Connection(ABC):
 
     def flush(self, descriptor: Optional[int] = None) -> bool:
         """Send as much as the socket accepts, with the mutex held. Return whether everything was sent."""
-        out, calls, self.unsent = self.session.out, self.unsent, []
+        out = self.session.out
+        calls = self.unsent
+        self.unsent = []
         try:
             if self.session.ended is None:
                 self.transport.send(out, descriptor)
@@ -246,14 +253,16 @@ class Connection(ABC):
     async def _send_and_wait(self, call: Call, timeout: Optional[float]) -> None:
         while not self._send(call):
             await self.wait(lambda: False, RETRY)
-        waited, pause = 0.0, LONG_WAIT
+        waited = 0.0
+        pause = LONG_WAIT
         while call.options.get("wait", "0") != "0" and (timeout is None or waited + pause < timeout):
             if await self.wait(lambda: call.done, pause, call):
                 return
             if call.on_long_wait is not None and not waited:
                 call.on_long_wait(pause)
             self.check_store(call.words[0])
-            waited = pause = waited + pause
+            waited = waited + pause
+            pause = waited
         while not await self.wait(lambda: call.done, timeout and timeout - waited, call):
             if not call.has_progressed:
                 raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
@@ -264,13 +273,15 @@ class Connection(ABC):
 
         def report() -> None:
             previous = self.failure
-            self.store_query, self.failure = None, "" if query.error else query.reply.decoded("failure") or ""
+            self.store_query = None
+            self.failure = "" if query.error else query.reply.decoded("failure") or ""
             if self.failure not in ("", previous):
                 logger().warning("still waiting for lock %r: %s", name, self.failure)
 
         with self.mutex:
             if self.session.ended is None and self.store_query is None:  # one query serves a crowd of waiters
-                query = self.store_query = self.session.start("INFO", [name])
+                query = self.session.start("INFO", [name])
+                self.store_query = query
                 query.wake = report
                 self.flush()
 
@@ -417,9 +428,11 @@ def process_state_for_test(url: Url) -> Iterator[ProcessState]:
     global _test_url
     outer = current_process()
     _test_url = url
-    _processes[outer.pid] = process = ProcessState()
+    process = ProcessState()
+    _processes[outer.pid] = process
     try:
         yield process
     finally:
         process.has_ended = True
-        _processes[outer.pid], _test_url = outer, outer.test_url
+        _processes[outer.pid] = outer
+        _test_url = outer.test_url

@@ -63,7 +63,9 @@ class Request:
     is_repeated = False  #: a daemon has exited without answering it
 
     def __init__(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> None:
-        self.verb, self.words, self.options = verb, words, options
+        self.verb = verb
+        self.words = words
+        self.options = options
 
     def new_call(self, left: Optional[float]) -> Call:
         """left: what remains of `wait`."""
@@ -79,7 +81,9 @@ class Channel:
     """A client as one caller uses it: its settings, and its connection for the caller's process or event loop."""
 
     def __init__(self, settings: Settings, pool: Pool) -> None:
-        self.settings, self.pool, self.connection = settings, pool, pool.current()
+        self.settings = settings
+        self.pool = pool
+        self.connection = pool.current()
 
     def for_caller(self) -> Channel:
         """The same client's channel for the current caller, which may be in another event loop."""
@@ -104,11 +108,14 @@ class Channel:
         repeat: If the daemon restarts before it replies, send the request again, even if it may have been carried out.
         reconnect: If False, use only the current transport.
         """
-        connection, session, start = self.connection, self.connection.session, monotonic()
+        connection = self.connection
+        session = self.connection.session
+        start = monotonic()
         while True:
             if reconnect and (session.ended is not None or request.is_repeated):
                 await self._prepare(request, start)
-            n_ended, left = session.n_ended, time_left(request.wait, start)
+            n_ended = session.n_ended
+            left = time_left(request.wait, start)
             call = request.new_call(left)
             try:
                 await connection.ask(call, None if left is None else left + self.settings.timeout)
@@ -153,10 +160,12 @@ class Channel:
 
     async def ensure_connected(self, request: Request, start: float) -> None:
         """Connect, with retries, for a request that began at `start`."""
-        connection, patience = self.connection, self.settings.reconnect
+        connection = self.connection
+        patience = self.settings.reconnect
         if patience is None:
             patience = min(max(request.patience, RECONNECT_MIN), RECONNECT_MAX) if self.pool.was_connected else 0
-        deadline, pause = monotonic() + patience, RETRY
+        deadline = monotonic() + patience
+        pause = RETRY
         while connection.session.ended is not None:
             if connection.closed or (self.settings.reconnect == 0 and connection.session.n_ended > 0):
                 raise Closed("the client was closed" if connection.closed else "")
@@ -176,7 +185,9 @@ class Channel:
             self.connection.in_background(self._reconnect)
 
     async def _reconnect(self) -> None:
-        connection, session, outage = self.connection, self.connection.session, monotonic() + OUTAGE
+        connection = self.connection
+        session = self.connection.session
+        outage = monotonic() + OUTAGE
         while True:
             await connection.sleep(RETRY)
             with connection.mutex:
@@ -207,7 +218,8 @@ class Channel:
         address = self.address()
         if not isinstance(address, Url) or is_in_memory(address) or (wait is not None and wait <= LOGIN):
             wait = 0
-        target, start = Target(address, self.settings.connect_timeout, wait, not self.pool.was_connected), monotonic()
+        target = Target(address, self.settings.connect_timeout, wait, not self.pool.was_connected)
+        start = monotonic()
         failure = await self.connection.share(wait and math.ceil(wait), lambda: self._open(target))
         if failure is not None:
             had_too_little_time = wait and failure.is_out_of_time and start + wait > monotonic() + RECONNECT_MIN
@@ -215,7 +227,8 @@ class Channel:
                 raise copy.copy(failure.error)
 
     async def _open(self, target: Target) -> Optional[Failure]:
-        connection, start = self.connection, monotonic()
+        connection = self.connection
+        start = monotonic()
         if connection.session.ended is not None:
             try:
                 transport = await open_transport(connection, target)
@@ -230,7 +243,8 @@ class Channel:
         return None
 
     async def close(self) -> None:
-        connection, session = self.connection, self.connection.session
+        connection = self.connection
+        session = self.connection.session
         if session.locks:
             connection.tick()
             if session.ended is not None and session.locks and self._may_reconnect():

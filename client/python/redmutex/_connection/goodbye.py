@@ -37,7 +37,8 @@ _outage_end = 0.0  # until then, goodbyes are short, because an earlier one has 
 
 
 def is_expected(connection: Connection) -> bool:
-    session, address = connection.session, connection.address
+    session = connection.session
+    address = connection.address
     return session.ended is None and session.has_used_locks and isinstance(address, Url) and not is_in_memory(address)
 
 
@@ -114,7 +115,8 @@ def at_exit() -> None:
     for connection in connections:
         if connection.session.locks:
             connection.read_events()
-    parting, deadline = [*filter(is_expected, connections)], monotonic() + WAIT_MAX
+    parting = [*filter(is_expected, connections)]
+    deadline = monotonic() + WAIT_MAX
     # Python flushes files and runs finalizers after this, so locks should last until their connection closes.
     # Only pid 1 releases them here, because the daemon never outlives it.
     release = bool(parting) and os.getpid() == 1 and not may_program_continue(connections)

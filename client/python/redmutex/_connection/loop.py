@@ -97,10 +97,12 @@ class LoopConnection(Connection):
         if due < self.timer_due and not self.loop.is_closed():
             if self.timer is not None:
                 self.timer.cancel()
-            self.timer, self.timer_due = self.loop.call_at(due, self.on_timer), due
+            self.timer = self.loop.call_at(due, self.on_timer)
+            self.timer_due = due
 
     def on_timer(self) -> None:
-        now, self.timer_due = max(self.loop.time(), self.timer_due), math.inf  # a timer can fire slightly early
+        now = max(self.loop.time(), self.timer_due)  # a timer can fire slightly early
+        self.timer_due = math.inf
         self.tick()
         for answer, end in self.deadlines.items():
             if end <= now:
@@ -113,7 +115,8 @@ class LoopConnection(Connection):
             if end is not None and self.loop.time() >= end:
                 return False
             answer: "asyncio.Future[None]" = self.loop.create_future()
-            self.session.waiters[answer] = wake = functools.partial(self.wake, answer)
+            wake = functools.partial(self.wake, answer)
+            self.session.waiters[answer] = wake
             if call is not None:
                 call.wake = wake
             if end is not None:

@@ -44,7 +44,9 @@ class Terms(NamedTuple):
 
 class Holder:
     def __init__(self, name: str, terms: Terms, slot: int) -> None:
-        self.name, self.terms, self.slot = name, terms, slot
+        self.name = name
+        self.terms = terms
+        self.slot = slot
         self.token = base64.b64encode(os.urandom(32)).decode()
         self.fence = next(fences)
         self.granted_ns = now_ns()
@@ -53,7 +55,8 @@ class Holder:
 
     def extend(self, ttl_ms: int) -> None:
         self.ttl_ms = ttl_ms
-        self.end_ns = self.notice_ns = NEVER_NS
+        self.end_ns = NEVER_NS
+        self.notice_ns = NEVER_NS
         if not self.terms.renew:
             self.end_ns = now_ns() + ttl_ms * MS_NS
             self.notice_ns = self.end_ns - min(ttl_ms * MS_NS // 3, NOTICE_NS)

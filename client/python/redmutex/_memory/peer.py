@@ -45,7 +45,8 @@ class Line:
         self.prefix = f"{parts.pop(0)} " if parts[0].startswith("@") else ""  # the tag, as a reply begins with it
         self.verb = parts.pop(0).upper() if parts else ""
         rest = Reply(" ".join(["OK", *parts]))  # words and options look the same in both directions
-        self.words, self.options = rest.words, rest.options
+        self.words = rest.words
+        self.options = rest.options
 
     def check(self) -> None:
         if self.verb not in VERBS:
@@ -80,7 +81,9 @@ class Peer:
 
     def __init__(self, broker: Broker, settings: UrlSettings, write: Callable[[bytes], object]) -> None:
         """write: gets each line for the client, and then b"". It is called from any thread, and must not block."""
-        self._broker, self._settings, self._write = broker, settings, write
+        self._broker = broker
+        self._settings = settings
+        self._write = write
         self._open: dict[str, tuple[Mutex, Waiter]] = {}  # the waiting requests, by prefix
 
     def receive(self, text: str) -> None:
@@ -243,7 +246,8 @@ class Peer:
         if line.options.get("hosts") == "all":
             self._require_store()
         pattern = percent_decode(line.words[0]) if line.words else "*"
-        sections, in_use = self._settings.sections, [*self._broker.mutexes]
+        sections = self._settings.sections
+        in_use = [*self._broker.mutexes]
         families = [name for name in sections if "*" in name and matches(pattern, name)]
         for family in families:
             members = sum(self._settings.section_of(name) == family for name in in_use)
@@ -277,7 +281,8 @@ class Peer:
         }
 
     def _describe_slot(self, mutex: Mutex, slot: int) -> Members:
-        holders, end_ns = mutex.holders_of(slot), mutex.cooldowns.get(slot)
+        holders = mutex.holders_of(slot)
+        end_ns = mutex.cooldowns.get(slot)
         return {
             "holder": where_held(holders),
             **(self._describe_holder(mutex, holders[0]) if holders else {}),

@@ -87,7 +87,8 @@ def is_worker() -> bool:
 
 def connect(process: ProcessState, url: str) -> MemoryTransport:
     """All URLs share the process's broker."""
-    settings, new = UrlSettings(url), Broker()
+    settings = UrlSettings(url)
+    new = Broker()
     broker = brokers.setdefault(process, new)
     if broker is new and is_worker():
         logger().warning("memory:// locks are not shared between processes, so this worker has its own")

@@ -49,7 +49,9 @@ async def acquire_all(
         reused = [lock.handle for lock in own if lock and lock.block is None]
         if len(reused) == len(wanted) and all(reused):
             return reused
-    start, locks, handles = monotonic(), [], []
+    start = monotonic()
+    locks = []
+    handles = []
     try:
         for options in wanted:
             request = Acquire(channel, options, time_left(wait, start), me, new_handle)
@@ -80,7 +82,9 @@ async def acquire_and_announce(channel: Channel, request: Acquire, how: How) -> 
 
 
 async def acquire(channel: Channel, request: Acquire, how: How) -> None:
-    connection, name, own = channel.connection, request.wanted.name, None
+    connection = channel.connection
+    name = request.wanted.name
+    own = None
     if name in connection.process.locks and how is not How.TIMED and request.wait != 0:
         own = await own_lock(channel, name, request.caller, request.wanted.take)
     if own:
@@ -116,7 +120,8 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
 
 
 async def wait_until_free(channel: Channel, name: str, timeout: Optional[Seconds]) -> bool:
-    name, wait = checked_name(name), checked_wait("timeout", timeout)
+    name = checked_name(name)
+    wait = checked_wait("timeout", timeout)
     own = None if wait == 0 else await own_lock(channel, name, Caller())
     if own and await verbs.exists(channel, name):
         raise Deadlock(own.held_here())
@@ -162,7 +167,10 @@ def describe_busy(name: str, info: Reply) -> Optional[str]:
         return f"lock {name!r} has {taken} of {slots} slots in use" if taken else None
     if (resting := info.seconds("resting")) is not None:
         return f"lock {name!r} is cooling down for another {duration(resting)}"
-    holder, held, uid, pid = info.decoded("holder"), info.seconds("held"), info.number("uid"), info.number("pid")
+    holder = info.decoded("holder")
+    held = info.seconds("held")
+    uid = info.number("uid")
+    pid = info.number("pid")
     if holder not in ("here", "elsewhere"):
         return None
     text = f"lock {name!r} {'is' if held is None else 'has been'} held"

@@ -52,7 +52,8 @@ async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
 
 def enter_block(locks: Sequence[LockState], caller: Caller, block: Block) -> None:
     for lock in locks:
-        lock.caller, lock.block = caller, block
+        lock.caller = caller
+        lock.block = block
 
 
 async def leave_block(locks: Sequence[LockState], failed: bool) -> None:

@@ -25,7 +25,9 @@ class Wait(Request):
     options: Mapping[str, str] = {}
 
     def __init__(self, channel: Channel, name: str, wait: Optional[float]) -> None:
-        self.channel, self.words, self.wait = channel, [name], wait
+        self.channel = channel
+        self.words = [name]
+        self.wait = wait
         if wait is not None:
             self.patience = wait
 
@@ -58,12 +60,15 @@ class Acquire(Wait):
         self, channel: Channel, wanted: LockOptions, wait: Optional[float], me: Caller, new_handle: Callable[..., Any]
     ) -> None:
         Wait.__init__(self, channel, wanted.name, wait)
-        self.wanted, self.caller, self._new_handle = wanted, me, new_handle
+        self.wanted = wanted
+        self.caller = me
+        self._new_handle = new_handle
         self.options = {**wanted.encoded, "newest": str(now_ns() // 1000)} if wanted.newest else wanted.encoded
 
     def close(self) -> None:
         if self._pidfd is not None:
-            pidfd, self._pidfd = self._pidfd, None
+            pidfd = self._pidfd
+            self._pidfd = None
             os.close(pidfd)
 
     def _complete(self, call: Call, options: dict[str, str]) -> None:
@@ -76,14 +81,16 @@ class Acquire(Wait):
             self._survive_exec(call, options)
         # After a crash, the lock may be granted already. One with reclaim= is found without an id.
         if self._id or ("owner" in options and "reclaim" not in options):
-            options["id"] = self._id = self._id or str(int.from_bytes(os.urandom(7), "big") + 1)
+            options["id"] = self._id or str(int.from_bytes(os.urandom(7), "big") + 1)
+            self._id = options["id"]
         self._since_ns = self._since_ns or call.sent_ns
         if self.is_repeated and (self._id or (self.wait != 0 and self.channel.connection.session.had_proof)):
             options["since"] = str(self._since_ns // 1000)
 
     def _survive_exec(self, call: Call, options: dict[str, str]) -> None:
         """Tie the lock to this process rather than the connection, unless the caller has chosen an owner."""
-        connection, wanted = self.channel.connection, self.wanted
+        connection = self.channel.connection
+        wanted = self.wanted
         is_possible = self.may_name_process and connection.session.can_name_process
         self.names_process = is_possible and wanted.owner is None and wanted.ends_with_client
         if self.names_process:
@@ -96,13 +103,16 @@ class Acquire(Wait):
 
     def _set_owner(self, call: Call, options: dict[str, str], pid: int) -> None:
         self.close()
-        call.descriptor = self._pidfd = self.channel.connection.transport.open_pidfd(pid)
+        call.descriptor = self.channel.connection.transport.open_pidfd(pid)
+        self._pidfd = call.descriptor
         options["owner"] = f"pid:{pid}" if self._pidfd is None else "pidfd"
 
     def _new_lock(self, call: Call) -> LockState:
         is_bound = "owner" not in call.options
-        self.lock = lock = LockState(self.channel, self.caller, self.wanted, call.reply, call.sent_ns, is_bound)
-        self.handle = lock.handle = self._new_handle(lock)
+        lock = LockState(self.channel, self.caller, self.wanted, call.reply, call.sent_ns, is_bound)
+        self.lock = lock
+        self.handle = self._new_handle(lock)
+        lock.handle = self.handle
         lock.connection.process.add(lock)
         if self.wanted.has_callbacks:
             lock.connection.watch(lock)

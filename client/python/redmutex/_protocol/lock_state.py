@@ -70,7 +70,8 @@ class LockState:
         self.until_ns = sent_ns + self.ttl_ns
         self.set_lease(self.until_ns, sent_ns)
         # After a long wait the lease's start is unknown. Estimate it until the first query is answered.
-        self.granted_ns = now = now_ns()
+        now = now_ns()
+        self.granted_ns = now
         if now - sent_ns > self.ttl_ns // 16:
             self.until_ns = now + self.ttl_ns * 15 // 16
 
@@ -96,7 +97,8 @@ class LockState:
         pause_ns = max((until_ns - sent_ns) // 2, PAUSE_NS)
         if until_ns > self.until_ns + self.ttl_ns // 8:  # two answers about the same lease differ slightly
             self.warned = ""
-        self.until_ns = self.certain_ns = until_ns
+        self.until_ns = until_ns
+        self.certain_ns = until_ns
         self.query_ns = sent_ns + (min(pause_ns, POLL_NS) if self.is_polled else pause_ns)
         self.answer_by_ns = 0  # while a query is open: when the lock counts as lost
         self.warn_ns = NEVER_NS  # when to warn the holder if the daemon does not
@@ -198,6 +200,7 @@ class LockState:
             waited = self.announced.pop().waited
         except IndexError:
             return
-        held, loss = (now_ns() - self.granted_ns) / 1e9, copy.copy(self.loss)
+        held = (now_ns() - self.granted_ns) / 1e9
+        loss = copy.copy(self.loss)
         if not self._has_ended_as_intended():
             emit(Event("lost" if loss else "released", self.name, waited, held, loss.reason if loss else None, loss))

@@ -51,7 +51,9 @@ class Call:
     on_long_wait: Optional[Callable[[float], object]] = None  #: called once, with the seconds waited
 
     def __init__(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> None:
-        self.verb, self.words, self.options = verb, words, options
+        self.verb = verb
+        self.words = words
+        self.options = options
         self.items: list[Reply] = []
         self.sent_ns = now_ns()
 
@@ -90,10 +92,14 @@ class Session:
 
     def open(self) -> None:
         """Start on a new socket, and resume or query the locks that outlived the previous one."""
-        self.received, self.out = [], Output()
-        self.ended, self.version = None, ""
-        self.unknown_options, self.can_name_process = set(), True
-        self.asked_for_proof = self.has_sent_job = False
+        self.received = []
+        self.out = Output()
+        self.ended = None
+        self.version = ""
+        self.unknown_options = set()
+        self.can_name_process = True
+        self.asked_for_proof = False
+        self.has_sent_job = False
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
             if lock.is_resumable:
@@ -116,7 +122,8 @@ class Session:
         return any(lock.is_resumable and lock.is_unconfirmed for lock in self.locks.values())
 
     def _poll(self, lock: LockState) -> None:
-        lock.is_polled, lock.is_resumable = True, False
+        lock.is_polled = True
+        lock.is_resumable = False
         self.start("INFO", [lock.name, lock.token])
 
     def is_older_than(self, version: str) -> bool:
@@ -182,7 +189,8 @@ class Session:
 
     def withdraw(self, call: Call) -> None:
         """Abandon a call whose caller is still waiting. A copy receives the reply."""
-        self.calls[call.tag] = stand_in = copy.copy(call)
+        stand_in = copy.copy(call)
+        self.calls[call.tag] = stand_in
         stand_in.wake = None
         self.abandon(stand_in)
 
@@ -282,7 +290,8 @@ class Session:
             logger().warning("lock %r: %s", *map(percent_decode, reply.words[1:3]))
         if len(reply.words) < 4 or reply.words[0] not in ("CAUSE", "LOST", "EXPIRING"):
             return  # from a later version
-        lock, detail = self.locks.get(reply.words[2]), reply.words[3]
+        lock = self.locks.get(reply.words[2])
+        detail = reply.words[3]
         if lock is None:
             return  # released before the event arrived
         if reply.words[0] == "CAUSE":
@@ -291,7 +300,8 @@ class Session:
             lock.is_resumable = False
             self.forget(lock, lock.new_loss(detail))
         elif detail.isdigit() and not lock.is_releasing:
-            is_repeat, lock.warned = lock.warned == "clock", "daemon"
+            is_repeat = lock.warned == "clock"
+            lock.warned = "daemon"
             if not is_repeat:
                 lock.expiring(int(detail) / 1000)
 
@@ -305,7 +315,8 @@ class Session:
                 if call.abandoned and call.verb == "RELEASE":
                     self.start(call.verb, call.words, call.options).must_arrive = call.must_arrive
         elif call.new_lock is not None:
-            lock = call.lock = call.lock or call.new_lock(call)
+            lock = call.lock or call.new_lock(call)
+            call.lock = lock
             self._attach(lock, reply)
             self.locks[lock.token] = lock
             self.due_ns = min(self.due_ns, lock.query_ns)
@@ -321,7 +332,8 @@ class Session:
         lock.n_ended = self.n_ended
 
     def _error(self, call: Call) -> Error:
-        code, text = call.reply.code, call.reply.text
+        code = call.reply.code
+        text = call.reply.text
         if code in ("syntax", "unknown_command") and self.is_older_than(__version__):
             text += f"\nhint: redmutexd {self.version} is older than this package ({__version__}); try upgrading it"
         return from_code(code, f"{call.words[0]}: {text}" if call.words else text)
@@ -334,7 +346,8 @@ class Session:
                 return
             lock.is_releasing = False
         elif call.verb == "EXTEND" and call.error is None:
-            lock.ttl_ns, lock.warned = call.ttl_ns(), ""
+            lock.ttl_ns = call.ttl_ns()
+            lock.warned = ""
             if "ttl" in call.options:  # that may have shortened the lease
                 lock.set_lease(call.sent_ns + lock.ttl_ns, call.sent_ns)
             else:
@@ -387,7 +400,8 @@ class Session:
                 lock.await_answer(now_ns(), RESTART_NS)
             lock.channel.reconnect_in_background()
             self.due_ns = 0
-        self.had_proof, self.has_proof = self.had_proof or self.has_proof, False
+        self.had_proof = self.had_proof or self.has_proof
+        self.has_proof = False
         self.ended = error
         self.n_ended += 1
         self.wake_all()
@@ -397,7 +411,8 @@ class Session:
         self.ended = Forked()
         for lock in self.locks.values():
             lock.gone = Forked(f"lock {lock.name!r} belongs to the parent process")
-        self.locks, self.calls = {}, {}
+        self.locks = {}
+        self.calls = {}
 
 
 # ---- describing this program for the daemon's history

@@ -47,7 +47,8 @@ class SocketTransport(Transport):
         self._proofs: set[int] = set()
         self._probe = None  # the system's own poll object; a replacement would switch to other greenlets
         if hasattr(select, "poll") and select.poll.__module__ == "select":
-            self._new_poll, self._probe = select.poll, select.poll()
+            self._new_poll = select.poll
+            self._probe = select.poll()
             self._probe.register(sock, select.POLLIN)
         sock.setblocking(False)
         self._needs_pidfd = is_in_other_namespace(sock)  # our pids mean nothing to the daemon
