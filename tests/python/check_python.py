@@ -944,7 +944,7 @@ class Alone(unittest.TestCase):
         call.new_lock = new_lock
         self.now_ns += waited * 10**9
         self.feed(session, f"@2 OK {'A' * 43}= ttl=90000\n")
-        call.lock.expiring = self.warnings.append
+        call.lock._warn = self.warnings.append
         return session, call.lock
 
     def advance(self, session, until_s, end_s=None):

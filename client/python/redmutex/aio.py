@@ -125,7 +125,7 @@ class Interruption:
         self.over = False
         self.cancelled = False
         for lock in locks:
-            lock.interrupt = self.cancel
+            lock.interrupt_on_loss(self.cancel)
         if held.first_lost(locks):
             asyncio.get_running_loop().call_soon(self.cancel)
 

@@ -45,15 +45,14 @@ async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
             leases.append(await verbs.extend(lock.channel.for_caller(), lock.name, lock.token, ttl))
         except UnlockFail as error:
             lock.raise_if_gone()
-            lock.is_end_reported = True
+            lock.mark_reported()
             raise lock.new_loss("expired") from error
     return min(leases)
 
 
 def enter_block(locks: Sequence[LockState], caller: Caller, block: Block) -> None:
     for lock in locks:
-        lock.caller = caller
-        lock.block = block
+        lock.enter_block(caller, block)
 
 
 async def leave_block(locks: Sequence[LockState], failed: bool) -> None:
@@ -90,7 +89,7 @@ async def _release_each(
     """Return the first error."""
     first = None
     for lock in reversed(locks):
-        lock.block = None
+        lock.leave_block()
         lock.connection.catch_up()
         was_held = lock.left() > 0
         if lock.gone is None or not leaving or lock.loss:
@@ -101,7 +100,8 @@ async def _release_each(
             except Error as error:
                 if first is None:
                     first = error
-                    lock.is_end_reported |= isinstance(error, LockLost)
+                    if isinstance(error, LockLost):
+                        lock.mark_reported()
     return first
 
 
@@ -114,7 +114,7 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
         lock.raise_if_gone()
     # A blocked event loop has not kept up with the renewals. Then only the daemon's reply shows that the lock was held.
     is_overdue = not was_held and lock.gone is None
-    lock.is_releasing = True
+    lock.begin_release()
     reconnect = not lock.ends_with_socket()
     channel = lock.channel.for_caller() if reconnect else lock.channel
     request = Request("RELEASE", [lock.name, lock.token], {} if rest else {"rest": "no"})
@@ -123,22 +123,16 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     except UnlockFail:
         # The lock was not lost if its lease ended while the daemon hung, or if an earlier attempt released it.
         if is_overdue or not (lock.is_release_unanswered or (was_held and lock.until_ns < now_ns())):
-            raise _lose(lock, "expired" if lock.n_ended == session.n_ended else "disconnected") from None
+            raise lock.lose_at_release("expired" if lock.n_ended == session.n_ended else "disconnected") from None
     except (Closed, ConnectFailed, TimedOut) as error:
         if is_overdue:
             lock.connection.give_up(lock, rest)
-            raise _lose(lock, "expired") from error
+            raise lock.lose_at_release("expired") from error
         if isinstance(error, TimedOut) or not lock.is_bound:  # a bound lock ends with the socket and its proof
             raise
         if not reconnect and was_held and not lock.is_release_unanswered and not lock.connection.closed:
             # A blocked event loop had not noticed that yet.
-            raise _lose(lock, "disconnected") from None
+            raise lock.lose_at_release("disconnected") from None
     finally:
         if lock.is_releasing:  # the daemon has not refused
             lock.connection.give_up(lock, rest)
-
-
-def _lose(lock: LockState, reason: str) -> LockLost:
-    """Record a loss that came to light during the release."""
-    lock.gone = lock.new_loss(reason)
-    return copy.copy(lock.gone)

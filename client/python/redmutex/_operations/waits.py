@@ -112,10 +112,7 @@ class Acquire(Wait):
         lock = LockState(self.channel, self.caller, self.wanted, call.reply, call.sent_ns, is_bound)
         self.lock = lock
         self.handle = self._new_handle(lock)
-        lock.handle = self.handle
-        lock.connection.process.add(lock)
-        if self.wanted.has_callbacks:
-            lock.connection.watch(lock)
+        lock.begin(self.handle)
         return lock
 
 

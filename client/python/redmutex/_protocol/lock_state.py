@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Callable, Optional
 
 from .._callers import Block, Caller
 from .._clock import MS_NS, NEVER_NS, now_ns
-from .._errors import Error, LockLost, UnlockFail
+from .._errors import Error, Forked, LockLost, UnlockFail
 from .._events import Event, emit
 from .._log import logger
 from .._options import LockOptions
@@ -68,7 +68,7 @@ class LockState:
         self.is_bound = is_bound  # the connection owns the lock
         self.ttl_ns = ttl_ms * MS_NS
         self.until_ns = sent_ns + self.ttl_ns
-        self.set_lease(self.until_ns, sent_ns)
+        self._set_lease(self.until_ns, sent_ns)
         # After a long wait the lease's start is unknown. Estimate it until the first query is answered.
         now = now_ns()
         self.granted_ns = now
@@ -82,6 +82,74 @@ class LockState:
         """The message for a caller that cannot get the lock because its own process holds it."""
         return f"lock {self.name!r} is already held by this process (acquired at {self.caller.line})"
 
+    # ---- the holder
+
+    def begin(self, handle: Any) -> None:
+        self.handle = handle
+        self.connection.process.add(self)
+        if self.options.has_callbacks:
+            self.connection.watch(self)
+
+    def enter_block(self, caller: Caller, block: Block) -> None:
+        self.caller = caller
+        self.block = block
+
+    def leave_block(self) -> None:
+        self.block = None
+
+    def interrupt_on_loss(self, interrupt: Callable[[], object]) -> None:
+        self.interrupt = interrupt
+
+    def begin_release(self) -> None:
+        self.is_releasing = True
+
+    # ---- the daemon
+
+    def attach(self, n_ended: int, is_resumable: bool) -> None:
+        self.is_resumable = is_resumable
+        self.n_ended = n_ended
+
+    def start_polling(self) -> None:
+        self.is_polled = True
+        self.is_resumable = False
+
+    def on_disconnected(self) -> None:
+        if not self.is_unconfirmed:  # a daemon that keeps crashing must not postpone the loss
+            self.is_unconfirmed = True
+            self.await_answer(now_ns(), RESTART_NS)
+
+    def on_confirmed(self, sent_ns: int, ttl_ns: int, failure: str) -> None:
+        self.is_unconfirmed = False
+        self.detail = failure.partition("; hint: ")[0]
+        self._confirm_lease(sent_ns, ttl_ns)
+
+    def on_extended(self, sent_ns: int, ttl_ns: int, may_be_shorter: bool) -> None:
+        self.ttl_ns = ttl_ns
+        self.warned = ""
+        if may_be_shorter:
+            self._set_lease(sent_ns + ttl_ns, sent_ns)
+        else:
+            self._confirm_lease(sent_ns, ttl_ns)
+
+    def on_expiring(self, left: float) -> None:
+        is_repeat = self.warned == "clock"
+        self.warned = "daemon"
+        if not is_repeat:
+            self._warn(left)
+
+    def on_cause(self, detail: str) -> None:
+        self.detail = detail
+
+    def on_lost(self, reason: str) -> LockLost:
+        self.is_resumable = False
+        return self.new_loss(reason)
+
+    def on_release_refused(self) -> None:
+        self.is_releasing = False
+
+    def on_release_unanswered(self) -> None:
+        self.is_release_unanswered = True
+
     # ---- the lease
 
     def left(self) -> float:
@@ -92,7 +160,7 @@ class LockState:
             return 0.0
         return max(0, self.until_ns - now_ns()) / 1e9
 
-    def set_lease(self, until_ns: int, sent_ns: int) -> None:
+    def _set_lease(self, until_ns: int, sent_ns: int) -> None:
         """Record the end of the lease, and schedule the next query halfway there."""
         pause_ns = max((until_ns - sent_ns) // 2, PAUSE_NS)
         if until_ns > self.until_ns + self.ttl_ns // 8:  # two answers about the same lease differ slightly
@@ -112,13 +180,13 @@ class LockState:
         """When the daemon sends EVENT EXPIRING, unless it renews the lease."""
         return self.until_ns - min(self.ttl_ns // 3, NOTICE_NS)
 
-    def confirm_lease(self, sent_ns: int, ttl_ns: int) -> None:
+    def _confirm_lease(self, sent_ns: int, ttl_ns: int) -> None:
         """Apply the reply to a request that cannot shorten the lease.
 
         The daemon measured the ttl at some point between the request and now, so a late reply understates the lease.
         The end that was already certain still counts, as far as the reply allows.
         """
-        self.set_lease(max(sent_ns + ttl_ns, min(self.certain_ns, now_ns() + ttl_ns + MS_NS)), sent_ns)
+        self._set_lease(max(sent_ns + ttl_ns, min(self.certain_ns, now_ns() + ttl_ns + MS_NS)), sent_ns)
 
     def await_answer(self, now: int, grace_ns: int) -> None:
         self.answer_by_ns = self.until_ns if now < self.until_ns else now + grace_ns
@@ -128,7 +196,17 @@ class LockState:
         silent_ns = now + min((self.until_ns - now) // 8, LAST_ANSWER_NS)
         self.warn_ns = min(self.warn_ns, max(self._notice_ns(), silent_ns))
 
-    def expiring(self, left: float) -> None:
+    def shorten_lease(self, ttl_ns: int, now: int) -> None:
+        self.ttl_ns = ttl_ns
+        self._set_lease(now + ttl_ns * 15 // 16, now)  # less the drift
+
+    def warn_by_clock(self, now: int) -> None:
+        self.warn_ns = NEVER_NS
+        if not self.warned and now < self.until_ns:
+            self.warned = "clock"
+            self._warn((self.until_ns - now) / 1e9)
+
+    def _warn(self, left: float) -> None:
         """Tell the holder that the lease is about to expire."""
         if self.options.on_expiring is not None:
             self.connection.call_back(self.options.on_expiring, self.handle, left)
@@ -141,6 +219,17 @@ class LockState:
 
     def new_loss(self, reason: str) -> LockLost:
         return LockLost(self.name, reason, self.detail)
+
+    def lose_at_release(self, reason: str) -> LockLost:
+        """Record a loss that came to light during the release."""
+        self.gone = self.new_loss(reason)
+        return copy.copy(self.gone)
+
+    def leave_to_parent(self) -> None:
+        self.gone = Forked(f"lock {self.name!r} belongs to the parent process")
+
+    def mark_reported(self) -> None:
+        self.is_end_reported = True
 
     def _has_ended_as_intended(self) -> bool:
         """A detached lock is meant to expire, or to be released by another process."""

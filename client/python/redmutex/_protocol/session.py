@@ -24,7 +24,7 @@ from .._log import logger
 from .._transport import Input, Output
 from .._version import __version__
 from .._wire import REPLY_MAX, Reply, percent_decode, percent_encode, request_line, version_numbers
-from .lock_state import ANSWER_NS, LAST_ANSWER_NS, PAUSE_NS, RELEASED, RESTART_NS, LockState
+from .lock_state import ANSWER_NS, LAST_ANSWER_NS, PAUSE_NS, RELEASED, LockState
 
 JOB_TAG = "job"  # its reply is ignored
 #: Options that a request can do without, if the daemon is too old for them. See section 14 of PROTOCOL.md.
@@ -122,8 +122,7 @@ class Session:
         return any(lock.is_resumable and lock.is_unconfirmed for lock in self.locks.values())
 
     def _poll(self, lock: LockState) -> None:
-        lock.is_polled = True
-        lock.is_resumable = False
+        lock.start_polling()
         self.start("INFO", [lock.name, lock.token])
 
     def is_older_than(self, version: str) -> bool:
@@ -205,8 +204,7 @@ class Session:
         now = now_ns()
         for lock in self.locks.values():
             if lock.is_bound and lock.until_ns > now + ttl_ns:
-                lock.ttl_ns = ttl_ns
-                lock.set_lease(now + ttl_ns * 15 // 16, now)  # less the drift
+                lock.shorten_lease(ttl_ns, now)
                 self.due_ns = 0
 
     def check_leases(self) -> None:
@@ -227,10 +225,7 @@ class Session:
             self.give_up(lock, lock.new_loss("expired"))
             return NEVER_NS
         if now >= lock.warn_ns:
-            lock.warn_ns = NEVER_NS
-            if not lock.warned and now < lock.until_ns:
-                lock.warned = "clock"
-                lock.expiring((lock.until_ns - now) / 1e9)
+            lock.warn_by_clock(now)
         return min(lock.answer_by_ns or lock.query_ns, lock.warn_ns)
 
     def forget(self, lock: LockState, error: Error) -> None:
@@ -295,15 +290,11 @@ class Session:
         if lock is None:
             return  # released before the event arrived
         if reply.words[0] == "CAUSE":
-            lock.detail = percent_decode(detail)
+            lock.on_cause(percent_decode(detail))
         elif reply.words[0] == "LOST":
-            lock.is_resumable = False
-            self.forget(lock, lock.new_loss(detail))
+            self.forget(lock, lock.on_lost(detail))
         elif detail.isdigit() and not lock.is_releasing:
-            is_repeat = lock.warned == "clock"
-            lock.warned = "daemon"
-            if not is_repeat:
-                lock.expiring(int(detail) / 1000)
+            lock.on_expiring(int(detail) / 1000)
 
     def _finish(self, call: Call, reply: Reply) -> None:
         call.reply = reply
@@ -328,8 +319,7 @@ class Session:
 
     def _attach(self, lock: LockState, reply: Reply) -> None:
         """The daemon has granted or resumed the lock over this socket."""
-        lock.is_resumable = self.has_proof and reply.options.get("resume") == "yes"
-        lock.n_ended = self.n_ended
+        lock.attach(self.n_ended, is_resumable=self.has_proof and reply.options.get("resume") == "yes")
 
     def _error(self, call: Call) -> Error:
         code = call.reply.code
@@ -344,20 +334,13 @@ class Session:
             if call.error is None or isinstance(call.error, (UnlockFail, Unavailable)):
                 self.forget(lock, RELEASED)
                 return
-            lock.is_releasing = False
+            lock.on_release_refused()
         elif call.verb == "EXTEND" and call.error is None:
-            lock.ttl_ns = call.ttl_ns()
-            lock.warned = ""
-            if "ttl" in call.options:  # that may have shortened the lease
-                lock.set_lease(call.sent_ns + lock.ttl_ns, call.sent_ns)
-            else:
-                lock.confirm_lease(call.sent_ns, lock.ttl_ns)
+            lock.on_extended(call.sent_ns, call.ttl_ns(), may_be_shorter="ttl" in call.options)
         elif call.verb in ("INFO", "RESUME") and call.error is None:
             if call.verb == "RESUME":
                 self._attach(lock, call.reply)
-            lock.is_unconfirmed = False
-            lock.detail = (call.reply.decoded("failure") or "").partition("; hint: ")[0]
-            lock.confirm_lease(call.sent_ns, call.ttl_ns())
+            lock.on_confirmed(call.sent_ns, call.ttl_ns(), call.reply.decoded("failure") or "")
             self.wake_all()
         elif call.verb == "INFO" and isinstance(call.error, UnlockFail):
             self.forget(lock, lock.new_loss("disconnected" if lock.is_polled else "expired"))
@@ -385,7 +368,7 @@ class Session:
         """The socket is gone: fail the open requests with `error`, and lose the locks that end with it."""
         for call in self.calls.values():
             if call.verb == "RELEASE" and call.is_written and call.words[1] in self.locks:
-                self.locks[call.words[1]].is_release_unanswered = True
+                self.locks[call.words[1]].on_release_unanswered()
             if call.must_arrive and not call.done:
                 self.unreleased.append(call)
             elif not call.done:
@@ -395,9 +378,7 @@ class Session:
             if lock.ends_with_socket():
                 self.forget(lock, lock.new_loss("disconnected"))
                 continue
-            if not lock.is_unconfirmed:  # a daemon that keeps crashing must not postpone the loss
-                lock.is_unconfirmed = True
-                lock.await_answer(now_ns(), RESTART_NS)
+            lock.on_disconnected()
             lock.channel.reconnect_in_background()
             self.due_ns = 0
         self.had_proof = self.had_proof or self.has_proof
@@ -410,7 +391,7 @@ class Session:
         """In a forked child: all locks and requests belong to the parent."""
         self.ended = Forked()
         for lock in self.locks.values():
-            lock.gone = Forked(f"lock {lock.name!r} belongs to the parent process")
+            lock.leave_to_parent()
         self.locks = {}
         self.calls = {}
 
