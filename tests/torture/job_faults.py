@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import os
 import random
+import resource
 import shutil
 import signal
 import socket
@@ -17,7 +18,7 @@ import own_machine
 import world
 from job_judge import Judge, Kill, Violation
 from job_plans import SLOT_COUNTS
-from job_setups import LONG_LEASE_S, Host, UrlHost
+from job_setups import LONG_LEASE_S, Host, UrlHost, UserHost
 
 SYSTEM_CALLS = (
     "all",
@@ -32,6 +33,8 @@ SYSTEM_CALLS = (
     "fcntl",
     "openat",
 )
+
+Fault = Callable[[Host, Any], Iterator[None]]  # gets the daemon's status
 
 
 def sleep(seconds: float) -> Iterator[None]:
@@ -59,19 +62,25 @@ class Faults:
         self.chance, self.judge, self.can_trace = chance, judge, can_trace
         self.lease_s = LONG_LEASE_S
         self.log: list[str] = []
+        self.aborted: set[int] = set()  # the pids that got SIGABRT from here
 
     def note(self, text: str) -> None:
         self.log.append(f"{time.monotonic():.3f} {text}")
 
+    def crashes(self) -> list[Fault]:
+        return [self.crash, self.abort, *[self.crash_in_system_call] * (5 * self.can_trace)]
+
     def inject(self, host: Host, hurts_state: bool) -> Iterator[None]:
         """Inject one random fault, and wait until the daemon is back."""
-        crashes = [self.crash, *[self.crash_in_system_call] * (3 * self.can_trace)]
-        if isinstance(host, UrlHost):
-            # After a crash, everybody waits for the leases to end.
-            menu = crashes if self.chance.random() < 0.04 else [self.pause, self.kill_process, self.kill_process]
-        else:
-            menu = [*crashes, self.restart, self.upgrade, self.reload, self.pause, *[self.kill_process] * 3]
-            menu += [self.delete_state, self.fill_disk] * hurts_state
+        menu: list[Fault] = [self.pause, *[self.kill_process] * 3]
+        if not isinstance(host, UrlHost):
+            menu += [*self.crashes(), self.restart, self.upgrade, self.reload]
+            menu += [self.delete_state, self.fill_disk] * (2 * hurts_state)
+        elif self.chance.random() < 0.04:  # after a crash, everybody waits for the leases to end
+            menu = self.crashes()
+        yield from self.inject_one_of(menu, host)
+
+    def inject_one_of(self, menu: list[Fault], host: Host) -> Iterator[None]:
         fault = self.chance.choice(menu)
         status = yield from until("an answer of the daemon", host.status)
         self.note(f"{fault.__name__}, with the daemon {status['pid']}")
@@ -98,6 +107,13 @@ class Faults:
     def crash(self, host: Host, status: Any) -> Iterator[None]:
         with self.outage(host):
             yield from self.replace_daemon(host, status["pid"], signal.SIGKILL)
+
+    def abort(self, host: Host, status: Any) -> Iterator[None]:
+        self.aborted.add(status["pid"])
+        with contextlib.suppress(ProcessLookupError):
+            resource.prlimit(status["pid"], resource.RLIMIT_CORE, (0, 0))
+        with self.outage(host):
+            yield from self.replace_daemon(host, status["pid"], signal.SIGABRT)
 
     def restart(self, host: Host, status: Any) -> Iterator[None]:
         if self.chance.random() < 0.5:
@@ -157,23 +173,41 @@ class Faults:
             send(pid, number)
         yield
 
-    def delete_state(self, host: Host, status: Any) -> Iterator[None]:
-        os.rename(f"{host.disk}/state", f"{host.disk}/deleted")
-        shutil.rmtree(f"{host.disk}/deleted", ignore_errors=True)
-        # A crash before that would lose the locks.
-        path = status.get("state_file", f"{host.disk}/state/file")
-        yield from until("a new state file", lambda: os.path.exists(path) and offers_proofs(status))
+    def delete_state(self, host: Host, _: Any) -> Iterator[None]:
+        remove_state(host)
+        yield from await_recording(host)  # a crash before that would lose the locks
 
-    def fill_disk(self, host: Host, status: Any) -> Iterator[None]:
+    def fill_disk(self, host: Host, _: Any) -> Iterator[None]:
+        """Other faults happen while the disk is full."""
         start = time.monotonic()
         with contextlib.suppress(OSError), open(f"{host.disk}/filler", "wb", buffering=0) as filler:
             while True:
                 filler.write(bytes(1 << 20))
-        yield from sleep(2 * self.chance.random())
+        # A service that cannot create its state file at the start runs without one.
+        deletes_state = isinstance(host, UserHost) and self.chance.random() < 0.2
+        if deletes_state:
+            self.note("the state is deleted")
+            remove_state(host)
+        for _ in range(self.chance.randint(1, 2)):
+            yield from sleep(self.chance.random())
+            yield from self.inject_one_of([*self.crashes(), self.restart, self.upgrade, self.pause], host)
         os.unlink(f"{host.disk}/filler")
-        yield from until("the recovery of the state file", lambda: offers_proofs(status))
+        self.note("the disk has room again")
+        yield from await_recording(host)
         for job in self.judge.since(start, host):
-            job.saw_full_disk = True
+            job.saw_no_state_file |= deletes_state
+
+
+def remove_state(host: Host) -> None:
+    with contextlib.suppress(FileNotFoundError):  # the user daemon may have moved to /dev/shm
+        os.rename(f"{host.disk}/state", f"{host.disk}/deleted")
+    shutil.rmtree(f"{host.disk}/deleted", ignore_errors=True)
+
+
+def await_recording(host: Host) -> Iterator[None]:
+    status = yield from until("an answer of the daemon", host.status)
+    path = status.get("state_file", f"{host.disk}/state/file")
+    yield from until("a state file and proofs of life", lambda: offers_proofs(status) and os.path.exists(path))
 
 
 def offers_proofs(status: Any) -> bool:

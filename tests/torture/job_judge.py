@@ -50,7 +50,7 @@ class Job:
         self.output = b""
         self.saw_outage = False  # a request may have found no daemon
         self.kills: list[Kill] = []
-        self.saw_full_disk = False
+        self.saw_no_state_file = False  # it was deleted, and the disk had no room for a new one
         self.pipe, writer = os.pipe()
         os.set_blocking(self.pipe, False)
         self.process = subprocess.Popen(
@@ -93,7 +93,7 @@ class Job:
         return {pid: name for pid, name in found.items() if name != "redmutexd"}
 
     def may_be_forgotten(self) -> bool:
-        return self.saw_full_disk and self.saw_outage
+        return self.saw_no_state_file and self.saw_outage
 
     def may_explain(self, overlap: Any) -> bool:
         """Whether one of the two holders is in this job, and may have lost its lock."""

@@ -29,6 +29,7 @@ class Plan:
     seconds: float
     background: bool  # its parent does not wait for it
     dies: bool  # a library's process is killed instead of releasing the lock
+    tasks: int = 1  # how many tasks of one Python or Node.js program ask for the lock at once
     options: list[str] = dataclasses.field(default_factory=list)  # of `run`
     children: list[Plan] = dataclasses.field(default_factory=list)
 
@@ -42,8 +43,11 @@ class Plan:
 
     def __str__(self) -> str:
         words = self.options if self.client == "run" else ["shared"] * self.shared + ["dies"] * self.dies
+        tasks = [f"x{self.tasks}"] if self.tasks > 1 else []
         children = [f"({', '.join(map(str, self.children))})"] if self.children else []
-        return " ".join([f"#{self.number}", self.client, *words, self.name, *children, *["&"] * self.background])
+        return " ".join(
+            [f"#{self.number}", self.client, *tasks, *words, self.name, *children, *["&"] * self.background]
+        )
 
 
 @dataclasses.dataclass
@@ -75,6 +79,7 @@ class Planner:
             seconds=round(self.chance.choice((0.02, 0.3, 1)) * self.chance.random(), 3),
             background=bool(enclosing) and self.happens(0.25),
             dies=client != "run" and self.happens(0.15),
+            tasks=self.chance.choice((1, 2, 8, 24)) if client in ("python", "node") else 1,
         )
         if client == "run":
             plan.options = self.options(plan)

@@ -11,6 +11,7 @@ from typing import Any
 import own_machine
 import world
 from job_plans import MIXED, SLOT_COUNTS, SLOTTED
+from journald import Journald
 
 # A lock that is left to expire must look like a hang, unless the manuals allow that.
 LONG_LEASE_S, SHORT_LEASE_S = 3600, 20
@@ -53,6 +54,9 @@ class Host:
     def start(self) -> None:
         """Called when the daemon has ended."""
 
+    def begin_round(self) -> None:
+        """Called while no lock is held."""
+
     def configure(self, slots: int, lease_s: int) -> None:
         """Write the configuration, which SIGHUP loads."""
 
@@ -72,16 +76,23 @@ class UserHost(Host):
         self.home = f"{own_machine.HOMES}/me"
         super().__init__(REDMUTEX_SOCKET="user", HOME=self.home)
         self.disk = mount_disk(f"{self.home}/.local")
+        self.journald = Journald()
         os.makedirs(f"{self.home}/.config")
         self.configure(min(SLOT_COUNTS), LONG_LEASE_S)
 
     def status(self) -> Any:
         return super().status() if self.command("ping").returncode == 0 else None  # `status` starts no daemon
 
+    def begin_round(self) -> None:
+        self.command("stop")  # only a start without locks brings the state file back from /dev/shm
+
     def configure(self, slots: int, lease_s: int) -> None:
         with open(f"{self.home}/new", "w", encoding="utf-8") as file:
             file.write(sections("local:", slots, lease_s))
         os.rename(f"{self.home}/new", f"{self.home}/.config/redmutexd.ini")
+
+    def log_text(self) -> str:
+        return str(self.journald.text())
 
 
 class ServiceHost(Host):

@@ -26,16 +26,37 @@ BUSY = 3  # the exit status that -E asks for
 SHARED_SLOTS = (1, 2)  # a shared lock takes all slots that a reload gives its mutex
 FLOCK = struct.Struct("hhqqi4x")  # struct flock: type, whence, start, length, pid
 
-# Both speak the lines of tests/client/resuming_holder.c.
+# Both speak the lines of tests/client/resuming_holder.c. Each task prints "held" and reads a line; tasks that hold
+# locks at the same time take turns for that. "released" comes once, after the last task.
 PYTHON_HOLDER = """
 import json, sys, redmutex
 plan = json.loads(sys.argv[1])
 options = {"shared": plan["shared"], "nested": plan["depth"] > 0 or None, "take": plan["take"]}
+options = {key: value for key, value in options.items() if value}
+
+def work(lock):
+    print("held", *(lock.slots or [0]), flush=True)
+    sys.stdin.readline()
+
+async def task(client, turn):
+    async with client.lock(plan["name"], **options) as lock, turn:
+        await asyncio.to_thread(work, lock)
+
+async def run_tasks():
+    client = redmutex.aio.Client(reconnect=3600)
+    turn = asyncio.Lock()
+    for error in await asyncio.gather(*(task(client, turn) for _ in range(plan["tasks"])), return_exceptions=True):
+        if error:
+            raise error
+
 input()
 try:
-    with redmutex.Client(reconnect=3600).lock(plan["name"], **{k: v for k, v in options.items() if v}) as lock:
-        print("held", *(lock.slots or [0]), flush=True)
-        sys.stdin.readline()
+    if plan["tasks"] > 1:
+        import asyncio, redmutex.aio
+        asyncio.run(run_tasks())
+    else:
+        with redmutex.Client(reconnect=3600).lock(plan["name"], **options) as lock:
+            work(lock)
 except redmutex.Error as error:
     print("error", error)
 else:
@@ -50,9 +71,14 @@ const work = async (lock) => {
     console.log("held", ...(lock.slots?.length ? lock.slots : [0]));
     await lines.next();
 };
-lines.next().then(() => client.lock(plan.name, options, work))
-    .then(() => console.log("released"), (error) => console.log("error", error.message))
-    .then(() => process.exit());
+let turn = Promise.resolve();
+const task = () => client.lock(plan.name, options, (lock) => (turn = turn.then(() => work(lock))));
+lines.next().then(async () => {
+    const results = await Promise.allSettled(Array.from({ length: plan.tasks }, task));
+    const error = results.find((result) => result.reason)?.reason;
+    console.log(error ? `error ${error.message}` : "released");
+    process.exit();
+});
 """
 
 
@@ -133,18 +159,18 @@ def take_with_library(plan: dict[str, Any]) -> None:
                 pass  # its last line has the reason
             return holder.stdout.readline().decode().strip()
 
-        reply = proceed()
-        if not reply.startswith("held"):
-            report("refused", plan, reason=reply)
-            return
-        witnesses = take_witnesses(plan, [max(int(slot), 1) for slot in reply.split()[1:]])
-        time.sleep(plan["seconds"])
-        for witness in witnesses:
-            os.close(witness)
-        if plan["dies"]:
-            holder.send_signal(signal.SIGKILL)
-        elif (reply := proceed()) != "released":
-            report("failed", plan, reason=reply)
+        n_granted = 0
+        while (reply := proceed()).startswith("held"):
+            n_granted += 1
+            witnesses = take_witnesses(plan, [max(int(slot), 1) for slot in reply.split()[1:]])
+            time.sleep(plan["seconds"] / plan["tasks"])
+            for witness in witnesses:
+                os.close(witness)
+            if plan["dies"]:
+                holder.send_signal(signal.SIGKILL)
+                return
+        if reply != "released":
+            report("refused" if n_granted < plan["tasks"] else "failed", plan, reason=reply)
 
 
 def work(plan: dict[str, Any]) -> None:
