@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "client/lib/encode.h"
@@ -45,6 +46,18 @@ const char *redmutex_version(void)
 
 /* ---- connecting ---- */
 
+/* The result has 62 bits, so counting up from it cannot overflow. */
+static int64_t random_request_id(void)
+{
+	uint64_t bits;
+
+	/* Early in the boot, the kernel may have no random bytes yet. */
+	if (getrandom(&bits, sizeof(bits), GRND_NONBLOCK) != sizeof(bits))
+		bits = (uint64_t)redmutex_now_us() * UINT64_C(0x9e3779b97f4a7c15) ^
+		       (uint64_t)getpid() << 40;
+	return (int64_t)(bits >> 2);
+}
+
 /*
  * Tries to connect once.
  * @block: if the daemon has to be started, wait until it serves
@@ -72,6 +85,8 @@ static int connect_once(struct redmutex *rm, bool block)
 		return error;
 	rm->client = getpid();
 	rm->old = rm->silent = rm->ending = rm->out_broken = false;
+	rm->refuses_id = false;
+	rm->last_request_id = random_request_id();
 	rm_drop_output(rm);
 	rm->in_start = rm->in_end = 0;
 	error = rm_loop_add(rm) < 0 ? rm_connect_failed(rm) : rm_hello(rm);

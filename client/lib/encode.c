@@ -5,7 +5,6 @@
 #include "client/lib/encode.h"
 
 #include <string.h>
-#include <sys/random.h>
 
 #include "client/lib/error.h"
 #include "client/lib/nesting.h"
@@ -117,23 +116,6 @@ static int64_t wait_of(const struct redmutex_acquire_options *options)
 	return options->deadline_us != 0 ? wait_until(options->deadline_us) : options->wait_ms;
 }
 
-/*
- * If the daemon ends between a grant and its reply, the repeated request finds its lock by id=. A
- * connection's lock ends with the old proof instead. But a job's lock would first be taken for one
- * that encloses the request.
- */
-static void choose_request_id(struct rm_call *call)
-{
-	const struct redmutex_acquire_options *options = &call->ask.options;
-	uint64_t random;
-
-	if (call->ask.verb != VERB_ACQUIRE || call->request_id != 0 ||
-	    (options->owner == REDMUTEX_OWNER_CONNECTION && options->job == 0))
-		return;
-	if (getrandom(&random, sizeof(random), GRND_NONBLOCK) == sizeof(random))
-		call->request_id = (int64_t)(random >> 1);
-}
-
 /* Fills in a request from the arguments of its call. */
 static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 struct request *request)
@@ -177,9 +159,8 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.n_slots = ask->n_slots,
 		.before = ask->before,
 	};
-	request->options.id = call->request_id;
-	if (ask->verb == VERB_ACQUIRE && (request->wait_ms != 0 || call->request_id != 0) &&
-	    rm->resume.n_proofs > 0)
+	request->options.id = rm->refuses_id ? 0 : call->request_id;
+	if (ask->verb == VERB_ACQUIRE && (call->was_delivered || rm->resume.n_proofs > 0))
 		request->options.since_us = call->since_us;
 	strcpy(request->note, call->note);
 #define GIVEN(option, is_given) ((is_given) ? OPTION_BIT(OPTION_##option) : 0)
@@ -249,7 +230,10 @@ int rm_call_write(struct redmutex *rm, struct rm_call *call, bool send)
 
 	if (error < 0)
 		return error;
-	choose_request_id(call);
+	/* If the daemon ends between a grant and its reply, the repeat finds its lock by this id.
+	 */
+	if (send && call->ask.verb == VERB_ACQUIRE && call->request_id == 0)
+		call->request_id = ++rm->last_request_id;
 	request_fill(rm, call, &request);
 	rm_nesting_add(call, &request, parents);
 	call->optional = optional_options(&request);

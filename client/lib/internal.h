@@ -134,7 +134,7 @@ struct rm_call {
 	uint64_t optional;   /* OPTION_BIT() of the options that the request can do without */
 	uint64_t refused;    /* those of them that the present daemon does not know */
 	int64_t since_us;    /* when the request was first written; 0: not yet */
-	int64_t request_id;  /* ACQUIRE: for id=; 0: it needs none */
+	int64_t request_id;  /* ACQUIRE: for id=; 0: not sent yet */
 	uint64_t written_at; /* rm->n_sent at which the request begins */
 	unsigned resends;    /* how often the request may be repeated on another connection */
 	int64_t give_up_us;  /* unsent: when the request fails */
@@ -186,10 +186,12 @@ struct redmutex {
 	 * them. */
 	bool has_job_pid, job_stopped, job_background;
 	int64_t job_pid;
-	bool own_daemon;    /* REDMUTEX_SOCKET=user: the daemon that this user runs */
-	bool has_warnings;  /* that daemon has warnings for redmutex_warnings() */
-	struct rm_url *url; /* NULL: the daemon was not chosen by a URL */
-	pid_t starter;	    /* the child that starts that daemon, to be reaped; 0: none */
+	bool refuses_id;	 /* the daemon is older than 0.6.0, and has refused id= */
+	int64_t last_request_id; /* starts at a random number on each connection */
+	bool own_daemon;	 /* REDMUTEX_SOCKET=user: the daemon that this user runs */
+	bool has_warnings;	 /* that daemon has warnings for redmutex_warnings() */
+	struct rm_url *url;	 /* NULL: the daemon was not chosen by a URL */
+	pid_t starter;		 /* the child that starts that daemon, to be reaped; 0: none */
 	int64_t connect_timeout_ms, timeout_ms, reconnect_ms;
 	int64_t retry_us; /* when to try to connect again */
 	int64_t pause_ms; /* between two tries, doubled each time; 0: a daemon has answered */

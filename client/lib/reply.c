@@ -156,6 +156,7 @@ static bool omit_unknown_option(struct redmutex *rm, struct rm_call *call,
 		return true;
 	}
 	call->refused |= option;
+	rm->refuses_id |= option == OPTION_BIT(OPTION_ID);
 	return option != 0;
 }
 

@@ -555,8 +555,9 @@ START_TEST(a_connection_can_be_made_again_and_a_wait_gone_on_with)
 		options.reconnect_ms = 2000;
 		wait.wait_ms = REDMUTEX_FOREVER;
 		rm = start_with(STEPS("< ACQUIRE a wait=forever", ".", "+",
-				      "< ACQUIRE a wait=forever", ".", "+",
-				      "< ACQUIRE a wait=forever", "> $1 OK " LOCK_A " ttl=900"),
+				      "< ACQUIRE a wait=forever since=*", ".", "+",
+				      "< ACQUIRE a wait=forever since=*",
+				      "> $1 OK " LOCK_A " ttl=900"),
 				&options);
 		ck_assert_int_eq(redmutex_acquire(rm, "a", &wait, &lock), 0);
 		finish(rm);

@@ -225,8 +225,8 @@ START_TEST(only_an_option_that_the_daemon_does_not_know_is_left_out)
 				    "< ACQUIRE b stoppable=no job=yes id=*", UNKNOWN("stoppable"),
 				    "< ACQUIRE b job=yes id=*", UNKNOWN("job"), "< ACQUIRE b id=*",
 				    UNKNOWN("id"), "< ACQUIRE b", UNKNOWN("job"),
-				    "< ACQUIRE c stoppable=no mode=shared job=yes id=*",
-				    UNKNOWN("mode"), "< PING", "> $1 OK"));
+				    "< ACQUIRE c stoppable=no mode=shared job=yes", UNKNOWN("mode"),
+				    "< PING", "> $1 OK"));
 
 		options.stoppable = REDMUTEX_STOPPABLE_NO;
 		options.job = 1;

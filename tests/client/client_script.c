@@ -24,6 +24,7 @@ struct state {
 	char in[1 << 16];
 	size_t in_len;
 	char tags[TAGS][64]; /* the newest first */
+	bool has_refused_id;
 };
 
 static void script_fail(struct state *state, const char *step, const char *what)
@@ -90,6 +91,17 @@ static char *take_tag(struct state *state, char *line)
 	return space + 1;
 }
 
+static void remove_id(char *request)
+{
+	char *id = strstr(request, " id=");
+
+	if (id != NULL) {
+		const char *rest = strchrnul(id + 1, ' ');
+
+		memmove(id, rest, strlen(rest) + 1);
+	}
+}
+
 static void expect(struct state *state, const char *step)
 {
 	char line[2048], what[256], *request;
@@ -112,6 +124,8 @@ static void expect(struct state *state, const char *step)
 		send_bytes(state, "@hello OK redmutexd version=0 protocol=1 pid=1\n", 47);
 	}
 	request = take_tag(state, line);
+	if (strstr(step, " id=") == NULL && !state->has_refused_id)
+		remove_id(request);
 	if (fnmatch(step, request, 0) != 0) {
 		snprintf(what, sizeof(what), "the request was \"%.200s\"", request);
 		script_fail(state, step, what);
@@ -124,6 +138,7 @@ static void answer(struct state *state, const char *step)
 	char out[8192];
 	size_t len = 0;
 
+	state->has_refused_id |= strstr(step, "\"id\"") != NULL;
 	for (; *step != '\0'; step++) {
 		if (step[0] == '$' && step[1] >= '1' && step[1] <= '9') {
 			len += (size_t)sprintf(out + len, "%s", state->tags[step[1] - '1']);
