@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 import world
 from own_machine import ALICE, MALLORY, daemons, end_all, end_daemons
-from user_case import HOME, LOGIN, PRIVATE_NETWORK, PYTHON, REDMUTEX, REDMUTEXD, UID, User
+from user_case import HOME, LOGIN, PRIVATE_NETWORK, PYTHON, REDMUTEX, REDMUTEXD, STATE, UID, User
 from world import WAIT_S, until
 
 CONFINE = [sys.executable, os.path.join(os.path.dirname(os.path.abspath(__file__)), "confine.py")]
@@ -215,6 +215,19 @@ class Homes(User):
         os.unlink(f"{HOME}/filler")
         self.user("ping")
         self.assertIn(f"State file: {HOME}/", self.user("status")[0])
+
+    def test_job_survives_a_crash_after_the_state_was_deleted_from_a_full_home(self):
+        self.mount_home("tmpfs", "-o", "size=2m,mode=755", "none")
+        self.hold("first")
+        self.fill_home()
+        end_daemons()
+        until("the first job to resume", lambda: self.has_resumed("first"))
+        shutil.rmtree(STATE)
+        job = self.hold("gpu")
+        end_daemons()
+        until("both jobs to resume", lambda: job.poll() is not None or "_clients 3\n" in self.user("stats")[0])
+        self.assertIsNone(job.poll())
+        self.assert_busy("gpu")
 
     def test_history_follows_the_state_file(self):
         self.mount_home("tmpfs", "-o", "size=2m,mode=755", "none")

@@ -131,8 +131,10 @@ int proof_open(const char *path, uid_t uid, size_t n_clients, struct entropy *en
 	int fd, error = open_directory(path, &directory);
 	struct flock byte;
 
-	if (error == -ENOENT)
+	if (error == -ENOENT) {
+		unlink(path); /* it may be a link to a directory that was removed */
 		error = mkdir(path, 0700) < 0 ? -errno : open_directory(path, &directory);
+	}
 	if (error)
 		return error;
 	if (has_locks_per_mount(&directory))
