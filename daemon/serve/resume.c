@@ -18,28 +18,50 @@
 
 #define WARN_EVERY_US (60 * SECOND_US)
 
-static int refuse_proof(struct session *session, struct span tag, enum proto_error error,
-			const char *text)
+static int refuse_proof(struct session *session, struct span tag, const char *problem)
 {
-	session_error(session, tag, error, text);
+	char text[PROOF_WARNING_SIZE];
+
+	snprintf(text, sizeof(text), "cannot enable resume=yes: %s", problem);
+	session_error(session, tag, PROTO_E_UNSUPPORTED, text);
 	return -1;
 }
 
-/* @action: what has failed. Logs that, too, unless only this client is at fault. */
-static int fail_proof(struct session *session, struct span tag, const char *action, int error)
+/* Refuses a proof that the daemon should be able to give, and warns in the log and the status. */
+static int fail_proof(struct session *session, struct span tag, const char *problem)
 {
-	struct server *server = session->server;
-	const int64_t now_us = server_now_us(server);
-	const bool is_clients_fault = error == EPIPE || error == ECONNRESET || error == EAGAIN;
-	char text[REQUEST_TEXT_SIZE];
+	struct proof_warning *warning = &session->server->holders.proof_warning;
+	const int64_t now_us = server_now_us(session->server);
 
-	snprintf(text, sizeof(text), "cannot %s for resume=yes: %s", action, strerror(error));
-	if (!is_clients_fault && (!server->holders.proof_warned_us ||
-				  now_us >= server->holders.proof_warned_us + WARN_EVERY_US)) {
-		server->holders.proof_warned_us = now_us;
-		log_warning("%s; the locks of this client will not survive a restart", text);
+	snprintf(warning->text, sizeof(warning->text),
+		 "the locks of new clients will not survive a restart: %s", problem);
+	if (!warning->logged_us || now_us >= warning->logged_us + WARN_EVERY_US) {
+		warning->logged_us = now_us;
+		warning->is_shown = false;
+		log_warning("%s", warning->text);
 	}
-	return refuse_proof(session, tag, PROTO_E_UNSUPPORTED, text);
+	return refuse_proof(session, tag, problem);
+}
+
+static int fail_to_create(struct session *session, struct span tag, int error)
+{
+	char problem[REQUEST_TEXT_SIZE];
+
+	snprintf(problem, sizeof(problem), "cannot create a file in %s: %s",
+		 session->server->holders.survivors.proof_directory, strerror(error));
+	return fail_proof(session, tag, problem);
+}
+
+static void fail_to_send(struct session *session, struct span tag, int error)
+{
+	const bool is_clients_fault = error == EPIPE || error == ECONNRESET || error == EAGAIN;
+	char problem[REQUEST_TEXT_SIZE];
+
+	snprintf(problem, sizeof(problem), "cannot send a descriptor: %s", strerror(error));
+	if (is_clients_fault)
+		refuse_proof(session, tag, problem);
+	else
+		fail_proof(session, tag, problem);
 }
 
 int session_open_proof(struct session *session, struct span tag, uint64_t *proof)
@@ -47,13 +69,12 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 	struct server *server = session->server;
 	int fd;
 
+	if (server->env.is_for_url)
+		return refuse_proof(session, tag, "a URL daemon has no state file");
 	if (!server->holders.survivors.proof_directory)
-		return refuse_proof(
-			session, tag, PROTO_E_UNSUPPORTED,
-			"cannot enable resume=yes: the daemon is running without a state file");
+		return fail_proof(session, tag, "the daemon is running without a state file");
 	if (session->holder.proof)
-		return refuse_proof(session, tag, PROTO_E_UNSUPPORTED,
-				    "resume=yes is already enabled for this connection");
+		return refuse_proof(session, tag, "it is already enabled for this connection");
 	if (server->is_restarting && session->holder.n_owned == 0) {
 		/* The client came too late for sessions_part(). Send it on to the next daemon. */
 		session->doomed = true;
@@ -61,11 +82,10 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 		return -1;
 	}
 	if (server->env.ensure_state_file && !server->env.ensure_state_file(server->env.arg))
-		return refuse_proof(session, tag, PROTO_E_UNSUPPORTED,
-				    "cannot enable resume=yes: the daemon's state file is gone");
+		return fail_proof(session, tag, "the daemon's state file is gone");
 	fd = proof_open(server->holders.survivors.proof_directory, session->peer.uid,
 			session->account->charged[ACCOUNT_CLIENTS], server->env.entropy, proof);
-	return fd >= 0 ? fd : fail_proof(session, tag, "create a lock file", -fd);
+	return fd >= 0 ? fd : fail_to_create(session, tag, -fd);
 }
 
 /* The daemon keeps no descriptor of a proof, so it sends it now or never. */
@@ -75,10 +95,12 @@ void session_send_proof(struct session *session, struct span tag, struct reply_w
 	const int error = session_line_send_with_fd(session, w, fd);
 
 	close(fd);
-	if (error)
-		fail_proof(session, tag, "send the descriptor", -error);
-	else
-		session->holder.proof = proof;
+	if (error) {
+		fail_to_send(session, tag, -error);
+		return;
+	}
+	session->holder.proof = proof;
+	session->server->holders.proof_warning.text[0] = '\0';
 }
 
 void session_resume_lock(struct session *session, struct span tag, struct lock *lock)

@@ -279,13 +279,22 @@ struct server_scheduler {
 	bool has_accepted;	     /* a client has connected in this tick */
 };
 
+enum { PROOF_WARNING_SIZE = REQUEST_TEXT_SIZE + 64 };
+
+/* Why the daemon cannot give proofs of life. */
+struct proof_warning {
+	char text[PROOF_WARNING_SIZE]; /* "": the last attempt succeeded */
+	int64_t logged_us;	       /* 0: never */
+	bool is_shown;		       /* a client of the user daemon has fetched it since then */
+};
+
 /* The processes that hold locks, for holders/. */
 struct server_holders {
 	struct survivors survivors;
 	LIST_HEAD(, unread_proof) unread_proofs; /* owned */
-	int64_t proof_warned_us; /* when a failure to give a proof was last logged; 0: never */
-	struct owner *owners;	 /* by pid */
-	pid_t hidden_pid;	 /* the last pid that owner_get_pidfd() made up */
+	struct proof_warning proof_warning;
+	struct owner *owners;		/* by pid */
+	pid_t hidden_pid;		/* the last pid that owner_get_pidfd() made up */
 	LIST_HEAD(, owner) idle_owners; /* owners that may be unused: see owner_reap() */
 };
 

@@ -52,6 +52,11 @@ bool user_daemon_admits(const struct peer *peer, int fd)
 
 /* ------------------------------------------------------------------ HELLO */
 
+static bool is_new(const struct proof_warning *warning)
+{
+	return *warning->text && !warning->is_shown;
+}
+
 void user_daemon_greet(const struct server *server, struct reply_writer *w)
 {
 	const struct server_user *user = server->env.user;
@@ -60,6 +65,8 @@ void user_daemon_greet(const struct server *server, struct reply_writer *w)
 	if (!user)
 		return;
 	if (user->state_warning && !user->is_state_warning_shown)
+		n_new++;
+	if (is_new(&server->holders.proof_warning))
 		n_new++;
 	if (!user->are_conf_warnings_shown)
 		n_new += server->conf->n_warnings;
@@ -76,7 +83,12 @@ void user_daemon_greet(const struct server *server, struct reply_writer *w)
 static void put_new_warnings(struct session *session, struct span tag)
 {
 	struct server_user *user = session->server->env.user;
+	struct proof_warning *proof_warning = &session->server->holders.proof_warning;
 
+	if (is_new(proof_warning)) {
+		status_put_item(session, tag, "warning", "%s", proof_warning->text);
+		proof_warning->is_shown = true;
+	}
 	if (user->state_warning && !user->is_state_warning_shown)
 		status_put_item(session, tag, "warning", "%s", user->state_warning);
 	if (!user->are_conf_warnings_shown)

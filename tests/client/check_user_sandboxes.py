@@ -229,6 +229,18 @@ class Homes(User):
         self.assertIsNone(job.poll())
         self.assert_busy("gpu")
 
+    def test_user_is_warned_while_the_daemon_cannot_give_proofs(self):
+        self.user("run", "gpu", "--", "true")
+        (proofs,) = Path(STATE).glob("*.alive")
+        warning = f"will not survive a restart: cannot create a file in {proofs}"
+        proofs.chmod(0o777)
+        messages = [self.user("run", "gpu", "--", "true")[1] for _ in range(3)]
+        self.assertEqual("".join(messages).count(warning), 1, messages)
+        self.assertIn(warning, self.user("status", "--json")[0])
+        proofs.chmod(0o700)
+        self.user("run", "gpu", "--", "true")
+        self.assertNotIn(warning, self.user("status", "--json")[0])
+
     def test_history_follows_the_state_file(self):
         self.mount_home("tmpfs", "-o", "size=2m,mode=755", "none")
         self.user("run", "before", "--", "true")

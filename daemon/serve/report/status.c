@@ -188,6 +188,8 @@ void status_put(struct session *session, struct span tag)
 	put_sections(session, tag, &visible);
 	put_store_warnings(session, tag, &visible);
 	put_file_warnings(session, tag);
+	if (*server->holders.proof_warning.text)
+		status_put_item(session, tag, "warning", "%s", server->holders.proof_warning.text);
 	/* These warnings may name any section. */
 	if (visible.n_all == table_n_sections(server->table))
 		status_put_conf_warnings(session, tag);
