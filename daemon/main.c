@@ -252,6 +252,9 @@ static int start(struct program *program, const struct options *options)
 	char *before = NULL;
 
 	if (program->upgrade_fd >= 0) {
+		/* The previous program has redirected standard error to /dev/null. */
+		if (options->background && !options->upgrade_check)
+			log_to_journal();
 		before = upgrade_conf(program->upgrade_fd);
 	} else {
 		if (options->background)

@@ -58,7 +58,7 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 	}
 	free(path);
 	if (!error && program->is_user_daemon)
-		user_state_inherit(conf, *journal);
+		user_state_inherit(conf, *journal, &program->user.state_warning);
 	if (error == JOURNAL_E_BUSY)
 		log_error("%s is in use by another daemon" PROTO_TEXT_HINT
 			  "use a different state_file or socket for this daemon",

@@ -177,13 +177,6 @@ static void choose(struct conf *conf, enum user_directory which)
 	conf->state_file = xstrdup(state.paths[which]);
 }
 
-void user_state_inherit(struct conf *conf, const struct journal_file *journal)
-{
-	if (has_default_file(conf) &&
-	    strcmp(journal->path, state.paths[USER_DIRECTORY_FALLBACK]) == 0)
-		choose(conf, USER_DIRECTORY_FALLBACK);
-}
-
 /* ------------------------------------------------------------------ is the home usable? */
 
 /* Does to a scratch file what the daemon does to its state file. Return: 0, or an errno. */
@@ -441,6 +434,15 @@ static struct journal_file *open_default(struct conf *conf, const struct journal
 	return open_file(home_file, now);
 }
 
+/* Return: the warning for the user, to be freed. */
+static char *explain_fallback(int home_error)
+{
+	return xasprintf("%s %s; recording locks in %s, which may be cleared on logout",
+			 state.files.home,
+			 means_full(home_error) ? "is full" : "does not support flock(2)",
+			 state.files.directories[USER_DIRECTORY_FALLBACK]);
+}
+
 struct journal_file *user_state_open(struct conf *conf, const struct journal_now *now,
 				     char **warning)
 {
@@ -460,14 +462,24 @@ struct journal_file *user_state_open(struct conf *conf, const struct journal_now
 		return NULL;
 	}
 	if (home_error) {
-		*warning =
-			xasprintf("%s %s; recording locks in %s, which may be cleared on logout",
-				  state.files.home,
-				  means_full(home_error) ? "is full" : "does not support flock(2)",
-				  state.files.directories[USER_DIRECTORY_FALLBACK]);
+		*warning = explain_fallback(home_error);
 		log_warning("%s", *warning);
 	}
 	return journal;
+}
+
+void user_state_inherit(struct conf *conf, const struct journal_file *journal, char **warning)
+{
+	int home_error;
+
+	*warning = NULL;
+	if (!has_default_file(conf) ||
+	    strcmp(journal->path, state.paths[USER_DIRECTORY_FALLBACK]) != 0)
+		return;
+	choose(conf, USER_DIRECTORY_FALLBACK);
+	home_error = state.usual == USER_DIRECTORY_HOME ? probe_home() : 0;
+	if (allows_fallback(home_error))
+		*warning = explain_fallback(home_error);
 }
 
 void user_state_move_history(const struct journal_file *journal)

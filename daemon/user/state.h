@@ -42,8 +42,8 @@ bool user_state_is_writable(void);
  */
 struct journal_file *user_state_open(struct conf *conf, const struct journal_now *now,
 				     char **warning);
-/* After an upgrade: continues in the location of @journal. @conf: as above */
-void user_state_inherit(struct conf *conf, const struct journal_file *journal);
+/* After an upgrade: continues in the location of @journal. @conf, @warning: as above */
+void user_state_inherit(struct conf *conf, const struct journal_file *journal, char **warning);
 
 /* Lets the history follow a state file that has moved between the home and its fallback. */
 void user_state_move_history(const struct journal_file *journal);

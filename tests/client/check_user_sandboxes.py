@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import unittest
@@ -14,6 +15,7 @@ from pathlib import Path
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
+from journald import Journald
 from own_machine import ALICE, MALLORY, daemons, end_all, end_daemons
 from user_case import HOME, LOGIN, PRIVATE_NETWORK, PYTHON, REDMUTEX, REDMUTEXD, STATE, UID, User
 from world import WAIT_S, until
@@ -240,6 +242,16 @@ class Homes(User):
         proofs.chmod(0o700)
         self.user("run", "gpu", "--", "true")
         self.assertNotIn(warning, self.user("status", "--json")[0])
+
+    def test_daemon_still_logs_and_warns_after_an_upgrade(self):
+        journald = Journald()
+        self.addCleanup(journald.close)
+        self.mount_home("tmpfs", "-o", "size=1m,mode=755", "none")
+        self.fill_home()
+        self.user("ping")
+        os.kill(daemons()[0], signal.SIGUSR2)
+        until("a line from the new program", lambda: "took over" in journald.text())
+        self.assertIn("is full", self.user("status", "--json")[0])
 
     def test_history_follows_the_state_file(self):
         self.mount_home("tmpfs", "-o", "size=2m,mode=755", "none")
