@@ -120,7 +120,7 @@ static const char *before_user_accept(void *arg)
 	struct program *program = arg;
 	const char *socket_path = server_lost_socket_file(program->server);
 
-	if (socket_path && program->listen_fd < 0) {
+	if (socket_path) {
 		make_user_directory(socket_path);
 		if (server_restore_socket_file(program->server))
 			old_clients_block();

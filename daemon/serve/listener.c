@@ -387,8 +387,19 @@ static void forget_file(struct listener *listener)
 	listener_inherit(listener, NULL, -1);
 }
 
+/* True if the listener has a socket file that a service manager has created. */
+static bool has_adopted_file(const struct listener *listener)
+{
+	for (int i = 0; i < listener->n_sockets && !listener->path; i++)
+		if (socket_has_path(listener->sockets[i].fd))
+			return true;
+	return false;
+}
+
 bool listener_lacks_file(const struct listener *listener, const struct conf *conf)
 {
+	if (has_adopted_file(listener))
+		return false;
 	/* After an upgrade from release 0.3.0, the file may be in a runtime directory. */
 	if (listener->path && strcmp(listener->path, conf->socket_path) != 0)
 		return false;

@@ -21,6 +21,14 @@ from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
 from user_case import CONTAINER, CRON, HOME, LOGIN, PRIVATE_NETWORK, PRIVATE_TMP, PYTHON, REDMUTEX, REDMUTEXD, UID, User
 from world import WAIT_S, until
 
+# Arguments: the path of a socket, and the command that gets the socket as from systemd.
+ACTIVATE = """
+import os, socket, sys
+listener = socket.create_server(sys.argv[1], family=socket.AF_UNIX)
+os.set_inheritable(os.dup2(listener.fileno(), 3), True)
+os.execve(sys.argv[2], sys.argv[2:], {**os.environ, "LISTEN_FDS": "1", "LISTEN_PID": str(os.getpid())})
+"""
+
 
 class Builds(User):
     def test_a_step_of_a_build_may_ask_for_its_lock_again(self):
@@ -284,6 +292,17 @@ class Daemon(User):
         self.user("exists", "gpu", before=PRIVATE_TMP)
         self.user("exists", "gpu", before=PRIVATE_NETWORK)
         self.assertEqual(daemons(), [pid])
+
+    def test_upgrade_keeps_a_socket_file_from_systemd(self):
+        if b"sd_listen_fds" not in Path(REDMUTEXD).read_bytes():
+            self.skipTest("built without libsystemd")
+        path = f"{LOGIN['XDG_RUNTIME_DIR']}/activated.sock"
+        self.popen(sys.executable, "-c", ACTIVATE, path, REDMUTEXD, "--user")
+        (pid,) = until("the daemon", daemons)
+        self.run_command(REDMUTEX, "-s", path, "ping")
+        os.kill(pid, signal.SIGUSR2)
+        until("the upgrade", lambda: "redmutexd_upgrades_total 1" in self.user("stats")[0].replace("  ", ""))
+        self.run_command(REDMUTEX, "-s", path, "ping")
 
 
 class Commands(User):
