@@ -122,6 +122,8 @@ gunicorn           py  gunicorn
 python3-celery     py  celery
 python3-redis      py  redis
 python3-django-redis py django_redis
+python3-fastapi    py  fastapi
+python3-httpx      py  httpx
 python3-gevent     py  gevent
 python3-eventlet   py  eventlet
 python3-uvloop     py  uvloop

@@ -40,6 +40,44 @@ from django.conf import settings
 settings.configure(CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": server}})
 from django.core.cache import cache
 """
+# Prints, for a request that fails and one that succeeds, whether the lock is held at the commit and afterwards.
+DJANGO_REQUESTS = """
+import contextlib
+from django.conf import settings
+from django.core.handlers.base import BaseHandler
+from django.db import transaction
+database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:", "ATOMIC_REQUESTS": True}
+settings.configure(DATABASES={"default": database})
+exec(recipe)
+def add_to_balance(_):
+    transaction.on_commit(lambda: print("commit", redmutex.exists("account-42")))
+    assert succeeds
+for succeeds in False, True:
+    with contextlib.suppress(AssertionError):
+        BaseHandler().make_view_atomic(deposit)(None)
+    print("after", redmutex.exists("account-42"))
+"""
+# Sends more requests at once than FastAPI has threads.
+FASTAPI_REQUESTS = """
+import asyncio, fastapi, httpx, redmutex.aio
+exec(recipe)
+app = fastapi.FastAPI()
+app.get("/", dependencies=[fastapi.Depends(locked)])(lambda: redmutex.exists("stock"))
+async def main():
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(app=app)) as client:
+        responses = await asyncio.gather(*(client.get("http://localhost/") for _ in range(100)))
+    print(sum(response.json() for response in responses))
+asyncio.run(main())
+"""
+
+
+def run_recipe(function: str, program: str, url: str, python: str = sys.executable) -> list[str]:
+    """Run a program in which `recipe` is the example that defines the function. Return the words that it prints."""
+    with open(f"{SRCDIR}/doc/coming-from.md", encoding="utf-8") as page:
+        (recipe,) = [code for code in re.findall(r"(?s)```python\n(.*?)```", page.read()) if f"def {function}(" in code]
+    env = {"PYTHONPATH": PACKAGE, "PATH": f"{world.BUILD}/client", "REDMUTEX_URL": url}
+    argv = [python, "-c", f"import redmutex\nrecipe = {recipe!r}\n{program}"]
+    return subprocess.check_output(argv, env=env, text=True, timeout=WAIT_S).split()
 
 
 @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
@@ -59,6 +97,23 @@ class Examples(unittest.TestCase):
 
     def test_django_redis(self) -> None:
         self.assert_halves_exclude_each_other("django_redis", "cache", DJANGO)
+
+    def test_a_lock_outside_the_transaction_covers_the_commit_and_ends_after_a_rollback(self) -> None:
+        with world.Redis() as redis:
+            printed = run_recipe("deposit", DJANGO_REQUESTS, redis.url, world.python_with("django"))
+        self.assertEqual(printed, ["after", "False", "commit", "True", "after", "False"])
+
+    def test_a_lock_without_an_owner_outlives_its_process(self) -> None:
+        with world.Redis() as redis:
+            (token,) = run_recipe("enqueue", "exec(recipe); send_task = print; enqueue()", redis.url)
+            self.assertEqual(redis.ask("EXISTS", "red_mutex_lock:import"), 1)
+            run_recipe("finish", f"exec(recipe); finish({token!r})", redis.url)
+            self.assertEqual(redis.ask("EXISTS", "red_mutex_lock:import"), 0)
+
+    def test_a_dependency_of_fastapi_serves_more_requests_than_it_has_threads(self) -> None:
+        with world.Redis() as redis:
+            printed = run_recipe("locked", FASTAPI_REQUESTS, redis.url, world.python_with("fastapi, httpx"))
+        self.assertEqual(printed, ["100"])
 
 
 class LockObject(unittest.TestCase):
