@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import sys
 import threading
@@ -48,6 +49,7 @@ class Connection(ABC):
         self.process = process
         self.mutex = threading.RLock()  # protects the session; never held while waiting
         self.session = Session()
+        self.request_ids = itertools.count(int.from_bytes(os.urandom(7), "big") + 1)  # for id= of ACQUIRE
         self.address = ""  # a socket path, "user", or a Url
         self.old_transports: list[Transport] = []  # their proofs of life stay open until their locks are resumed
         self.is_broken = False  # a write to the current socket has failed

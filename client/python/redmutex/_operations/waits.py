@@ -53,7 +53,6 @@ class Acquire(Wait):
     names_process = False  #: the package, not the caller, has made this process the owner
     may_name_process = True
     _since_ns = 0  # when the request was first sent
-    _id = ""
     _pidfd: Optional[int] = None
 
     def __init__(
@@ -62,6 +61,7 @@ class Acquire(Wait):
         Wait.__init__(self, channel, wanted.name, wait)
         self.wanted = wanted
         self.caller = me
+        self._id = str(next(channel.connection.request_ids))
         self._new_handle = new_handle
         self.options = {**wanted.encoded, "newest": str(now_ns() // 1000)} if wanted.newest else wanted.encoded
 
@@ -79,12 +79,9 @@ class Acquire(Wait):
             self._set_owner(call, options, self.wanted.owner)
         elif self.channel.connection.address == "user" and call.wants_proof:
             self._survive_exec(call, options)
-        # After a crash, the lock may be granted already. One with reclaim= is found without an id.
-        if self._id or ("owner" in options and "reclaim" not in options):
-            options["id"] = self._id or str(int.from_bytes(os.urandom(7), "big") + 1)
-            self._id = options["id"]
+        options["id"] = self._id  # after a crash, the lock may be granted already
         self._since_ns = self._since_ns or call.sent_ns
-        if self.is_repeated and (self._id or (self.wait != 0 and self.channel.connection.session.had_proof)):
+        if self.is_repeated:
             options["since"] = str(self._since_ns // 1000)
 
     def _survive_exec(self, call: Call, options: dict[str, str]) -> None:

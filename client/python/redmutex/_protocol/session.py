@@ -84,7 +84,6 @@ class Session:
         self.has_sent_job = False  # over this socket
         self.has_used_locks = False  # it has sent ACQUIRE or RELEASE
         self.has_proof = False  # the socket's owner has received the descriptor that proves this process is alive
-        self.had_proof = False  # the same for any earlier socket
         self.due_ns = NEVER_NS  # when check_leases() has work to do
         self.calls: dict[str, Call] = {}  # the open requests, by tag
         self._n_calls = 0
@@ -381,7 +380,6 @@ class Session:
             lock.on_disconnected()
             lock.channel.reconnect_in_background()
             self.due_ns = 0
-        self.had_proof = self.had_proof or self.has_proof
         self.has_proof = False
         self.ended = error
         self.n_ended += 1
