@@ -74,7 +74,8 @@ class Status(Case):
             self.says("status"),
             (
                 rf"^redmutexd \S+, pid {daemon.process.pid}, running for \w+\n"
-                rf" +Socket: {daemon.path}\nConfiguration: {daemon.ini}\n +Locks: 1 held, 0 waiting, 1 kept position\n\n"
+                rf" +Socket: {daemon.path}\nConfiguration: {daemon.ini}\n"
+                r" +Locks: 1 held, 0 waiting, 1 kept position\n\n"
                 r"LOCKS +STORE +KEY +STATE\n"
                 r"gpu +local: +this host only\n"
                 rf"\* +{redis.url} +red_mutex_lock:{{name}} +connected, [\d.]+ ms\n"
