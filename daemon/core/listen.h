@@ -12,7 +12,7 @@
 #include "core/state.h"
 
 /* Locks with a fixed lease may be many, and must leave room for those of long jobs. */
-enum { LISTENERS_MAX = 512, LISTENERS_UNRENEWED_MAX = 256 };
+enum { LISTENERS_MAX = 256, LISTENERS_UNRENEWED_MAX = 128 };
 
 /* How long a holder gets to stop after the store has forgotten its lock. */
 #define GRACE_US (2 * SECOND_US)
