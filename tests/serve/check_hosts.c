@@ -231,7 +231,9 @@ START_TEST(two_hundred_waiters_cost_the_store_next_to_nothing)
 		enum { N_WAITERS = 200, SECONDS = 2, CALLS_A_SECOND = 15 };
 		long long calls;
 
-		redis_server_ask(&hosts.redis, "SET a foreign PX 60000");
+		/* The value is a token, as if another daemon held the lock. */
+		redis_server_ask(&hosts.redis,
+				 "SET a dpLDrTVAu4A8Ags67mbNiIcSMjTqDG5xQ8Ct1z/0Me0= PX 60000");
 		for (int i = 0; i < N_WAITERS; i++)
 			say(x, "@%d ACQUIRE a wait=60000", i);
 		say(x, "@i INFO a");
