@@ -40,6 +40,7 @@ static void *run(void *arg)
 	while (!bystander->stop) {
 		long long us;
 
+		bystander->has_begun = true;
 		stopwatch_lap_us(&watch); /* the pause does not count */
 		if (!ask(bystander, "ACQUIRE other\n"))
 			return NULL;
@@ -64,6 +65,8 @@ void bystander_start(struct bystander *bystander, const struct daemon *daemon,
 	bystander->daemon = daemon->pid;
 	bystander->fd = client->fd;
 	ck_assert_int_eq(pthread_create(&bystander->thread, NULL, run, bystander), 0);
+	while (!bystander->has_begun)
+		usleep(100);
 }
 
 void bystander_stop(struct bystander *bystander)

@@ -16,7 +16,7 @@ struct bystander {
 	pthread_t thread;
 	pid_t daemon;
 	int fd;
-	atomic_bool stop;
+	atomic_bool has_begun, stop;
 	/* The slowest pair of requests, without the time for which the processors were busy. */
 	atomic_llong worst_us;
 	unsigned n_served;
