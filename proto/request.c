@@ -326,6 +326,9 @@ static const struct option_rule {
 	[OPTION_MODE] = {"exclusive or shared", FIELD(options.shared), {"exclusive", "shared"}},
 	[OPTION_HOLD] = {"milliseconds from 0 to 315360000000, at most the ttl",
 			 FIELD(options.hold_ms), .max = PROTO_TTL_MAX_MS},
+	[OPTION_ONCE] = {"milliseconds from 1 to 315360000000", FIELD(options.once_ms), .min = 1,
+			 .max = PROTO_TTL_MAX_MS},
+	[OPTION_DONE] = {"only 'yes'", FIELD(is_done), {NULL, "yes"}},
 	[OPTION_REST] = {"only 'no'", FIELD(no_cooldown), {NULL, "no"}},
 	[OPTION_LOST] = {"only 'yes'", FIELD(is_lost), {NULL, "yes"}},
 	[OPTION_FAILED] = {"only 'yes'", FIELD(has_failed), {NULL, "yes"}},
@@ -517,6 +520,12 @@ static enum proto_error check_printable(struct span line, struct refusal refusal
 		      i + 1, (unsigned char)line.at[i]);
 }
 
+static bool allows_once(const struct lock_options *options)
+{
+	return options->hold_ms == 0 && !options->shared &&
+	       (options->take == 0 || options->take == 1);
+}
+
 /* Refuses two options that contradict each other. */
 static enum proto_error check_agreement(const struct request *request, struct refusal refusal)
 {
@@ -533,6 +542,10 @@ static enum proto_error check_agreement(const struct request *request, struct re
 	    request->options.hold_ms > request->options.ttl_ms)
 		return refuse(refusal, "the hold time exceeds the ttl; hint: increase the ttl or "
 				       "reduce the hold time");
+	if (request->options.once_ms && !allows_once(&request->options))
+		return refuse(
+			refusal,
+			"once cannot be used with a hold time, a shared lock or several slots");
 	return PROTO_OK;
 }
 

@@ -40,6 +40,7 @@ struct request {
 	bool nest;	  /* ACQUIRE: meaningful only if it was given */
 	int64_t job_pid;  /* ACQUIRE: from job=pid:<n>; REQUEST_JOB_PIDFD; 0: no process is named */
 	bool no_cooldown; /* RELEASE: rest=no */
+	bool is_done;	  /* RELEASE: done=yes */
 	bool is_lost;	  /* RELEASE: lost=yes */
 	bool has_failed;  /* RELEASE: failed=yes */
 	bool keeps_locks; /* GOODBYE: release=no */

@@ -74,6 +74,8 @@ int redmutex_acquire_all(redmutex_t *rm, const char *const *names, size_t n,
 	if (given != NULL && !rm_acquire_options(given, &options))
 		return rm_invalid(rm,
 				  "options must be initialized with REDMUTEX_ACQUIRE_OPTIONS_INIT");
+	if (options.once_ms != 0 && n > 1)
+		return rm_invalid(rm, "once_ms cannot be used with several names");
 	/* All locks have one deadline. Leave an invalid wait to redmutex_acquire(), which fails. */
 	if (options.wait_ms > 0 && options.wait_ms <= PROTO_TTL_MAX_MS &&
 	    options.deadline_us == 0) {

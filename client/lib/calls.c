@@ -26,6 +26,21 @@ static int ask_for_error(struct redmutex *rm, struct rm_ask ask)
 /* For the asynchronous calls, which all have the parameters rm, fn, arg and id. */
 #define START(...) rm_submit(rm, &(struct rm_ask){__VA_ARGS__, .done = fn, .arg = arg}, id)
 
+static int submit_release(struct redmutex *rm, struct rm_ask ask,
+			  const struct redmutex_release_options *given, uint64_t *id)
+{
+	struct redmutex_release_options options = REDMUTEX_RELEASE_OPTIONS_INIT;
+
+	if (given != NULL && !rm_struct_in(&options, sizeof(options), given,
+					   rm_size_upto(struct redmutex_release_options, no_rest)))
+		return rm_invalid(rm,
+				  "options must be initialized with REDMUTEX_RELEASE_OPTIONS_INIT");
+	ask.verb = VERB_RELEASE;
+	ask.no_rest = options.no_rest != 0;
+	ask.is_done = options.done != 0;
+	return rm_submit(rm, &ask, id);
+}
+
 /* ---- asynchronous calls ---- */
 
 int redmutex_acquire_async(redmutex_t *rm, const char *name,
@@ -39,6 +54,15 @@ int redmutex_release_async(redmutex_t *rm, const char *name, const char *token,
 			   redmutex_done_fn *fn, void *arg, uint64_t *id)
 {
 	return START(.verb = VERB_RELEASE, .name = name, .token = token);
+}
+
+int redmutex_release_with_async(redmutex_t *rm, const char *name, const char *token,
+				const struct redmutex_release_options *options,
+				redmutex_done_fn *fn, void *arg, uint64_t *id)
+{
+	const struct rm_ask ask = {.name = name, .token = token, .done = fn, .arg = arg};
+
+	return submit_release(rm, ask, options, id);
 }
 
 int redmutex_exists_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
@@ -153,14 +177,10 @@ int redmutex_release(redmutex_t *rm, const char *name, const char *token)
 int redmutex_release_with(redmutex_t *rm, const char *name, const char *token,
 			  const struct redmutex_release_options *given)
 {
-	struct redmutex_release_options options = REDMUTEX_RELEASE_OPTIONS_INIT;
+	struct rm_wait wait = {.done = false};
 
-	if (given != NULL && !rm_struct_in(&options, sizeof(options), given,
-					   rm_size_upto(struct redmutex_release_options, no_rest)))
-		return rm_invalid(rm,
-				  "options must be initialized with REDMUTEX_RELEASE_OPTIONS_INIT");
-	return ASK_FOR_ERROR(rm, .verb = VERB_RELEASE, .name = name, .token = token,
-			     .no_rest = options.no_rest != 0);
+	return submit_release(rm, (struct rm_ask){.name = name, .token = token, .wait = &wait},
+			      given, NULL);
 }
 
 int redmutex_exists(redmutex_t *rm, const char *name, int *exists)
@@ -358,6 +378,7 @@ struct held {
 	struct redmutex *rm;
 	const char *name;
 	const char *token;
+	struct redmutex_release_options options;
 	int error; /* set by its release */
 };
 
@@ -365,7 +386,14 @@ static void give_back(void *arg)
 {
 	struct held *held = arg;
 
-	held->error = redmutex_release(held->rm, held->name, held->token);
+	held->error = redmutex_release_with(held->rm, held->name, held->token, &held->options);
+}
+
+static bool has_once(const struct redmutex_acquire_options *given)
+{
+	return given != NULL &&
+	       given->size >= rm_size_upto(struct redmutex_acquire_options, once_ms) &&
+	       given->once_ms != 0;
 }
 
 int redmutex_synchronize(redmutex_t *rm, const char *name,
@@ -373,7 +401,8 @@ int redmutex_synchronize(redmutex_t *rm, const char *name,
 			 void *arg, int *result)
 {
 	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-	struct held held = {rm, name, lock.lock, 0};
+	struct held held = {rm, name, lock.lock, REDMUTEX_RELEASE_OPTIONS_INIT, 0};
+	const bool is_once = has_once(options);
 	int error, outcome;
 
 	if (body == NULL)
@@ -383,6 +412,7 @@ int redmutex_synchronize(redmutex_t *rm, const char *name,
 		return error;
 	pthread_cleanup_push(give_back, &held);
 	outcome = body(rm, &lock, arg);
+	held.options.done = outcome == 0 && is_once;
 	pthread_cleanup_pop(1);
 	if (result != NULL)
 		*result = outcome;

@@ -107,6 +107,7 @@ static const struct {
 	int value;
 	const char *word;
 } keywords[] = {
+	{MEMBER_DONE, 1, "yes"},
 	{MEMBER_LOCKED, REDMUTEX_LOCKED, "true"},
 	{MEMBER_LOCKED, REDMUTEX_LOCKED_UNKNOWN, "unknown"},
 	{MEMBER_HOLDER, REDMUTEX_HOLDER_HERE, "here"},
@@ -138,5 +139,6 @@ void rm_reply_info(const struct reply *reply, const char *name, struct redmutex_
 	info->holder = read_keyword(reply, MEMBER_HOLDER);
 	info->mode = read_keyword(reply, MEMBER_MODE);
 	info->blocker = read_keyword(reply, MEMBER_BLOCKER);
+	info->done = read_keyword(reply, MEMBER_DONE);
 	info->slot_mask = rm_reply_slot_mask(reply);
 }

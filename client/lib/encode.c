@@ -145,12 +145,14 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.owner_pid = options->owner_pid,
 		.options.shared = options->mode == REDMUTEX_MODE_SHARED,
 		.options.hold_ms = options->hold_ms == REDMUTEX_NO_HOLD ? 0 : options->hold_ms,
+		.options.once_ms = options->once_ms,
 		.options.newest = options->newest,
 		.options.priority = options->priority,
 		.options.keep_ms = options->keep_ms,
 		.options.ticket = options->ticket,
 		.options.take = options->take == 1 ? 0 : options->take, /* older daemons lack it */
 		.no_cooldown = ask->no_rest,
+		.is_done = ask->is_done,
 		.is_lost = ask->is_lost,
 		.slot = ask->slot,
 		.place = ask->place,
@@ -171,7 +173,8 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 GIVEN(SLOT, ask->slot != 0) | GIVEN(PLACE, ask->place != 0) |
 			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			 GIVEN(BEFORE, ask->before != 0) | GIVEN(PID, ask->pid != 0) |
-			 GIVEN(LOST, ask->is_lost) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
+			 GIVEN(LOST, ask->is_lost) | GIVEN(DONE, ask->is_done) |
+			 GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 }
 

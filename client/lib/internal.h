@@ -97,7 +97,7 @@ struct rm_ask {
 	const char *pattern;				/* LIST; NULL: all */
 	const char *target;				/* CANCEL: a tag */
 	int64_t slot;					/* BREAK; 0: all */
-	bool no_rest, is_lost;				/* RELEASE */
+	bool no_rest, is_done, is_lost;			/* RELEASE */
 	int64_t place;					/* QUEUE: the first place to list */
 	bool all_hosts;					/* LIST, QUEUE */
 	int64_t pid;					/* DEQUEUE; 0: any */

@@ -89,6 +89,7 @@ enum redmutex_error {
 	REDMUTEX_EINTERNAL = -13,	 /* the daemon failed or sent an invalid reply */
 	REDMUTEX_ESUPERSEDED = -14,	 /* replaced by a newer request. Since: 0.3 */
 	REDMUTEX_EDEADLOCK = -15,	 /* would wait for an enclosing lock. Since: 0.5 */
+	REDMUTEX_EALREADY_DONE = -16,	 /* with once_ms: the work has succeeded. Since: 0.8 */
 
 	REDMUTEX_EFORKED = -101,   /* the connection belongs to the parent process */
 	REDMUTEX_ECONNECT = -102,  /* cannot connect to the daemon */
@@ -284,21 +285,28 @@ struct redmutex_acquire_options {
 	int job;
 	/* enum redmutex_stoppable. Since: 0.5 */
 	int64_t stoppable;
+	/*
+	 * For work that must succeed once. If the lock is released with the option `done`, requests
+	 * with once_ms fail with REDMUTEX_EALREADY_DONE for this long, counted from the grant. Any
+	 * other end frees the lock. Not for holds, slots, or shared or nested locks. Since: 0.8
+	 */
+	int64_t once_ms;
 };
 #define REDMUTEX_ACQUIRE_OPTIONS_INIT                                                              \
 	{                                                                                          \
 		sizeof(struct redmutex_acquire_options), 0, 0, 0, 0, 0, 0, NULL, 0, 0, NULL, 0,    \
-			NULL, 0, 0, 0, 0, 0, 0, 0                                                  \
+			NULL, 0, 0, 0, 0, 0, 0, 0, 0                                               \
 	}
 
 /* Options for redmutex_release_with(). Since: 0.2 */
 struct redmutex_release_options {
 	size_t size;
-	int no_rest; /* 1 skips the cooldown, for when the work never started */
+	int no_rest;  /* 1 skips the cooldown, for when the work never started */
+	int64_t done; /* 1 reports success, for a lock with once_ms. Since: 0.8 */
 };
 #define REDMUTEX_RELEASE_OPTIONS_INIT                                                              \
 	{                                                                                          \
-		sizeof(struct redmutex_release_options), 0                                         \
+		sizeof(struct redmutex_release_options), 0, 0                                      \
 	}
 
 /* A granted lock. Since: 0.1 */
@@ -387,12 +395,13 @@ struct redmutex_info {
 	char url[512];	   /* redmutex_info(): the store's URL without its password, or local: */
 	char key[768];	   /* redmutex_info(): the lock's key in Redis */
 	char failure[256]; /* while the store fails for this lock, its URL and the reason */
+	int64_t done; /* 1 if the cooldown follows a success with once_ms, else 0. Since: 0.8 */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
 			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0, -1,   \
-			-1, -1, -1, "", "", "", "", ""                                             \
+			-1, -1, -1, "", "", "", "", "", 0                                          \
 	}
 
 /* The result of an asynchronous request. Since: 0.1 */
@@ -999,6 +1008,8 @@ REDMUTEX_EXPORT int redmutex_ping(redmutex_t *rm);
  * @body: called once, and only if the lock was acquired
  * @result: receives body's return value, and is left unchanged if body did not run; may be NULL
  *
+ * With once_ms, the work has succeeded if body returns 0.
+ *
  * The lock is released even if body calls pthread_exit(). Don't leave body by longjmp() or an
  * exception; in C++, acquire in a constructor and release in a destructor instead.
  *
@@ -1103,6 +1114,11 @@ REDMUTEX_EXPORT int redmutex_break_async(redmutex_t *rm, const char *name, redmu
 					 void *arg, uint64_t *id);
 REDMUTEX_EXPORT int redmutex_ping_async(redmutex_t *rm, redmutex_done_fn *fn, void *arg,
 					uint64_t *id);
+
+/* redmutex_release_with_async - the asynchronous redmutex_release_with(). Since: 0.8 */
+REDMUTEX_EXPORT int redmutex_release_with_async(redmutex_t *rm, const char *name, const char *token,
+						const struct redmutex_release_options *options,
+						redmutex_done_fn *fn, void *arg, uint64_t *id);
 
 /*
  * redmutex_lock_info_async - ask the daemon about one of its locks, without involving the store

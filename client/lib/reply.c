@@ -171,6 +171,10 @@ static void explain_age(struct redmutex_result *result)
 			"the running daemon is too old for nested locks" PROTO_TEXT_HINT
 			"upgrade the system service with 'systemctl kill --kill-who=main "
 			"--signal=SIGUSR2 redmutexd'; with --user, retry when the daemon is idle";
+	} else if (option == OPTION_BIT(OPTION_ONCE) || option == OPTION_BIT(OPTION_DONE)) {
+		result->error = REDMUTEX_EUNSUPPORTED;
+		result->text = "the running daemon is too old for the option 'once'" PROTO_TEXT_HINT
+			       "upgrade it; see UPGRADE in redmutexd(8)";
 	} else if (option == OPTION_BIT(OPTION_HOSTS)) {
 		result->text = "the daemon is too old to show this for other "
 			       "hosts; hint: upgrade it";

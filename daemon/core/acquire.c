@@ -17,6 +17,7 @@
 #include "core/grace.h"
 #include "core/grant.h"
 #include "core/host_queue.h"
+#include "core/once.h"
 #include "core/queue.h"
 #include "core/renew.h"
 #include "core/slot.h"
@@ -273,7 +274,7 @@ int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 	if (left_us >= LOOK_US)
 		return LOOK_US + store_command_jitter_us(entropy, LOOK_US / 4);
 	/* A resting mutex has no holder who could release it: look again when the rest ends. */
-	if (op->kind == STORE_KIND_COOLDOWN)
+	if (store_kind_is_cooldown(op->kind))
 		return left_us + MS_US;
 	return max_us(left_us + MS_US + store_command_jitter_us(entropy, LOOK_MIN_US), LOOK_MIN_US);
 }
@@ -316,7 +317,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 {
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
 	const int64_t now_us = mutex_now_us(mutex);
-	const bool cooling = op->kind == STORE_KIND_COOLDOWN;
+	const bool cooling = store_kind_is_cooldown(op->kind);
 	/* A waiting writer blocks only shared requests, and a shared lock only exclusive ones. */
 	const bool any_mode = !op->writer_waits && op->kind != STORE_KIND_SHARED;
 	int64_t look_us;
@@ -335,6 +336,8 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	if (!cooling || now_us >= wait->cooldown_until_us)
 		wait->cooldown_ended_us = 0; /* the mutex is no longer in cooldown */
 	wait->cooldown_until_us = cooling && op->pttl_ms >= 0 ? now_us + op->pttl_ms * MS_US : 0;
+	if (op->kind == STORE_KIND_DONE || (cooling && CORE_MISTAKE(once_hold_taken_as_mark)))
+		once_refuse_waiters(mutex);
 	if (may_linger_elsewhere(mutex, op) && mutex->pending->queue.n_tries > 0 &&
 	    (!wait->retry_until_us || now_us < wait->retry_until_us)) {
 		/* Another daemon may release a lingering claim now, so look again soon. */
@@ -772,9 +775,12 @@ void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
 		mutex_check_old(mutex);
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
 	} else if (!queue_refuse_new(request)) {
+		/* The answer to these requests does not depend on the waiters before them. */
+		const bool asks_now = request_is_try(request) || request->options.once_ms;
+
 		enqueue(mutex, request);
 		mutex_proceed(mutex);
-		if (mutex->pending->wait.state == MUTEX_ELSEWHERE && request_is_try(request) &&
+		if (mutex->pending->wait.state == MUTEX_ELSEWHERE && asks_now &&
 		    request->state == REQUEST_WAITING && !mutex->pending->wait.retry_until_us)
 			mutex_start_attempt(mutex);
 	}

@@ -16,6 +16,7 @@ void claim_forget(struct claim *claim)
 	claim->unsettled = claim->prolonged = false;
 	claim->late_ttl_ms = 0;
 	claim->hold_until_us = claim->longer_gone_us = 0;
+	claim->is_done = false;
 }
 
 void claim_note_late_command(struct claim *claim, int64_t ttl_ms, int64_t now_us)

@@ -13,6 +13,8 @@
 
 /* Clients see the fence claim.fence * FENCE_STEP + claim.passes_in_lease. */
 #define FENCE_STEP 1024
+/* A mark (once.h) lasts at least this long, so that waiters see it however long the work took. */
+#define MARK_MIN_US (5 * SECOND_US)
 
 struct claim {
 	char value[TOKEN_SIZE]; /* empty: there is no claim */
@@ -25,6 +27,7 @@ struct claim {
 	 * shorter lease was set.
 	 */
 	bool prolonged;
+	bool is_done; /* the holder has reported success, so the cooldown is a mark: see once.h */
 	/* Number of the slot, from 1 on; 0: the mutex has no slots, or the number is not known. */
 	unsigned slot_no;
 	uint32_t journal_cell; /* journal entry of the value, see env.h; 0: none */

@@ -10,6 +10,7 @@
 #include "core/host_queue.h"
 #include "core/job.h"
 #include "core/nest.h"
+#include "core/once.h"
 #include "core/queue.h"
 #include "core/slot.h"
 #include "util/histogram.h"
@@ -338,6 +339,8 @@ static bool has_expired(const struct slot *slot)
 
 static bool owes_cooldown(const struct slot *slot)
 {
+	if (slot->claim.is_done)
+		return true;
 	return claim_hold_left_us(&slot->claim, mutex_now_us(slot->mutex)) > 0 &&
 	       !CORE_MISTAKE(hold_passed_over);
 }
@@ -361,7 +364,7 @@ static bool is_turn_of_others(const struct slot *slot)
  *	the claim is unwanted (see struct slot)				RELEASE
  *	the last holder may still use the lock				WAIT
  *	the lease of the claim is over					RELEASE
- *	the hold is not over, so the mutex has to cool down			RELEASE
+ *	the hold is not over, or the work is done: the mutex cools down	RELEASE
  *	a writer waits on another host					RELEASE
  *	a reload has changed the key or the slots, or the daemon stops	RELEASE
  *	the waiters of the previous daemon are still returning		RELEASE
@@ -525,6 +528,8 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 		lock_report_end(lock, NULL);
 	if (request && request->no_cooldown && !lock->parent)
 		slot->claim.hold_until_us = 0;
+	if (lock->once_ms)
+		once_note_end(lock, request);
 	if (CORE_MISTAKE(nest_children_abandoned))
 		nest_lose_children(lock, LOST_RELEASED);
 	if (lock_has_children(lock))
@@ -826,6 +831,7 @@ static void released(struct slot *slot)
 	struct mutex *mutex = slot->mutex;
 	const struct store_op *op = slot->main.op;
 	const enum fair_choice choice = slot->choice;
+	const bool is_marked = slot->claim.is_done && op->status == STORE_OK;
 	const int64_t now_us = mutex_now_us(mutex);
 
 	if (op->verb == STORE_COOLDOWN && op->status == STORE_OK) {
@@ -842,6 +848,9 @@ static void released(struct slot *slot)
 		fairness_note_freed(&mutex->fairness, choice, now_us);
 	if (store_is_quorum(slot->key_set->store))
 		yield_to_older(mutex, op);
+	/* No host can take a marked mutex, so yielding would only delay the answer "done". */
+	if (is_marked)
+		mutex->fairness.yield_until_us = 0;
 	slot_end(slot);
 }
 

@@ -448,6 +448,7 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 		entry->called = true;
 		entry->position = 1;
 		break;
+	case STORE_MESSAGE_DONE:
 	case STORE_MESSAGE_FORGOTTEN: /* only for listen.c */
 	case STORE_MESSAGE_BROKEN:
 		break;
@@ -474,7 +475,7 @@ int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op,
 {
 	const unsigned position = op->queuing.on ? host_queue_position(mutex) : 0;
 
-	if (position == 1 && op->kind == STORE_KIND_COOLDOWN && is_gap_wanted(mutex) &&
+	if (position == 1 && store_kind_is_cooldown(op->kind) && is_gap_wanted(mutex) &&
 	    op->pttl_ms >= 0 && op->pttl_ms * MS_US < usual_us)
 		return cooldown_race_us(mutex, op->pttl_ms * MS_US);
 	if (position == 1 && mutex->subscription->entry.is_overtaken)

@@ -148,7 +148,7 @@ static void report_slots(struct mutex *mutex, const struct store_op *op, uint64_
 		request->slots[request->n_slot_infos++] = (struct slot_info){
 			.slot_no = i + 1,
 			.here = is_held_here(mutex, i + 1),
-			.cooling = slot->kind == STORE_KIND_COOLDOWN,
+			.cooling = store_kind_is_cooldown(slot->kind),
 			.ttl_left_ms = slot->pttl_ms,
 			/* If memory is out, the holder is not known. */
 			.holder = slot->holder ? strdup(slot->holder) : NULL,
@@ -229,8 +229,9 @@ static void report_found(struct task *task)
 			report_slots(mutex, op, taken, request);
 		if (!locked)
 			continue;
-		if (op->kind == STORE_KIND_COOLDOWN)
+		if (store_kind_is_cooldown(op->kind))
 			request->cooldown_ms = op->pttl_ms >= 0 ? op->pttl_ms : 0;
+		request->is_marked = op->kind == STORE_KIND_DONE;
 		request->is_shared = op->kind == STORE_KIND_SHARED;
 		if (request->kind == REQUEST_INFO && announced(op, taken))
 			/* If memory is out, the holder is not known. */
@@ -468,7 +469,7 @@ void wait_check_done(struct task *task)
 		answer_wait_requests(mutex, OUTCOME_OK, sent_us, false);
 		pending->wait_check_us = 0;
 	} else {
-		if (op->kind == STORE_KIND_COOLDOWN && op->pttl_ms >= 0)
+		if (store_kind_is_cooldown(op->kind) && op->pttl_ms >= 0)
 			pending->wait.cooldown_until_us = now_us + op->pttl_ms * MS_US;
 		answer_wait_requests(mutex, OUTCOME_ALREADY_LOCKED, sent_us, true);
 		pending->wait_check_us = now_us + next_look_us(mutex, op);

@@ -18,6 +18,7 @@ core_sources = \
 	daemon/core/listen.c \
 	daemon/core/mutex.c \
 	daemon/core/nest.c \
+	daemon/core/once.c \
 	daemon/core/order.c \
 	daemon/core/placeholder.c \
 	daemon/core/queue.c \

@@ -107,6 +107,7 @@ struct lock_request {
 	 */
 	bool reacquires;
 	bool no_cooldown;	   /* RELEASE: also end the hold, so there is no cooldown */
+	bool is_done;		   /* RELEASE: the work has succeeded */
 	bool is_lost;		   /* RELEASE: the lease has ended by the holder's clock */
 	unsigned slot_no;	   /* BREAK: only this slot; 0: all slots */
 	const struct holder *from; /* RELEASE: the session that sends it; NULL: none */
@@ -129,6 +130,7 @@ struct lock_request {
 	char *found;
 	/* EXISTS, INFO, ALREADY_LOCKED: the time left in the cooldown; -1: there is none. */
 	int64_t cooldown_ms;
+	bool is_marked;	       /* INFO: the cooldown is a mark, see once.h */
 	bool is_shared;	       /* INFO: held in shared mode */
 	bool is_data;	       /* INFO: the keys that are taken hold data, and no lock */
 	uint8_t rival_n_slots; /* ACQUIRE: see struct store_acquire */

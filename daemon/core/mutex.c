@@ -17,6 +17,7 @@
 #include "core/inspect.h"
 #include "core/listen.h"
 #include "core/nest.h"
+#include "core/once.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
 #include "core/renew.h"
@@ -219,10 +220,13 @@ void mutex_set_section(struct mutex *mutex, struct section *section)
 /* ------------------------------------------------------------------ a slot */
 
 /* Does the answer to a plain ACQUIRE lack the fence, or the description of the other lock? */
-static bool op_tells_too_little(const struct store_op *op)
+static bool op_tells_too_little(const struct mutex *mutex, const struct store_op *op)
 {
-	return op->acquire.plain && op->fence.wanted &&
-	       (op->status == STORE_HELD || (op->status == STORE_OK && !op->fence.value));
+	if (!op->acquire.plain)
+		return false;
+	if (op->status == STORE_HELD)
+		return op->fence.wanted || once_has_waiters(mutex);
+	return op->status == STORE_OK && op->fence.wanted && !op->fence.value;
 }
 
 /*
@@ -284,7 +288,7 @@ static void slot_take_reply(struct slot *slot)
 	host_queue_note_answer(slot);
 	switch (op->verb) {
 	case STORE_ACQUIRE:
-		if (op_tells_too_little(op)) {
+		if (op_tells_too_little(slot->mutex, op)) {
 			slot->main.repeated |= op->status == STORE_OK;
 			retry(slot);
 			break;
@@ -479,6 +483,11 @@ static void take_message(struct mutex *mutex, enum store_message message)
 		break;
 	case STORE_MESSAGE_TURN:
 		mutex_try_again(mutex);
+		break;
+	case STORE_MESSAGE_DONE:
+		mutex->fairness.yield_until_us = 0;
+		if (once_has_waiters(mutex) && !CORE_MISTAKE(once_message_ignored))
+			mutex_try_again(mutex);
 		break;
 	case STORE_MESSAGE_FORGOTTEN: /* only for listen.c */
 	case STORE_MESSAGE_BROKEN:

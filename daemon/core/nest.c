@@ -306,7 +306,11 @@ static void acquire_child(struct lock *parent, struct lock_request *request)
 	request->queued_us = request->options.since_us
 				     ? min_us(request->options.since_us, request->arrived_us)
 				     : request->arrived_us;
-	if (lock_depth(parent) >= NEST_DEPTH_MAX)
+	if (request->options.once_ms)
+		request_answer_text(request, OUTCOME_UNSUPPORTED,
+				    "once cannot be used inside a lock of the same name; hint: "
+				    "give the inner lock a name of its own");
+	else if (lock_depth(parent) >= NEST_DEPTH_MAX)
 		request_answer_text(request, OUTCOME_LIMIT,
 				    "maximum lock nesting depth (%d) exceeded", NEST_DEPTH_MAX);
 	else if (is_alone && fits_in(parent, request) && !awaits_older_siblings(request))

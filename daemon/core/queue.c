@@ -28,6 +28,9 @@ bool queue_refuse_take(struct lock_request *request)
 	if (request->options.shared && request->options.take != 0 && request->options.take != 1)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
 				    "a shared lock cannot take multiple slots");
+	else if (request->options.once_ms && n_slots > 1)
+		request_answer_text(request, OUTCOME_UNSUPPORTED,
+				    "once is not supported for locks with multiple slots");
 	else if (n > n_slots)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
 				    "cannot take %u slots: the lock has only %u", n, n_slots);
@@ -199,7 +202,7 @@ int64_t request_claim_ttl_ms(const struct mutex *mutex, const struct lock_reques
 
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request)
 {
-	if (request->options.shared)
+	if (request->options.shared || request->options.once_ms)
 		return 0;
 	return request->options.hold_ms >= 0 ? request->options.hold_ms
 					     : mutex->section->settings.hold_ms;

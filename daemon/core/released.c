@@ -18,6 +18,7 @@ void released_note(struct released_list *list, const char *mutex, const struct c
 	released->hold_until_us = claim->hold_until_us;
 	released->slot_no = claim->slot_no;
 	released->shared = claim->shared;
+	released->is_done = claim->is_done;
 	strcpy(released->value, claim->value);
 	memcpy(released->mutex, mutex, size);
 	if (!list->ring)

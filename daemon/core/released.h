@@ -21,6 +21,7 @@ struct released {
 	int64_t hold_until_us; /* as in struct claim */
 	unsigned slot_no;      /* as in struct claim */
 	bool shared;
+	bool is_done;
 	char value[TOKEN_SIZE];
 	char mutex[]; /* the name of the mutex */
 };

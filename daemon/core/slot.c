@@ -449,14 +449,18 @@ void slot_charge_release(struct slot *slot)
 void slot_fill_release(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
-	const int64_t left_us = claim_hold_left_us(&slot->claim, mutex_now_us(mutex));
+	const int64_t now_us = mutex_now_us(mutex);
 	struct store_op *op = slot_new_op(slot, STORE_RELEASE);
+	int64_t left_us;
 
+	/* Child locks or an outage may have delayed the mark. Waiters must still get to see it. */
+	if (slot->claim.is_done)
+		slot->claim.hold_until_us = max_us(slot->claim.hold_until_us, now_us + MARK_MIN_US);
+	left_us = claim_hold_left_us(&slot->claim, now_us);
 	op->ttl_ms = slot->claim.ttl_ms;
 	/* Other daemons go first after the release, so tell them now that clients wait here. */
-	op->want = slot->choice != FAIR_LOCAL &&
-		   (!slot->key_set->store->has_queue ||
-		    fairness_has_outsider(&mutex->fairness, mutex_now_us(mutex)));
+	op->want = slot->choice != FAIR_LOCAL && (!slot->key_set->store->has_queue ||
+						  fairness_has_outsider(&mutex->fairness, now_us));
 	op->unannounced = !mutex->section->settings.announce;
 	op->shared = slot->claim.shared;
 	strcpy(op->value, slot->claim.value);
@@ -467,7 +471,7 @@ void slot_fill_release(struct slot *slot)
 		return;
 	}
 	if (!*slot->next)
-		token_make_cooldown(mutex->table->env.entropy, slot->next);
+		token_make_cooldown(mutex->table->env.entropy, slot->claim.is_done, slot->next);
 	op->verb = STORE_COOLDOWN;
 	strcpy(op->next, slot->next);
 	/* The rest must not end early if the store's clock is fast, so add the drift. */
@@ -667,6 +671,7 @@ struct lock *lock_new(struct lock_request *request)
 	lock->job = request->options.job;
 	lock->job_pid = request->job_pid;
 	lock->request_id = request->options.id;
+	lock->once_ms = request->options.once_ms;
 	lock->granted_us = mutex_now_us(request->mutex);
 	lock->waited_ms = max_us(lock->granted_us - asked_us, 0) / MS_US;
 	lock->credentials = request->credentials;

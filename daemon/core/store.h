@@ -85,8 +85,8 @@ enum store_verb {
 	STORE_RAISE,
 	/*
 	 * Starts a cooldown: replaces `value` for ttl_ms by `next`, a cooldown value, and deletes
-	 * the key STORE_HOLDER. Publishes nothing. If the key already has `next`, the answer is OK
-	 * and the expiry does not change.
+	 * the key STORE_HOLDER. If `next` is a mark, publishes STORE_MESSAGE_DONE. If the key
+	 * already has `next`, the answer is OK and the expiry does not change.
 	 *
 	 * Answers: OK | HELD | GONE
 	 */
@@ -119,6 +119,7 @@ enum store_kind {
 	STORE_KIND_LOCK, /* a token, a turn, or the value of another program */
 	/* A cooldown value: nobody holds the mutex, or can lock it before this value expires. */
 	STORE_KIND_COOLDOWN,
+	STORE_KIND_DONE,   /* a cooldown value that is a mark, see once.h */
 	STORE_KIND_SHARED, /* a shared lock */
 	STORE_KIND_OTHER,  /* the data of another program, which cannot be a lock */
 };
@@ -416,12 +417,19 @@ struct store_op {
  */
 #define STORE_WRITER_LEFT_MS 300
 
-/* The kind of a value. A cooldown value is `~` and 43 characters of a token. */
+/* The kind of a value. token_make_cooldown() describes the values of cooldowns. */
 static inline enum store_kind store_kind(const char *value)
 {
 	if (*value != '~' || strncmp(value, "~turn.", 6) == 0)
 		return STORE_KIND_LOCK;
+	if (strncmp(value, TOKEN_MARK_PREFIX, strlen(TOKEN_MARK_PREFIX)) == 0)
+		return STORE_KIND_DONE;
 	return strncmp(value, "~shared.", 8) == 0 ? STORE_KIND_SHARED : STORE_KIND_COOLDOWN;
+}
+
+static inline bool store_kind_is_cooldown(enum store_kind kind)
+{
+	return kind == STORE_KIND_COOLDOWN || kind == STORE_KIND_DONE;
 }
 
 /* Has another library written this value? Its first TOKEN_LEN + 1 bytes are enough to tell. */
@@ -456,6 +464,7 @@ enum store_message {
 	STORE_MESSAGE_TURN,  /* it is this daemon's turn */
 	STORE_MESSAGE_FIRST, /* this daemon has become the first in the queue */
 	STORE_MESSAGE_GAP,   /* the mutex was released, and is left to programs outside the queue */
+	STORE_MESSAGE_DONE,  /* a mark has replaced the lock */
 	STORE_MESSAGE_FORGOTTEN, /* on a loss channel: an ACQUIRE found neither key nor counter */
 	STORE_MESSAGE_BROKEN,	 /* on a loss channel: a BREAK has removed the lock, or a slot */
 };

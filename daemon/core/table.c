@@ -14,6 +14,7 @@
 #include "core/cleanup.h"
 #include "core/listen.h"
 #include "core/nest.h"
+#include "core/once.h"
 #include "core/queue.h"
 #include "core/slot.h"
 #include "util/alloc.h"
@@ -425,6 +426,7 @@ static void release_again(struct timer *timer)
 		strcpy(claim.value, released->value);
 		claim.shared = released->shared;
 		claim.hold_until_us = released->hold_until_us;
+		claim.is_done = released->is_done;
 		/* A reload may have removed the slot. */
 		claim.slot_no = released->slot_no <= mutex->key_set->n_keys ? released->slot_no : 0;
 		cleanup_start(mutex, &claim, 0, released->gone_us);
@@ -591,6 +593,17 @@ bool table_continue(struct table *table)
 bool table_has_nested_locks(const struct table *table)
 {
 	return table->n_nests > 0;
+}
+
+bool table_uses_once(struct table *table)
+{
+	const struct mutex *mutex;
+
+	table_take_over(table, SIZE_MAX);
+	TAILQ_FOREACH (mutex, &table->mutexes, entry)
+		if (once_is_in_use(mutex))
+			return true;
+	return false;
 }
 
 struct holder *table_nobody(struct table *table)

@@ -28,11 +28,13 @@ void token_make(struct entropy *entropy, char out[TOKEN_SIZE])
 	*p = '\0';
 }
 
-void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE])
+void token_make_cooldown(struct entropy *entropy, bool is_mark, char out[TOKEN_SIZE])
 {
 	token_make(entropy, out);
 	memmove(out + 1, out, TOKEN_LEN - 1);
 	*out = '~';
+	if (is_mark)
+		memcpy(out, TOKEN_MARK_PREFIX, sizeof(TOKEN_MARK_PREFIX) - 1);
 }
 
 bool token_is_well_formed(const char *text)

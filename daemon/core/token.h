@@ -11,8 +11,13 @@ enum { TOKEN_LEN = 44, TOKEN_SIZE = TOKEN_LEN + 1 };
 /* Writes a new random token. */
 void token_make(struct entropy *entropy, char out[TOKEN_SIZE]);
 
-/* Writes the value for the key of a mutex in cooldown: `~` and 43 characters of a new token. */
-void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE]);
+#define TOKEN_MARK_PREFIX "~done."
+
+/*
+ * Writes the value for the key of a mutex in cooldown. It is as long as a token, and random after
+ * its prefix, which is `~` or, for a mark (once.h), TOKEN_MARK_PREFIX.
+ */
+void token_make_cooldown(struct entropy *entropy, bool is_mark, char out[TOKEN_SIZE]);
 
 /* True if token_make() could have written this text. */
 bool token_is_well_formed(const char *text);

@@ -201,6 +201,8 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.pid_namespace = id.pid_namespace,
 		.proof = lock->proof,
 		.request_id = lock->request_id,
+		.once_ms = lock->once_ms,
+		.is_done = stands->is_done,
 		.unseen_us = absent ? absent->unseen_us : 0,
 		.reclaim = lock->reclaim && kind == HOLDER_PID,
 		.renew = lock->renew && kind == HOLDER_NOBODY && id.born,
@@ -398,6 +400,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	entry->pid = grant->pid;
 	entry->born = grant->born;
 	entry->extra_slots = extra.extra_slots;
+	entry->is_done = extra.is_done != 0;
 	entry->pid_namespace = extra.pid_namespace;
 	entry->unseen_us = time_valid(extra.unseen_us) ? max_us(extra.unseen_us, 0) : 0;
 	entry->unsettled = (grant->unsettled & 1) != 0;
@@ -407,6 +410,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.renew = grant->renew != 0,
 		.proof = extra.proof & INT64_MAX,
 		.request_id = extra.request_id & INT64_MAX,
+		.once_ms = min_us(extra.once_ms & INT64_MAX, PROTO_TTL_MAX_MS),
 		.reclaim = extra.reclaim != 0,
 		.expiring_sent = (grant->told_slot & 1) != 0,
 		.job = (extra.nesting & JOURNAL_JOB) != 0,

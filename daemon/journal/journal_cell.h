@@ -87,6 +87,8 @@ struct journal_extra {
 	uint64_t renew;		/* replaces journal_grant.renew for a process without a known pid */
 	int64_t command_pid;
 	int64_t request_id;
+	int64_t once_ms;
+	uint64_t is_done; /* 1: see claim.is_done */
 };
 
 enum journal_nesting {
@@ -181,6 +183,7 @@ struct journal_entry {
 
 	/* The members below are valid if the lock was ever granted. Times use this boot's clock. */
 	bool same_boot;
+	bool is_done; /* see claim.is_done */
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID; see struct holder_id */
 	uint64_t born;

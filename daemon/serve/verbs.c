@@ -303,7 +303,7 @@ static bool check_hold(struct session *session, const struct request *request,
 
 	if (request_has(request, OPTION_HOLD) || !request_has(request, OPTION_TTL))
 		return true;
-	return request->options.shared || ttl_ms >= settings->hold_ms ||
+	return request->options.shared || request->options.once_ms || ttl_ms >= settings->hold_ms ||
 	       refuse(session, request, PROTO_E_SYNTAX,
 		      "the ttl (%s) is shorter than this lock's hold_seconds (%s); hint: reduce "
 		      "the hold time",
@@ -559,6 +559,7 @@ static void verb_release(struct session *session, const struct request *request)
 	call->request.reacquires = is_acquired_again(session, request, call);
 	call->request.from = &session->holder;
 	call->request.no_cooldown = request->no_cooldown;
+	call->request.is_done = request->is_done && !request->has_failed;
 	call->request.is_lost = request->is_lost;
 	session->server->report.release = request;
 	mutex_request(call->mutex, &call->request, REQUEST_RELEASE);

@@ -151,15 +151,15 @@ static const struct record_row request_rows[] = {
 	 * try_entry, mode_entry, newest_entry, line_node, place_node, waiter_node, user,
 	 * is_placeholder. table_save() writes what the new program needs of them.
 	 */
-	/* No row: reacquires, no_cooldown, is_lost, slot_no, from. The core is done with them. */
+	/* No row: reacquires, no_cooldown, is_done, is_lost, slot_no, from. Used on arrival. */
 	/*
 	 * No row: lists_hosts, scans, scan, found. An open INFO or QUEUE is answered without the
 	 * waiters of other hosts, and a LIST scans again.
 	 */
 	/*
 	 * No row: outcome, text, lock, locked, ttl_left_ms, holder, cooldown_ms, is_shared,
-	 * is_data, rival_n_slots, n_taken, slots, n_slot_infos. They are the answer, which does not
-	 * exist yet.
+	 * is_marked, is_data, rival_n_slots, n_taken, slots, n_slot_infos. They are the answer,
+	 * which does not exist yet.
 	 */
 	RECORD_ROWS_END,
 };

@@ -466,6 +466,12 @@ static void execute(struct upgrade *upgrade)
 		log_error("%s", nested_words);
 		return;
 	}
+	/* An older release would record no success, and let every waiter repeat the work. */
+	if (upgrade->release < RELEASE(0, 8) && table_uses_once(server->table)) {
+		log_error("upgrade: releases before 0.8.0 cannot take over while a job with --once "
+			  "is running or waiting");
+		return;
+	}
 	/* A LIST resumes at its position in the table, so rewrite all mutexes in that order. */
 	if (has_list(server))
 		state_begin(upgrade);

@@ -152,6 +152,22 @@ static int done(int error)
 	return error;
 }
 
+static int work(redmutex_t *rm, const struct redmutex_lock *lock, void *words)
+{
+	(void)rm;
+	(void)lock;
+	return is(words, "fail", "yes");
+}
+
+static int once(redmutex_t *rm, char **words)
+{
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+
+	options.once_ms = number(words[2]);
+	options.wait_ms = wait_of(words);
+	return done(redmutex_synchronize(rm, words[1], &options, work, words, NULL));
+}
+
 static int release(redmutex_t *rm, char **words)
 {
 	return done(redmutex_release(rm, words[1], words[2]));
@@ -192,7 +208,7 @@ static const struct {
 	{"acquire", 2, acquire}, {"release", 3, release}, {"extend", 3, extend},
 	{"exists", 2, exists},	 {"holder", 2, holder},	  {"list", 1, list},
 	{"check", 2, check},	 {"ping", 1, ping},	  {"wait", 2, wait_until_free},
-	{"inside", 3, inside},
+	{"inside", 3, inside},	 {"once", 3, once},
 };
 
 /* The connection is opened for the first command that needs it. */
@@ -207,7 +223,7 @@ static int run(struct adapter *adapter, char *line)
 	int n = 0, error;
 
 	if (strcmp(line, "features\n") == 0)
-		return puts("ok proof passive");
+		return puts("ok proof passive once");
 	if (strcmp(line, "reconnect\n") == 0) {
 		adapter->options.reconnect_ms = RECONNECT_MS;
 		return done(0);

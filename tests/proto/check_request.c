@@ -130,6 +130,12 @@ static const struct {
 	  .options.ttl_ms = 50,
 	  .options.shared = true,
 	  .options.hold_ms = 50}},
+	{"ACQUIRE a hold=0 once=1",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(HOLD) | GIVEN(ONCE), .options.once_ms = 1}},
+	{"RELEASE a b done=yes",
+	 NULL,
+	 {.verb = VERB_RELEASE, .given = GIVEN(DONE), .is_done = true}},
 	{"ACQUIRE a take=64",
 	 NULL,
 	 {.verb = VERB_ACQUIRE, .given = GIVEN(TAKE), .options.take = 64}},
@@ -217,6 +223,8 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_str_eq(got->note, expected->note);
 	ck_assert_int_eq(got->options.shared, expected->options.shared);
 	ck_assert_int_eq(got->options.hold_ms, expected->options.hold_ms);
+	ck_assert_int_eq(got->options.once_ms, expected->options.once_ms);
+	ck_assert_int_eq(got->is_done, expected->is_done);
 	ck_assert_int_eq(got->options.newest, expected->options.newest);
 	ck_assert_int_eq(got->options.priority, expected->options.priority);
 	ck_assert_int_eq(got->options.keep_ms, expected->options.keep_ms);
@@ -447,7 +455,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 							GIVEN(HOLD) | GIVEN(NEWEST) |
 							GIVEN(PRIORITY) | GIVEN(KEEP) |
 							GIVEN(TICKET) | GIVEN(TAKE) | GIVEN(SINCE) |
-							GIVEN(ID) | GIVEN(RECLAIM)},
+							GIVEN(ID) | GIVEN(RECLAIM) | GIVEN(ONCE)},
 			[VERB_RELEASE] = {" a b", GIVEN(REST) | GIVEN(LOST)},
 			[VERB_EXISTS] = {" a", 0},
 			[VERB_EXTEND] = {" a b", GIVEN(TTL)},

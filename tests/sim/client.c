@@ -135,6 +135,8 @@ static void hand_over(struct sim_request *request, enum request_kind kind)
 		return;
 	}
 	request->request.kind = kind;
+	if (kind == REQUEST_RELEASE && request->daemon->world->once)
+		request->request.is_done = chance(request->daemon->world, 5000);
 	oracle_requested(request);
 	if (kind == REQUEST_RELEASE &&
 	    (held = oracle_find(request->daemon->world, request->request.token))) {
@@ -271,6 +273,11 @@ static void acquire(struct client *client, int mutex)
 		if (oracle_has_host_timeout(&request->request, &client->daemon->settings[mutex]) &&
 		    chance(world, 500))
 			request->request.options.hold_ms = 2 * traits->host_timeout_ms;
+	}
+	if (world->once && client->daemon->settings[mutex].n_slots == 1 && chance(world, 7000)) {
+		request->request.options.once_ms = random_of(world, 1, 10000);
+		request->request.options.hold_ms = 0;
+		request->request.options.shared = false;
 	}
 	if (chance(world, 1000))
 		request->request.note = "a note";

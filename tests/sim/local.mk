@@ -28,6 +28,7 @@ tests_sim_sim_SOURCES = \
 	tests/sim/oracle_loss.c \
 	tests/sim/oracle_nest.c \
 	tests/sim/oracle_notices.c \
+	tests/sim/oracle_once.c \
 	tests/sim/oracle_order.c \
 	tests/sim/oracle_requests.c \
 	tests/sim/oracle_waits.c \

@@ -284,7 +284,8 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	    lock->renew != (request->request.options.renew && held->kind != HOLDER_NOBODY))
 		world_fail(world, "d%d: %.6s is not what was asked for", daemon->index,
 			   held->token);
-	hold_ms = request->request.options.shared	  ? 0
+	held->once_ms = request->request.options.once_ms;
+	hold_ms = request->request.options.shared || held->once_ms ? 0
 		  : request->request.options.hold_ms >= 0 ? request->request.options.hold_ms
 							  : section->settings.hold_ms;
 	if ((hold_ms > ttl_ms && !oracle_has_host_timeout(&request->request, &section->settings)) ||
@@ -376,6 +377,7 @@ void oracle_check(struct world *world)
 		if (!daemon->up)
 			continue;
 		oracle_check_waiters(daemon);
+		oracle_check_once_waiters(daemon);
 		oracle_check_comparisons(daemon);
 		oracle_check_listening(daemon);
 		oracle_check_budget(daemon);

@@ -9,6 +9,7 @@
  *	oracle_grants.c		what a grant could break
  *	oracle_loss.c		holders hear of a loss, and get time to stop
  *	oracle_notices.c	EXPIRING and LOST
+ *	oracle_once.c		work is skipped after a success, and only then
  *	oracle_requests.c	what is answered, and when
  *	oracle_waits.c		no client waits in vain, and nothing is left at the end
  */
@@ -44,6 +45,13 @@ bool oracle_is_outranked(const struct sim_request *request);
 void oracle_order_requested(struct sim_request *request);
 void oracle_order_answered(const struct sim_request *request);
 void oracle_check_exceptions(const struct sim_request *request);
+
+void oracle_once_released(struct sim_request *release, const struct sim_lock *held);
+void oracle_once_answered(const struct sim_request *request);
+/* Nobody is granted the lock while a mark lasts. */
+void oracle_once_granted(const struct sim_lock *held);
+/* A success ends the wait on all hosts at once. */
+void oracle_check_once_waiters(struct daemon *daemon);
 
 void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);

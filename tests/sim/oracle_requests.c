@@ -58,6 +58,8 @@ void oracle_requested(struct sim_request *request)
 		request->was_live = held && sim_lock_is_valid_at(held, world->now_us);
 		request->was_orphaned = held && held->known && held->died_us;
 		request->of_other = !held || held->daemon != daemon;
+		if (held)
+			oracle_once_released(request, held);
 		/* Another daemon does not know the hold of the lock. */
 		if (request->of_other && request->request.kind == REQUEST_RELEASE)
 			world->server.keys[request->at_key].kept_until_us = 0;
@@ -575,6 +577,7 @@ void oracle_answered(struct sim_request *request)
 	/* A mutex that was moved by a reload has used two keys. */
 	if (request->moved || request->reloads != daemon->reloads)
 		return;
+	oracle_once_answered(request);
 	switch (base->kind) {
 	case REQUEST_ACQUIRE:
 		oracle_check_grace(request);

@@ -10,4 +10,6 @@ sim=${SIM:-tests/sim/sim}
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --nested --nodes 3 || exit
 "$sim" --seeds "${SIM_SLOW_SEEDS:-1-300}" --slow || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --slow --nodes 3 || exit
+"$sim" --seeds "${SIM_SLOW_SEEDS:-1-100}" --once --slow || exit
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --once --slow --nodes 3 || exit
 exec "$sim" --seeds "${SIM_NODES_SEEDS:-1-150}" --nodes 5

@@ -420,6 +420,11 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 	if (same) {
 		server_remove(server, call->key, REMOVED_REPLACED, server->world->now_us);
 		server_set(server, call->key, call->next, call->ttl_ms, false);
+		if (store_kind(call->next) == STORE_KIND_DONE) {
+			oracle_marked(server->world, call->key, call->value, call->ttl_ms);
+			server_publish(server, key_base(call->key), STORE_MESSAGE_DONE,
+				       call->daemon);
+		}
 		hosts_tell_first(server, call, STORE_MESSAGE_TURN);
 		if (call->queuing.gap)
 			server_publish(server, key_base(call->key), STORE_MESSAGE_GAP,
@@ -477,7 +482,7 @@ static void see_slot(struct sim_server *server, struct server_call *call, unsign
 	call->found[i].kind = store_kind(key->value);
 	memcpy(call->holders[i], key->announce, sizeof(key->announce));
 	call->taken |= bit;
-	call->cooling |= call->found[i].kind == STORE_KIND_COOLDOWN ? bit : 0;
+	call->cooling |= store_kind_is_cooldown(call->found[i].kind) ? bit : 0;
 }
 
 static void execute_one(struct sim_server *server, struct server_call *call)
@@ -549,6 +554,8 @@ static void answer_slots_held(struct sim_server *server, struct server_call *cal
 	call->status = STORE_HELD;
 	call->kind =
 		call->taken && call->taken == call->cooling ? STORE_KIND_COOLDOWN : STORE_KIND_LOCK;
+	if (call->found[0].kind == STORE_KIND_DONE)
+		call->kind = STORE_KIND_DONE;
 	for (unsigned i = 0; i < call->n_slots; i++) {
 		const struct sim_key *key = &server->keys[slot_key(call->key, i + 1)];
 		const int64_t ms = call->found[i].pttl_ms;

@@ -308,6 +308,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	struct event_queue queue = world->queue;
 	const bool verbose = world->verbose, nested = world->nested;
 	const bool only_fleets = world->only_fleets, slow_jobs = world->slow_jobs;
+	const bool once = world->once;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
@@ -315,6 +316,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	world->nested = nested;
 	world->only_fleets = only_fleets;
 	world->slow_jobs = slow_jobs;
+	world->once = once;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -450,6 +452,7 @@ static void world_deinit(struct world *world)
 	strings_deinit(&world->lost);
 	strings_deinit(&world->expired);
 	strings_deinit(&world->left);
+	strings_deinit(&world->succeeded);
 }
 
 uint64_t world_run(struct world *world, uint64_t seed, uint64_t steps, int nodes)

@@ -132,6 +132,7 @@ struct sim_lock {
 	bool renew;
 	int64_t end_us; /* the end of its lease by the daemon's clock, as last seen */
 	int64_t fence;
+	int64_t once_ms;	    /* as requested */
 	bool is_cut;		    /* by a goodbye */
 	int64_t renewed_from_us;    /* true time of the goodbye that turned renewal on; or 0 */
 	bool was_extended;	    /* a client has sent EXTEND */
@@ -183,6 +184,13 @@ struct sim_forgotten {
 	bool was_in_use;     /* the holder may have been at work when that claim was made */
 };
 
+/* What the oracle knows of a key's last mark, in true time. */
+struct sim_mark {
+	int64_t written_us; /* 0: there never was one */
+	int64_t until_us;   /* the daemon has promised that it lasts until then */
+	int64_t gone_us;    /* it has expired by then */
+};
+
 /*
  * A key of a server, and what the oracle remembers of it. Data of a whole mutex are in the key of
  * its first slot.
@@ -219,6 +227,7 @@ struct sim_key {
 	int64_t last_gap_us;	  /* when a gap last began */
 	int64_t last_vanished_us;
 	struct sim_forgotten forgotten;
+	struct sim_mark mark;
 	int64_t short_us; /* when a ttl shorter than traits.ttl_ms was last set */
 	/* The highest fence so far, or since the server's clock was last set back. */
 	int64_t fence_high;
@@ -310,6 +319,7 @@ struct sim_request {
 	bool outdated;	    /* when it came, its daemon believed in a lock that was over */
 	unsigned denied_run_id; /* of the server that last had a lock and a counter; 0: none */
 	int64_t claimed_us;	/* when an ACQUIRE first succeeded while it waited; 0: none has */
+	int64_t done_until_us;	/* RELEASE: the end of the mark that it asks for; 0: none */
 	bool owned_by_process;
 	bool main; /* the ACQUIRE that the client waits for */
 	/* For oracle_order.c: when it came, when its place was taken (0: unknown), and so on. */
@@ -499,6 +509,7 @@ struct world {
 	struct tokens expired; /* values that expired on a node */
 	/* Values that may stay: their RELEASE by another daemon was answered UNAVAILABLE. */
 	struct tokens left;
+	struct tokens succeeded;   /* values whose holders have reported success */
 	char released[TOKEN_SIZE]; /* a lock whose holder has to be notified now */
 	uint64_t n_proofs;
 	uint64_t n_order_events;
@@ -510,6 +521,7 @@ struct world {
 	struct job *jobs;
 	unsigned n_jobs;
 	bool slow_jobs;	  /* few clients hold their locks for seconds */
+	bool once;	  /* most clients ask with once= */
 	bool only_fleets; /* all runs are those of fleet.h */
 };
 
@@ -716,5 +728,9 @@ void oracle_claimed(struct world *world, int index);
 void oracle_note_attempt(struct daemon *daemon, const struct store_op *op, int key,
 			 unsigned run_id);
 void oracle_hung_up(const struct client *client);
+
+/* ------------------------------------------------------------------ oracle_once.c */
+/* A server replaces this value by a mark. */
+void oracle_marked(struct world *world, int at_key, const char *value, int64_t ttl_ms);
 
 #endif

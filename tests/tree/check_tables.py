@@ -23,6 +23,7 @@ OTHER_NAMES = {
     "keep": ("keep_ms", "keep_ms", "keep", "keep"),
     "ticket": ("ticket", "ticket", "ticket", "keep"),
     "hold": ("hold_ms", "hold_ms", "hold", "hold"),
+    "once": ("once_ms", "once_ms", "once", "once"),
 }
 # Options of ACQUIRE that clients set by themselves.
 AUTOMATIC = {"since", "id", "reclaim", "stoppable", "parent", "job", "nest"}

@@ -376,6 +376,8 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 	} else if (request->cooldown_ms >= 0) {
 		write_head(w, locked, "none", mutex);
 		reply_member_number(w, MEMBER_RESTING, request->cooldown_ms);
+		if (request->is_marked)
+			reply_member(w, MEMBER_DONE, "yes");
 	} else {
 		write_head(w, locked, "elsewhere", mutex);
 		write_announced(w, span_of(request->holder));

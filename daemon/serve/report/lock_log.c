@@ -139,7 +139,7 @@ static bool is_shareable(const struct lock *lock)
 /* True if the shared history has the lock even if it is not lost. */
 static bool is_shared_from_grant(const struct lock *lock)
 {
-	return (lock->job || lock->hold_until_us) && is_shareable(lock);
+	return (lock->job || lock->hold_until_us || lock->once_ms) && is_shareable(lock);
 }
 
 /* Adds the record to the shared history, with its holder. @session: the holder's; may be NULL */

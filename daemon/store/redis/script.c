@@ -38,7 +38,7 @@
  *			GET and PTTL of K, GET of {K}:holder, PUBLISH to {K}:free
  *	first look or wait	PUBLISH to the daemon's own channel, to see whether that is allowed
  *	break		GET of K, DEL of K and {K}:holder, PUBLISH to {K}:free
- *	cooldown	GET and SET of K, when announced DEL of {K}:holder
+ *	cooldown	GET and SET of K, when announced DEL of {K}:holder, PUBLISH to {K}:free
  *	with slots	the same commands for the keys of all slots
  *	shared locks	GET, SET, PEXPIRE and DEL of K; TIME, ZSCORE, ZADD, ZREM, ZREVRANGE,
  *			ZREMRANGEBYSCORE, PEXPIRE and DEL of {K}:shared; GET and PEXPIRE of
@@ -437,7 +437,9 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		add(words, op->next, "");
 		add_number(words,
 			   DAEMON_MISTAKE(store_cooldown_cut) ? op->ttl_ms / 10 : op->ttl_ms);
-		add_want(words, op, caller);
+		add_channel(words, op, caller);
+		add(words, "done ", caller->daemon_id);
+		add_queuing(words, op, caller);
 		return SCRIPT_COOLDOWN;
 	case STORE_RAISE:
 		add_number(words, op->fence.floor);

@@ -460,6 +460,8 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 		watcher_call(channel, false, STORE_MESSAGE_FORGOTTEN);
 	if (message_says(text, id, "broken"))
 		watcher_call(channel, false, STORE_MESSAGE_BROKEN);
+	if (message_says(text, id, "done"))
+		watcher_call(channel, false, STORE_MESSAGE_DONE);
 	/* Report "want" first: on "free" the core needs to know whether other daemons wait. */
 	if (message_says(text, id, "want"))
 		watcher_call(channel, false,

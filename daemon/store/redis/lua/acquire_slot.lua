@@ -45,6 +45,8 @@ if at == 0 then
       cooldowns = cooldowns + 1
     end
   end
+  -- A mutex that a reload has reduced to one slot can have a mark.
+  kind = string.match(tostring(values[1]), '^~done%.') or kind
   --include wait
   serve(free_slots())
   if taken > 0 and others == taken then return with_queue({3, '', shortest}) end

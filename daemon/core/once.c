@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT */
+/* Records that work has succeeded, and tells those who would repeat it. */
+#include "config.h"
+
+#include "core/once.h"
+
+#include "core/queue.h"
+#include "core/slot.h"
+
+static bool reports_success(const struct lock_request *release)
+{
+	if (!release)
+		return CORE_MISTAKE(once_death_marked);
+	return release->is_done && !release->is_lost && !release->no_cooldown;
+}
+
+void once_note_end(struct lock *lock, const struct lock_request *release)
+{
+	struct claim *claim = &lock->slot->claim;
+	int64_t until_us = mutex_now_us(lock->mutex) + MARK_MIN_US;
+
+	if (!reports_success(release))
+		return;
+	if (!CORE_MISTAKE(once_mark_cut_short))
+		until_us = max_us(until_us, lock->granted_us + lock->once_ms * MS_US);
+	/* A child may have asked for a longer hold. */
+	lock->hold_until_us = max_us(lock->hold_until_us, until_us);
+	claim->hold_until_us = lock->hold_until_us;
+	claim->is_done = true;
+	lock_journal(lock);
+}
+
+void once_refuse_waiters(struct mutex *mutex)
+{
+	struct pending *pending = mutex_pending(mutex);
+	struct lock_request *request, *next;
+
+	for (request = TAILQ_FIRST(&pending->queue.members); request; request = next) {
+		next = TAILQ_NEXT(request, entry);
+		if (!request->options.once_ms)
+			continue;
+		/* The mark may have ended before a later request arrived. */
+		if (queue_has_answered(&pending->queue, request))
+			request_answer(request, OUTCOME_ALREADY_DONE);
+		else
+			pending->wait.retry_at_once = true;
+	}
+}
+
+bool once_has_waiters(const struct mutex *mutex)
+{
+	const struct lock_request *request;
+
+	TAILQ_FOREACH (request, &mutex->pending->queue.members, entry)
+		if (request->options.once_ms)
+			return true;
+	return false;
+}
+
+bool once_is_in_use(const struct mutex *mutex)
+{
+	const struct slot *slot;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		const struct lock *lock = TAILQ_FIRST(&slot->locks);
+
+		if (slot->claim.is_done || (lock && lock->once_ms))
+			return true;
+	}
+	return once_has_waiters(mutex);
+}

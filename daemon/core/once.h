@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_ONCE_H
+#define REDMUTEXD_CORE_ONCE_H
+/*
+ * Work that must succeed once (once=). Its lock is an ordinary one. A RELEASE that reports success
+ * gives the claim a hold, and the value of the resulting cooldown is a mark (STORE_KIND_DONE).
+ * Requests with once= are refused when an attempt finds a mark. To all others, it is a cooldown.
+ */
+#include "core/state.h"
+
+/* Notes the end of a lock with once=, before it is freed. @release: NULL if the owner has ended */
+void once_note_end(struct lock *lock, const struct lock_request *release);
+/* Answers the waiters with once=, after an attempt has found a mark. */
+void once_refuse_waiters(struct mutex *mutex);
+bool once_has_waiters(const struct mutex *mutex);
+/* True if a lock or a waiter has once=, or a slot has yet to write a mark. */
+bool once_is_in_use(const struct mutex *mutex);
+
+#endif

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT */
+/* Work with once= is skipped after a success, and only then (promise 12). */
+#include "config.h"
+
+#include "oracle.h"
+
+void oracle_once_released(struct sim_request *release, const struct sim_lock *held)
+{
+	struct world *world = release->daemon->world;
+
+	if (!release->request.is_done || !held->once_ms || held->daemon != release->daemon)
+		return;
+	strings_add(&world->succeeded, held->value);
+	release->done_until_us = daemon_true_us(
+		held->daemon,
+		max_us(daemon_local_us(held->daemon, held->granted_us) + held->once_ms * MS,
+		       local_now(held->daemon) + 5 * SECOND));
+}
+
+void oracle_marked(struct world *world, int at_key, const char *value, int64_t ttl_ms)
+{
+	struct sim_mark *mark = &world->server.keys[at_key].mark;
+
+	if (!strings_have(&world->succeeded, value))
+		world_fail(world, "k%d is marked as done, but %.6s reported no success", at_key,
+			   value);
+	mark->written_us = world->now_us;
+	mark->gone_us = world->now_us + ttl_ms * MS + lease_drift_us(ttl_ms * MS);
+}
+
+/* Nobody is told that the work is done, unless there was a mark after the request came. */
+static void check_done(const struct sim_request *request, const struct sim_mark *mark)
+{
+	struct world *world = request->daemon->world;
+	/* A node may get the mark late, and so keep it for longer. */
+	const bool was_marked =
+		world->traits.n_nodes ? mark->written_us > 0 : mark->gone_us >= request->arrived_us;
+
+	if (!request->request.options.once_ms || !was_marked)
+		world_fail(world, "d%d: %s was refused as done and was not", request->daemon->index,
+			   mutex_word(request->mutex));
+}
+
+/* Has the store promised to keep the mark until now? */
+static bool mark_lasts(const struct world *world, int at_key)
+{
+	const struct traits *traits = &world->traits;
+	const struct sim_key *key = &world->server.keys[at_key];
+
+	if (traits->failovers || (traits->n_nodes && (traits->data_loss || traits->breaks)))
+		return false;
+	return world->now_us < key->mark.until_us && key->last_vanished_us < key->mark.written_us;
+}
+
+void oracle_once_answered(const struct sim_request *request)
+{
+	struct world *world = request->daemon->world;
+	struct sim_mark *mark = &world->server.keys[request->at_key].mark;
+	const enum outcome outcome = request->request.outcome;
+	const bool is_later_try = !request->wait_us && request->arrived_us > mark->written_us;
+
+	if (outcome == OUTCOME_ALREADY_DONE)
+		check_done(request, mark);
+	/* A RELEASE that an upgrade has repeated is also answered OK if the lock was gone. */
+	if (outcome == OUTCOME_OK && request->done_until_us && !request->was)
+		mark->until_us = request->done_until_us;
+	if (outcome == OUTCOME_ALREADY_LOCKED && request->request.options.once_ms && is_later_try &&
+	    world->traits.faultless && mark_lasts(world, request->key))
+		world_fail(world, "d%d: %s was refused as locked and was done",
+			   request->daemon->index, mutex_word(request->mutex));
+}
+
+void oracle_once_granted(const struct sim_lock *held)
+{
+	struct world *world = held->daemon->world;
+
+	if (held->vanished)
+		return;
+	if (mark_lasts(world, held->at_key))
+		world_fail(world, "d%d: k%d was granted while it is marked as done",
+			   held->daemon->index, held->at_key);
+	world->server.keys[held->at_key].mark.until_us = 0;
+}
+
+void oracle_check_once_waiters(struct daemon *daemon)
+{
+	struct world *world = daemon->world;
+	const struct sim_request *request;
+
+	TAILQ_FOREACH (request, &daemon->requests, entry) {
+		const struct sim_mark *mark = &world->server.keys[request->key].mark;
+		const int64_t since_us = max_us(request->arrived_us, mark->written_us);
+
+		if (request->request.options.once_ms && world->traits.faultless &&
+		    mark_lasts(world, request->key) && world->now_us > since_us + 100 * MS)
+			world_fail(world, "d%d: a client still waits for %s, which is done",
+				   daemon->index, mutex_word(request->mutex));
+	}
+}
