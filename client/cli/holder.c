@@ -214,7 +214,7 @@ struct text silent_trouble(const struct redmutex_info *info)
 struct text info_state(const struct redmutex_info *info)
 {
 	if (info_in_cooldown(info))
-		return text_of("cooldown");
+		return text_of(info->done ? "done" : "cooldown");
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("unknown");
 	if (info_has_slots(info))
@@ -243,7 +243,8 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail)
 	struct party party;
 
 	if (info_in_cooldown(info))
-		return text_of("cooling down for another %s", time_text(info->resting_ms).s);
+		return text_of("%scooling down for another %s", info->done ? "done, and " : "",
+			       time_text(info->resting_ms).s);
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("unknown");
 	if (info_is_kept(info))

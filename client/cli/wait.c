@@ -185,6 +185,13 @@ static bool await_outcome(struct lock_wait *wait)
 	return false;
 }
 
+/* With --once, waiting and skipping are routine, and must not make cron send mail. */
+static bool is_quiet(const struct wait_options *options)
+{
+	return options->quiet ||
+	       (options->acquire.once_ms != 0 && !options->verbose && !isatty(STDERR_FILENO));
+}
+
 bool lock_wait_run(struct lock_wait *wait, const struct signal_source *signals, pid_t front)
 {
 	struct exchange *exchange = &wait->exchange;
@@ -192,7 +199,7 @@ bool lock_wait_run(struct lock_wait *wait, const struct signal_source *signals, 
 
 	exchange->signals = signals;
 	line->name = wait->name;
-	line->quiet = wait->options->quiet;
+	line->quiet = is_quiet(wait->options);
 	line->front = front;
 	line->begun_us = redmutex_now_us();
 	/* A stopped process must not be granted the lock: it leaves the queue, and asks again. */
@@ -308,6 +315,12 @@ static bool has_duration(const struct redmutex_info *info)
 	return info_is_held(info) && !info_is_kept(info) && info->held_ms >= 0;
 }
 
+static struct text break_command(const struct lock_wait *wait)
+{
+	return text_of("%s break %s%s", connection_command(wait->conn).s,
+		       wait->name[0] == '-' ? "-- " : "", shell_word(names_escape(wait->name).s).s);
+}
+
 /* Prints who holds the lock, or how to end its cooldown. */
 static void report_busy(const struct lock_wait *wait)
 {
@@ -334,9 +347,8 @@ static void report_busy(const struct lock_wait *wait)
 		state = text_of("is busy (%jd of %jd slots in use, %jd waiting)", info.taken,
 				info.slots, info.waiters);
 	if (info_in_cooldown(&info))
-		print_error("'%s' %s" HINT "to end the cooldown: %s break %s%s", name, state.s,
-			    connection_command(wait->conn).s, name[0] == '-' ? "-- " : "",
-			    shell_word(names_escape(name).s).s);
+		print_error("'%s' %s" HINT "to end the cooldown: %s", name, state.s,
+			    break_command(wait).s);
 	else if (!reports)
 		return;
 	else if (keep_ms > 0)
@@ -363,6 +375,7 @@ static void report_deadlock(const struct lock_wait *wait)
 	/* The daemon has words of its own if nesting would not help. */
 	const bool is_plain = strcmp(why, PROTO_TEXT_ENCLOSED) == 0;
 	const bool may_nest = wait->purpose != WAIT_UNTIL_FREE &&
+			      wait->options->acquire.once_ms == 0 &&
 			      wait->options->acquire.nest == REDMUTEX_NEST_DEFAULT;
 
 	if (is_plain)
@@ -419,6 +432,13 @@ int lock_wait_report(const struct lock_wait *wait)
 	if (exchange->signo != 0) {
 		report_interrupt(wait);
 		return EXIT_SIGNAL + exchange->signo;
+	}
+	if (exchange->error == REDMUTEX_EALREADY_DONE) {
+		if (!is_quiet(wait->options))
+			print_notice("'%s' is already done; skipping the command" HINT
+				     "to allow another run: %s",
+				     wait->name, break_command(wait).s);
+		return EXIT_DONE;
 	}
 	if (exchange->error == REDMUTEX_EDEADLOCK && is_brief(wait)) {
 		if (reports_busy(wait))

@@ -65,7 +65,7 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 		OPT_CHOICE(0, "nested", &acquire->nest, REDMUTEX_NEST_YES,
 			   "Reuse the lock if a parent 'redmutex run' holds it"),
 		OPT_TIME(0, "hold", &options->hold_ms, 0, TIME_MAX_MS,
-			 "Block others for at least TIME, even after release"),
+			 "Block others for at least TIME, even after a failure"),
 		OPT_STRING(0, "note", &options->note, "TEXT",
 			   "Show TEXT to others in 'list' and 'info'"),
 		OPT_BOOL(0, "fcntl", &options->ignored, NULL), /* selects a lock type in flock(1) */

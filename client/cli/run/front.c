@@ -23,6 +23,7 @@ struct front {
 	struct guard_report last; /* the last GUARD_STARTED, GUARD_ENDED or GUARD_DETACHED */
 	int lifelines[GUARD_N_LIFELINES]; /* kept open until the command's work has ended */
 	size_t n_lifelines;
+	bool must_flush; /* a GUARD_FLUSH is unanswered */
 };
 
 /* Receives a report without waiting, and keeps its descriptors. Return: as recv(2). */
@@ -64,6 +65,8 @@ static bool read_reports(struct front *front)
 			return may_stop;
 		if (n < 0 || report.event == GUARD_MAY_STOP)
 			may_stop = true;
+		else if (report.event == GUARD_FLUSH)
+			front->must_flush = true;
 		else if (report.event != GUARD_LIFELINES)
 			front->last = report;
 	}
@@ -98,6 +101,16 @@ static void relay_signals(struct front *front)
 	}
 	if (signo < 0)
 		obey_stop(front, signo);
+}
+
+static void flush_signals(struct front *front)
+{
+	const int signo = SIGCHLD;
+
+	front->must_flush = false;
+	relay_signals(front);
+	send(front->guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
+	raise(SIGCHLD); /* relay_signals() may have taken the one for the guard's last report */
 }
 
 /* Return: true if the guard has ended. A stopped guard is continued: it has to watch the leases. */
@@ -177,6 +190,8 @@ int front_main(struct run *run)
 		relay_signals(&front);
 		guard_ended = reap_guard(run->guard, &guard_status);
 		read_reports(&front); /* if the guard has ended, its last report has come */
+		if (front.must_flush)
+			flush_signals(&front);
 	}
 	relay_signals(&front); /* the signal that has ended the command may be pending here, too */
 	if (front.last.event == GUARD_STARTED)

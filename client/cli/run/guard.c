@@ -39,6 +39,7 @@ enum {
 	LINGER_MS = 100,	/* how long the command's children get to exit right after it */
 	SEARCH_MS = 500,	/* between two searches for detached or background work */
 	WAITED_MS = 10,	    /* after a longer wait for a lock, check whether the front is stopped */
+	FLUSH_MS = 1000,    /* how long the front gets to answer GUARD_FLUSH; it may be stopped */
 	KILL_AGAIN_MS = 20, /* between two SIGKILLs: the tree may have forked since the last one */
 };
 
@@ -53,7 +54,7 @@ struct guard {
 	int status; /* of the command, from waitpid(2) */
 
 	bool front_ended;
-	bool interrupted;  /* the front has got SIGINT, SIGQUIT, SIGTERM or SIGHUP */
+	int interrupt;	   /* the front's last SIGINT, SIGQUIT, SIGTERM or SIGHUP; 0: none */
 	bool lost;	   /* a lock is lost, or about to be */
 	bool aborting;	   /* a lock is lost, with --on-lost=kill: start nothing, end all work */
 	char reason[1024]; /* the message about the loss, until it is written */
@@ -269,6 +270,28 @@ static void signal_command(const struct run *run, int signo)
 		witness_saw(run, SIGTSTP);
 }
 
+static void note_interrupt(struct guard *guard, int signo)
+{
+	if (signo == SIGINT || signo == SIGQUIT || signo == SIGTERM || signo == SIGHUP)
+		guard->interrupt = signo;
+}
+
+/* A signal to the whole group can end the command before the front has relayed that signal. */
+static void await_relayed_signals(struct guard *guard)
+{
+	struct pollfd front = {.fd = guard->front.fd, .events = POLLIN};
+	const int64_t until_us = after_ms(FLUSH_MS);
+	int signo = 0;
+
+	report(front.fd, GUARD_FLUSH, 0);
+	kill(guard->run->front, SIGCHLD);
+	while (signo != SIGCHLD && signo != SIGKILL &&
+	       poll(&front, 1, poll_timeout(until_us)) > 0) {
+		signo = read_signal(front.fd);
+		note_interrupt(guard, signo);
+	}
+}
+
 /* Forwards a signal from the front to the command, unless its whole process group has got it. */
 static void forward_signal(struct guard *guard)
 {
@@ -281,8 +304,7 @@ static void forward_signal(struct guard *guard)
 		return;
 	if (relayed < 0)
 		report(guard->front.fd, GUARD_MAY_STOP, 0);
-	guard->interrupted |=
-		signo == SIGINT || signo == SIGQUIT || signo == SIGTERM || signo == SIGHUP;
+	note_interrupt(guard, signo);
 	if (guard->ended) {
 		signal_children(guard, signo);
 		return;
@@ -328,10 +350,23 @@ static void reap(struct guard *guard)
 		if (run->background == BACKGROUND_IGNORE && status == SIGKILL && !guard->aborting)
 			guard->front_ended = poll(&(struct pollfd){guard->front.fd, POLLRDHUP, 0},
 						  1, RUN_ANSWER_MS) > 0;
-		if (guard->interrupted && status != 0)
+		if (guard->interrupt != 0 && status != 0)
 			signal_children(guard, SIGTERM);
 	}
 	guard->alone = pid < 0 && errno == ECHILD;
+}
+
+/* With --once, status 0 is no success if the command was interrupted, or has lost its lock. */
+static void check_success(struct guard *guard)
+{
+	if (guard->run->options.acquire.once_ms == 0 || guard->status != 0)
+		return;
+	if (guard->front.fd >= 0)
+		await_relayed_signals(guard);
+	if (guard->interrupt != 0)
+		guard->status = exited_with(EXIT_SIGNAL + guard->interrupt);
+	else if (guard->lost)
+		guard->status = exited_with(EXIT_LOST);
 }
 
 /* True once all processes that the locks cover have exited. */
@@ -372,6 +407,7 @@ static void detach(struct guard *guard)
 	if (guard->front.fd < 0 || guard->aborting || run->background != BACKGROUND_HOLD ||
 	    !leftovers_report_work(run))
 		return;
+	check_success(guard);
 	report(guard->front.fd, GUARD_DETACHED, guard->status);
 	kill(run->front, SIGCHLD);
 	close(guard->front.fd);
@@ -518,11 +554,12 @@ static void name_command(const struct run *run)
 /* The release may be the first to find that a lock was lost. */
 static void release(struct guard *guard)
 {
-	const char *lost = locks_release(guard->run);
+	const bool is_done = guard->run->options.acquire.once_ms != 0 && guard->status == 0;
+	const char *lost = locks_release(guard->run, is_done);
 
-	if (lost != NULL && !guard->lost)
+	if (lost != NULL && (is_done || !guard->lost))
 		print_error("lock '%s' was lost before the command ended", lost);
-	if (lost != NULL && !guard->run->ignore_loss)
+	if (lost != NULL && (is_done || !guard->run->ignore_loss))
 		guard->status = exited_with(EXIT_LOST);
 }
 
@@ -559,6 +596,7 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	}
 	if (guard.aborting)
 		guard.status = exited_with(EXIT_LOST);
+	check_success(&guard);
 	record_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
 						  : WEXITSTATUS(guard.status));
 	had_slots = run->locks[0].exchange.lock.slot_mask != 0;

@@ -9,6 +9,7 @@
 /* A message from the guard to the front. */
 struct guard_report {
 	enum guard_event {
+		GUARD_FLUSH,	 /* the front is to relay its pending signals, and then SIGCHLD */
 		GUARD_MAY_STOP,	 /* the answer to a signal that stops the front */
 		GUARD_LIFELINES, /* carries the descriptors of redmutex_lifelines(); SIGCHLD follows
 				  */

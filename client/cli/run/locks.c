@@ -3,6 +3,8 @@
 
 #include "client/cli/run/locks.h"
 
+#include "client/cli/errors.h"
+#include "client/cli/message.h"
 #include "client/cli/run/old_jobs.h"
 
 bool locks_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals)
@@ -33,8 +35,19 @@ static bool is_still_held(const struct run *run, const struct lock_wait *wait)
 	       redmutex_check(run->conn->rm, wait->exchange.lock.lock, NULL) == 0;
 }
 
-const char *locks_release(struct run *run)
+static void warn_of_repeat(const struct lock_wait *wait)
 {
+	const struct exchange *exchange = &wait->exchange;
+
+	print_error(
+		"warning: the success of '%s' is not recorded yet, so the work may be repeated: %s",
+		wait->name,
+		without_hint(error_reason(wait->name, exchange->error, exchange->text)).s);
+}
+
+const char *locks_release(struct run *run, bool is_done)
+{
+	const struct redmutex_release_options options = {.size = sizeof(options), .done = is_done};
 	const char *lost = NULL;
 
 	for (unsigned i = 0; i < run->n_locks; i++) {
@@ -43,15 +56,20 @@ const char *locks_release(struct run *run)
 		int error;
 
 		exchange->done = true;
-		if (!is_still_held(run, wait))
+		if (!is_still_held(run, wait)) {
+			if (is_done)
+				lost = wait->name;
 			continue;
-		error = redmutex_release_async(run->conn->rm, wait->name, exchange->lock.lock,
-					       exchange_on_answer, exchange, NULL);
+		}
+		error = redmutex_release_with_async(run->conn->rm, wait->name, exchange->lock.lock,
+						    &options, exchange_on_answer, exchange, NULL);
 		exchange_begin(run->conn, exchange, error);
 	}
 	for (unsigned i = 0; i < run->n_locks; i++) {
 		const int error = exchange_await(run->conn, &run->locks[i].exchange);
 
+		if (is_done && error < 0 && error != REDMUTEX_EUNLOCK_FAIL)
+			warn_of_repeat(&run->locks[i]);
 		if (error == REDMUTEX_ETIMEDOUT)
 			break;
 		if (error == REDMUTEX_EUNLOCK_FAIL)

@@ -7,8 +7,13 @@
 /* locks_await - lock_wait_run(), which also nests in jobs of 0.4.0, and takes turns with them */
 bool locks_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals);
 
-/* locks_release - release all locks. Return: the name of one that was lost, or NULL. */
-const char *locks_release(struct run *run);
+/*
+ * locks_release - release all locks
+ * @is_done: report a success, for --once
+ *
+ * Return: the name of a lock that was lost, or NULL.
+ */
+const char *locks_release(struct run *run, bool is_done);
 
 /* locks_undo - release the locks without their cooldown, since the command has not started */
 void locks_undo(struct run *run);

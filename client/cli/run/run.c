@@ -190,6 +190,24 @@ static int run_without_guard(struct run *run)
 
 /* ---- the command line ---- */
 
+/* With --once, status 0 has to mean that the work is done, and one lock has to record that. */
+static void check_once(const struct invocation *inv, const struct run *run, bool no_fork)
+{
+	const struct redmutex_acquire_options *acquire = &run->options.acquire;
+
+	if (run->options.busy_status == 0)
+		usage_error(inv, "--once cannot be used with -E 0" HINT
+				 "remove -n and -E 0; the status is 0 when the work is done");
+	if (acquire->hold_ms > 0)
+		usage_error(inv, "--once cannot be used with --hold" HINT
+				 "use --once to repeat failed work, or --hold to prevent that");
+	if (acquire->mode == REDMUTEX_MODE_SHARED || run->options.take != NULL || no_fork)
+		usage_error(inv, "--once cannot be used with --shared, --take or -F");
+	if (run->n_locks > 1)
+		usage_error(inv, "--once cannot be used with several locks" HINT
+				 "take the others with an inner 'redmutex run'");
+}
+
 /* Fills @run. Return: true for -F. */
 static bool parse_arguments(struct invocation *inv, struct run *run)
 {
@@ -197,6 +215,8 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 	bool no_fork = false, unlock = false;
 	const struct option_spec specs[] = {
 		OPT_HEADING("Running"),
+		OPT_TIME(0, "once", &run->options.acquire.once_ms, 1, TIME_MAX_MS,
+			 "After COMMAND succeeds on any host, skip it for TIME"),
 		OPT_STRING('c', "command", &shell_text, "TEXT",
 			   "Run TEXT with $SHELL instead of COMMAND"),
 		OPT_CHOICE('o', "close", &run->background, BACKGROUND_IGNORE,
@@ -250,6 +270,8 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 		run->options.acquire.note = record_default_note(run->argv[0], shell_text);
 	run->options.acquire.job = true;
 	take_names(inv, run, inv->args[0]);
+	if (run->options.acquire.once_ms != 0)
+		check_once(inv, run, no_fork);
 	return no_fork;
 }
 
