@@ -18,6 +18,7 @@ core_tests = \
 	tests/core/check_mutex \
 	tests/core/check_nest \
 	tests/core/check_next_action \
+	tests/core/check_once \
 	tests/core/check_order \
 	tests/core/check_primitives \
 	tests/core/check_batches \
@@ -44,6 +45,7 @@ tests_core_check_loss_LDADD = $(core_world_libs)
 tests_core_check_mutex_LDADD = $(core_world_libs)
 tests_core_check_nest_LDADD = $(core_world_libs)
 tests_core_check_next_action_LDADD = $(core_world_libs)
+tests_core_check_once_LDADD = $(core_world_libs)
 tests_core_check_order_LDADD = $(core_world_libs)
 tests_core_check_primitives_LDADD = $(core_world_libs)
 tests_core_check_batches_LDADD = $(core_world_libs)

@@ -14,6 +14,7 @@ url_scripts = \
 	tests/url/check_loss.py \
 	tests/url/check_login.py \
 	tests/url/check_names.py \
+	tests/url/check_once.py \
 	tests/url/check_sandboxes.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \

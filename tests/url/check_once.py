@@ -1,0 +1,241 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""`redmutex run --once` on several hosts. tests/core/check_once.c has the exact times."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import signal
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from url_case import ANY_UID, AS_ANY_USER, CONTAINER, PORT, URL, Holder, UrlCase, environment, key_of, main, world
+from connection import Connection
+import releases
+
+ONCE = ("run", "--once", "1h")
+# Runs until it reads its exit status. A signal makes it exit with 0.
+WORK = ("sh", "-c", 'trap "exit 0" TERM HUP; echo started; read status; exit "$status"')
+LOST = 76
+
+
+def host(url: str = URL, settings: str = "", daemon_settings: str = "") -> Any:
+    return world.Daemon(f"[mutex *]\nurl = {url}\nkey = {key_of('{name}')}\n{settings}\n", daemon_settings)
+
+
+def old_program() -> Path:
+    return next(Path(releases.prefix("0.7.0")).glob("*bin/redmutexd"))
+
+
+class OnceCase(UrlCase):
+    def at(self, daemon: Any, *words: str, status: int = 0) -> Any:
+        return self.command("-s", daemon.path, *words, url=None, status=status)
+
+    def job(self, daemon: Any, *options: str) -> Holder:
+        argv = ["redmutex", "-s", daemon.path, *ONCE, *options, "a", "--", *WORK]
+        self.holders.append(Holder(argv, environment(None), start_new_session=True))
+        return self.holders[-1]
+
+    def running(self, daemon: Any, *options: str) -> Holder:
+        job = self.job(daemon, *options)
+        job.expect("started")
+        return job
+
+    def waiting(self, daemon: Any) -> Holder:
+        job = self.job(daemon)
+        with Connection(daemon.path) as connection:
+            world.until("the waiter", lambda: " waiters=1" in connection.ok("INFO a"))
+        return job
+
+    def assert_exits(self, job: Holder, status: int) -> None:
+        self.assertEqual(job.process.wait(world.WAIT_S), status, job.errors())
+
+    def finish(self, job: Holder, status: int = 0) -> None:
+        job.send(str(status))
+        self.assert_exits(job, status)
+
+    def assert_skips(self, job: Holder) -> None:
+        self.assertEqual(job.reply(), "")
+        self.assert_exits(job, 0)
+        self.assertEqual(job.errors(), "")
+
+
+class Success(OnceCase):
+    def assert_runs_once(self, hosts: list[Any]) -> None:
+        first = self.running(hosts[0])
+        waiters = [self.waiting(daemon) for daemon in hosts]
+        self.assertEqual({waiter.process.poll() for waiter in waiters}, {None})
+        self.finish(first)
+        for job in [*waiters, self.job(hosts[-1], "-n")]:
+            self.assert_skips(job)
+        self.assertIs(json.loads(self.at(hosts[-1], "info", "--json", "a").stdout)["done"], True)
+
+    def test_thirty_hosts(self) -> None:
+        self.assert_runs_once([host() for _ in range(30)])
+
+    def test_a_quorum(self) -> None:
+        url = " ".join(self.server(0).url for _ in range(3))
+        self.assert_runs_once([host(url) for _ in range(4)])
+
+    def test_a_cluster(self) -> None:
+        node = self.server(PORT + 1, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1")
+        node.ask("CLUSTER", "ADDSLOTS", *range(16384))
+        world.until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
+        self.assert_runs_once([host(f"redis-cluster://127.0.0.1:{PORT + 1}") for _ in range(3)])
+
+    def test_without_fences_and_announcements(self) -> None:
+        self.assert_runs_once([host(settings="fence = no\nannounce = no\nhandoff = local") for _ in range(2)])
+
+    def test_containers_of_any_user(self) -> None:
+        self.require_root()
+        runs = [self.command(*ONCE, "a", "echo", "ran", before=[*CONTAINER, *AS_ANY_USER]).stdout for _ in range(2)]
+        self.assertEqual(runs, ["ran\n", ""])
+        self.assertEqual(self.command("log", "a").stdout.count("exit 0"), 1)
+
+    def test_it_is_shown_until_break(self) -> None:
+        daemon = host()
+        self.finish(self.running(daemon))
+        self.assertIn("a: done", self.at(daemon, "info", "a").stdout)
+        self.assertRegex(self.at(daemon, "list").stdout, r"\na +done ")
+        self.assertIn("already done", self.at(daemon, *ONCE, "--verbose", "a", "false").stderr)
+        self.at(daemon, "break", "a")
+        self.running(daemon)
+
+    def test_a_local_lock_across_restarts_and_an_upgrade(self) -> None:
+        daemon = host("local:")
+        job = self.running(daemon)
+        daemon.kill()
+        daemon.start()
+        self.finish(job)
+        daemon.signal(signal.SIGUSR2)
+        daemon.until_it_logs("took over")
+        self.assert_skips(self.job(daemon, "-n"))
+
+        def exit_when_idle() -> None:
+            daemon.stop()
+            world.spawn([world.DAEMON, "-c", daemon.ini, "--exit-idle-time=1"], daemon.log).wait(world.WAIT_S)
+
+        for end in (daemon.stop, daemon.kill, exit_when_idle):
+            end()
+            daemon.start()
+            self.assert_skips(self.job(daemon, "-n"))
+
+    def test_marks_count_towards_the_limit(self) -> None:
+        self.require_root()
+        daemon = host(daemon_settings="max_locks_per_user = 1")
+        os.chmod(daemon.directory, 0o755)
+        os.chmod(daemon.path, 0o666)
+        with Connection(daemon.path, ANY_UID) as connection:
+            token = connection.ok("ACQUIRE a once=600000").split()[1]
+            connection.ok(f"RELEASE a {token} done=yes")
+            self.assertRegex(connection.ask("ACQUIRE b"), "^ERR limit")
+
+
+class Failure(OnceCase):
+    def test_each_caller_tries_once(self) -> None:
+        job = self.running(host(settings="hold_seconds = 600"))
+        for _ in range(2):
+            waiter = self.waiting(host())
+            self.finish(job, 3)
+            waiter.expect("started")
+            job = waiter
+        self.finish(job, 3)
+        self.assertFalse(self.is_held("a"))
+
+    def test_a_signal_is_no_success(self) -> None:
+        daemon = host()
+        for kill in (os.kill, os.killpg):
+            for number, status in ((signal.SIGTERM, 143), (signal.SIGHUP, 129), (signal.SIGKILL, -9)):
+                job = self.running(daemon)
+                kill(job.process.pid, number)
+                self.assert_exits(job, status)
+        self.running(daemon)
+
+    def test_a_lost_lock_is_no_success(self) -> None:
+        daemon = host()
+        job = self.running(daemon, "--on-lost=ignore")
+        waiter = self.waiting(host())
+        self.at(daemon, "break", "a")
+        waiter.expect("started")
+        job.send("0")
+        self.assert_exits(job, LOST)
+
+    def test_the_host_dies(self) -> None:
+        daemon = host(settings="host_timeout_seconds = 2")
+        self.running(daemon)
+        daemon.kill()
+        self.running(host())
+
+    def test_a_wait_that_ends_is_busy(self) -> None:
+        self.running(host())
+        for option in ("-n", "-w0.1"):
+            self.assert_exits(self.job(host(), option), 1)
+
+    def test_redis_is_away_at_the_release(self) -> None:
+        job = self.running(host())
+        self.redis.ask("ACL", "SETUSER", "app", "off")
+        self.redis.ask("CLIENT", "KILL", "USER", "app")
+        self.finish(job)
+        self.assertIn("may be repeated", job.errors())
+        self.redis.ask("ACL", "SETUSER", "app", "on")
+        self.assert_skips(self.job(host()))
+
+    def test_redis_forgets(self) -> None:
+        daemon = host()
+        self.finish(self.running(daemon))
+        self.redis.ask("FLUSHALL")
+        self.running(daemon)
+
+    def test_a_host_is_stopped_until_the_mark_has_expired(self) -> None:
+        job = self.running(host())
+        stopped = host()
+        waiter = self.waiting(stopped)
+        stopped.signal(signal.SIGSTOP)
+        self.finish(job)
+        self.redis.ask("PEXPIRE", key_of("a"), 0)
+        stopped.signal(signal.SIGCONT)
+        waiter.expect("started")
+
+    def test_a_hold_only_delays_the_job(self) -> None:
+        daemon = host()
+        self.at(daemon, "run", "--hold", "500ms", "a", "true")
+        self.running(daemon)
+
+
+class Refusals(OnceCase):
+    def test_other_options(self) -> None:
+        for words in ("-E 0 a", "--hold 1m a", "--shared a", "--take 2 a", "-F a", "a,b"):
+            self.assertIn("--once cannot", self.command(*ONCE, *words.split(), "true", status=64).stderr)
+        self.command("acquire", "--once", "1h", "--detach", "a", status=64)
+
+    def test_slots_and_nesting(self) -> None:
+        self.command(*ONCE, "a", "true", url=f"{URL}?slots.a=2", status=70)
+        self.command("run", "a", "--", "redmutex", *ONCE, "a", "true", status=70)
+
+    def test_an_older_daemon(self) -> None:
+        with mock.patch.object(world, "DAEMON", old_program()):
+            old = host()
+        self.assertIn("too old", self.at(old, *ONCE, "a", "true", status=70).stderr)
+        self.finish(self.running(host()))
+        self.assertIn("a: cooling down", self.at(old, "info", "a").stdout)
+
+    def test_a_downgrade_waits_for_the_job(self) -> None:
+        program = shutil.copy(world.DAEMON, self.redis.directory)
+        with mock.patch.object(world, "DAEMON", program):
+            daemon = host("local:")
+        job = self.running(daemon)
+        os.unlink(program)
+        shutil.copy(old_program(), program)
+        daemon.signal(signal.SIGUSR2)
+        daemon.until_it_logs("cannot take over while")
+        self.finish(job)
+        daemon.signal(signal.SIGUSR2)
+        daemon.until_it_logs("took over")
+        self.assertIn("a: cooling down", self.at(daemon, "info", "a").stdout)
+
+
+if __name__ == "__main__":
+    main()
