@@ -2,6 +2,7 @@
 """The setup `containers` of tests/torture/jobs: containers with a URL exit during a fault of Redis, or just after it.
 
 Each round has one fault. No lock may have two holders, and none may stay unless a program has warned about it.
+A job with --once may exit with 0 only after a success, and may follow a success only after a warning.
 Importing this module enters a machine of its own.
 """
 
@@ -16,6 +17,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import sys
 import time
 from typing import Any
@@ -120,6 +122,40 @@ class Container:
         self.holder.exit()
 
 
+class OnceJob:
+    """A container with `run --once`. Its command prints the times of its start and of its success."""
+
+    def __init__(self, chance: random.Random, name: str, query: str) -> None:
+        ending = chance.choice(("date +%s.%N", "date +%s.%N", "exit 3", "kill -9 $$"))
+        self.script = f"date +%s.%N; sleep {chance.uniform(0, 2 * FAULT_AT_S):.3f}; {ending}"
+        self.argv = [*CONTAINER, "redmutex", "run", "--once", "10m", "-w", "3", name, "sh", "-c", self.script]
+        self.url = URL + query
+
+    def __str__(self) -> str:
+        return f"{self.script!r} exited with {self.result.returncode}: {self.result.stdout + self.result.stderr!r}"
+
+    def play(self) -> None:
+        self.result = subprocess.run(self.argv, env=environment(self.url), capture_output=True, text=True, check=False)
+        self.exited_at = time.time()
+        self.started_at, self.succeeded_at, *_ = [*map(float, self.result.stdout.split()), math.inf, math.inf]
+
+    def has_recorded_success(self) -> bool:
+        has_warned = "may be repeated" in self.result.stderr
+        return self.succeeded_at < math.inf and self.result.returncode == 0 and not has_warned
+
+
+def check_once(jobs: list[OnceJob]) -> None:
+    def violation(problem: str) -> Violation:
+        return Violation("\n    ".join([problem, *map(str, jobs)]))
+
+    succeeded_at = min(job.succeeded_at for job in jobs)
+    if any(job.result.returncode == 0 and job.exited_at < succeeded_at for job in jobs):
+        raise violation("status 0 without a success")
+    for first, second in itertools.permutations(jobs, 2):
+        if first.has_recorded_success() and first.started_at < second.started_at < math.inf:
+            raise violation("successful work was repeated")
+
+
 class ContainerTorture:
     def __init__(self, arguments: argparse.Namespace) -> None:
         self.arguments = arguments
@@ -155,14 +191,19 @@ class ContainerTorture:
             container.holder.expect("ok")
         if self.arguments.control == "leak":
             self.store.master.ask("SET", key_of(names[0]), "leaked", "PX", HOLD_MS)
-        with concurrent.futures.ThreadPoolExecutor(len(containers)) as pool:
+        once_jobs = [OnceJob(self.chance, f"once{number}", query) for query in queries]
+        with concurrent.futures.ThreadPoolExecutor(len(containers) + len(once_jobs)) as pool:
+            once_plays = pool.map(OnceJob.play, once_jobs)
             plays = pool.map(Container.play, containers, itertools.repeat(time.monotonic()))
             time.sleep(FAULT_AT_S)
             fault(fault_s)
             list(plays)  # raises their exceptions
+            list(once_plays)
         self.counts[f"{fault.__name__}s"] += 1
         for name in names:
             self.check(name, [one for one in containers if one.name == name], f"{fault_s} s of {fault.__name__}")
+        check_once(once_jobs)
+        self.counts["successes with --once"] += sum(job.has_recorded_success() for job in once_jobs)
         for container in containers:
             container.holder.close()
 
