@@ -2,11 +2,9 @@
 # SPDX-License-Identifier: MIT
 """A machine full of jobs: who holds a mutex, who waits for it, and in which order they get it."""
 
-import glob
 import json
 import os
 import select
-import shutil
 import signal
 import socket
 import subprocess
@@ -35,8 +33,7 @@ class Jobs(unittest.TestCase):
 
     def clean_up(self) -> None:
         end_all()
-        for path in glob.glob("/tmp/redmutexd-*") + glob.glob(f"{HOMES}/*/.*"):
-            shutil.rmtree(path)
+        own_machine.remove("/tmp/redmutexd-*", f"{HOMES}/*/.*")
 
     def system_daemon(self, keys: str = "") -> Daemon:
         daemon = Daemon(f"[mutex build]\nurl = local:\n{keys}\n", "socket_mode = 0666")

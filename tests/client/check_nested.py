@@ -45,7 +45,7 @@ class Base(unittest.TestCase):
             self.need_sandbox()
         self.directory = tempfile.mkdtemp()
         self.addCleanup(shutil.rmtree, self.directory)
-        self.addCleanup(shutil.rmtree, f"{own_machine.HOMES}/me/.local", ignore_errors=True)
+        self.addCleanup(own_machine.remove, f"{own_machine.HOMES}/me/.local")
         self.addCleanup(own_machine.end_all)
         programs = own_machine.PROGRAMS
         self.environment = {

@@ -430,8 +430,7 @@ class Sandboxes(Case):
 
     def clean_up(self):
         end_all()
-        for path in glob.glob("/tmp/redmutexd-*") + glob.glob(f"{own_machine.HOMES}/*/.*"):
-            shutil.rmtree(path)
+        own_machine.remove("/tmp/redmutexd-*", f"{own_machine.HOMES}/*/.*")
 
     def end_sandbox(self, holder):
         inside = set(daemons())

@@ -573,7 +573,8 @@ class Places(User):
         # A user without a home would have the state file there.
         _, complaint = self.user("run", "gpu", "--", "true", uid=4000, status=69)
         self.assertRegex(complaint, r"/dev/shm/redmutexd-4000 must be .* owned by me \(uid 0\).*\nhint: remove it")
-        self.assertEqual(glob.glob("/tmp/redmutexd-*/*") + glob.glob("/dev/shm/*/*"), [])
+        self.assertEqual([path for uid in (ALICE, 4000) for path in glob.glob(f"/tmp/redmutexd-{uid}/*")], [])
+        self.assertEqual(glob.glob("/dev/shm/*/*"), [])
 
     def test_others_are_refused(self):
         self.need_root()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The base of the tests of `redmutex --user`, which run on a machine of their own."""
 
-import glob
 import os
 import shutil
 import subprocess
@@ -9,7 +8,7 @@ import sys
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from own_machine import HOMES, PROGRAMS, end_all
+from own_machine import HOMES, PROGRAMS, end_all, remove
 from world import WAIT_S, until
 
 REDMUTEX = f"{PROGRAMS}/client/redmutex"
@@ -32,9 +31,7 @@ class User(unittest.TestCase):
 
     def clean_up(self):
         end_all()
-        for pattern in ("/tmp/r*", "/dev/shm/*", f"{HOMES}/*/.*", "/run/user/*"):
-            for path in glob.glob(pattern):
-                shutil.rmtree(path)
+        remove("/tmp/r*", "/dev/shm/*", f"{HOMES}/*/.*", "/run/user/*")
 
     def need_root(self):
         if UID != 0:

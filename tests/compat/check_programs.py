@@ -126,9 +126,8 @@ def is_same_line(new: str, old: str) -> bool:
 def reap() -> None:
     """End whatever the program has left, and remove its files."""
     own_machine.end_all()
-    leftovers = [PREFIX, NEXT, WORK, *Path("/tmp").glob("redmutexd-*"), *Path("/dev/shm").iterdir()]
-    for path in (*leftovers, *Path(own_machine.HOMES).glob("*/*")):
-        shutil.rmtree(path, ignore_errors=True)
+    own_machine.remove(str(PREFIX), str(NEXT), str(WORK), "/tmp/redmutexd-*", "/dev/shm/*")
+    own_machine.remove(f"{own_machine.HOMES}/*/*", f"{own_machine.HOMES}/*/.*")
 
 
 def run(command: list[str]) -> tuple[Optional[int], list[str], str]:

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: MIT
 """The command, Python and Node.js find the same user daemon in each situation."""
 
-import glob
 import os
 import shutil
 import subprocess
@@ -67,8 +66,7 @@ class Search(unittest.TestCase):
 
     def tearDown(self) -> None:
         end_daemons()
-        for directory in [*glob.glob(f"/tmp/redmutexd*-{ALICE}"), f"{HOMES}/alice/.local"]:
-            shutil.rmtree(directory)
+        own_machine.remove(f"/tmp/redmutexd*-{ALICE}", f"{HOMES}/alice/.local")
 
     def assert_all_find_the_daemon(self) -> None:
         self.assertEqual(as_alice(["redmutex", "acquire", "--detach", "a"])[0], 0)

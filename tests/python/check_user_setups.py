@@ -46,8 +46,7 @@ class Setups(unittest.TestCase):
 
     def tearDown(self):
         end_daemons()
-        for directory in (".config", ".local"):
-            shutil.rmtree(f"{HOME}/{directory}", ignore_errors=True)
+        own_machine.remove(f"{HOME}/.config", f"{HOME}/.local")
 
     def output(self, command, **options):
         done = run(command, **options)

@@ -6,6 +6,7 @@ Without that, it would meet the daemon of whoever runs the test. All processes e
 """
 
 import contextlib
+import glob
 import os
 import shutil
 import signal
@@ -86,6 +87,30 @@ def make_homes():
         if os.environ["OWN_MACHINE_UID"] != "0":  # the user namespace shows the caller as uid 0
             print(f"me:x:0:0::{HOMES}/me:/bin/sh", file=passwd)
     subprocess.run(["mount", "--bind", "/mnt/passwd", "/etc/passwd"], check=True)
+
+
+def remove(*patterns: str) -> None:
+    """Remove the files and trees that match, but only from this machine's own file systems.
+
+    The sources, the build and earlier releases may be mounted below /tmp, under any name.
+    """
+    require()
+    own_devices = {os.stat(top).st_dev for top in ("/tmp", "/mnt", "/dev/shm", "/run/user") if os.path.isdir(top)}
+
+    def remove_tree(path: str) -> None:
+        if os.lstat(path).st_dev not in own_devices:
+            return
+        if os.path.islink(path) or not os.path.isdir(path):
+            os.unlink(path)
+            return
+        for name in os.listdir(path):
+            remove_tree(os.path.join(path, name))
+        if not os.listdir(path):
+            os.rmdir(path)
+
+    for pattern in patterns:
+        for match in glob.glob(pattern):
+            remove_tree(match)
 
 
 def daemons():

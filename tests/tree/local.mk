@@ -9,6 +9,7 @@ tree_tests = \
 	tests/tree/check_install.sh \
 	tests/tree/check_manuals.sh \
 	tests/tree/check_monitoring.py \
+	tests/tree/check_own_machine.py \
 	tests/tree/check_pages.sh \
 	tests/tree/check_pkg_config.sh \
 	tests/tree/check_release.sh \

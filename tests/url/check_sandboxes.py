@@ -104,8 +104,9 @@ class Pid1(UrlCase):
 class CleanedTmp(UrlCase):
     def test_job_still_nests(self) -> None:
         script = """
-            rm -r /tmp/redmutex-url-*; redmutex run a -- true
-            rm /tmp/redmutex-url-*/*; env -u REDMUTEX_HELD redmutex ping >/dev/null  # another daemon takes the name
+            sockets=/tmp/redmutex-url-$(id -u)
+            rm -r $sockets; redmutex run a -- true
+            rm $sockets/*; env -u REDMUTEX_HELD redmutex ping >/dev/null  # another daemon takes the name
             exec "$@"
         """
         holder = self.holder(before=["redmutex", "run", "a", "--", "sh", "-ec", script, "-"])

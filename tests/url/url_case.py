@@ -221,8 +221,7 @@ class UrlCase(unittest.TestCase):
         for holder in self.holders:
             holder.close()
         world.clean_up()
-        for directory in glob.glob("/tmp/redmutex-url-*") + glob.glob("/dev/shm/redmutex-url-*"):
-            shutil.rmtree(directory)
+        own_machine.remove("/tmp/redmutex-url-*", "/dev/shm/redmutex-url-*")
 
     server = staticmethod(start_server)
 
