@@ -28,6 +28,7 @@ class Jobs(unittest.TestCase):
     """The commands use the user daemon, unless a test calls system_daemon()."""
 
     def setUp(self) -> None:
+        own_machine.require()
         self.socket = "user"
         self.addCleanup(self.clean_up)
 

@@ -41,6 +41,7 @@ class Base(unittest.TestCase):
     starts_daemon = True
 
     def setUp(self) -> None:
+        own_machine.require()
         if self.around:
             self.need_sandbox()
         self.directory = tempfile.mkdtemp()

@@ -426,6 +426,7 @@ class Sandboxes(Case):
     """The user daemon, which dies with the sandbox that has started it."""
 
     def setUp(self):
+        own_machine.require()
         self.addCleanup(self.clean_up)
 
     def clean_up(self):

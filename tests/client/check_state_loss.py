@@ -58,6 +58,7 @@ class StateCase(Case):
             peer.close()
 
     def mount(self, *arguments: str) -> None:
+        own_machine.require()
         done = subprocess.run(["mount", *arguments], capture_output=True, text=True)
         if done.returncode != 0:
             self.skipTest(f"cannot mount: {done.stderr}")

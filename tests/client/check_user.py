@@ -543,7 +543,7 @@ class Places(User):
         getent = Path("/mnt/getent")
         getent.write_text('#!/bin/sh\necho "$@" >&2\necho dora:x:4000:4000::/:/bin/sh\n', encoding="utf-8")
         getent.chmod(0o755)
-        subprocess.run(["mount", "--bind", getent, "/usr/bin/getent"], check=True)
+        own_machine.mount("--bind", str(getent), "/usr/bin/getent")
         self.addCleanup(subprocess.run, ["umount", "/usr/bin/getent"], check=True)
         dora = {"uid": 4000, "env": {"PATH": "/usr/bin:/bin"}}
         self.hold("gpu", **dora)

@@ -256,7 +256,7 @@ class Files(User):
         os.chown(home, 4000, 4000)
         Path("/mnt/getent").write_text(f"#!/bin/sh\necho dora:x:4000:4000::{home}:/bin/sh\n", "utf-8")
         os.chmod("/mnt/getent", 0o755)
-        subprocess.run(["mount", "--bind", "/mnt/getent", "/usr/bin/getent"], check=True)
+        own_machine.mount("--bind", "/mnt/getent", "/usr/bin/getent")
         self.addCleanup(subprocess.run, ["umount", "/usr/bin/getent"], check=True)
         dora = {"uid": 4000, "env": {"PATH": "/usr/bin:/bin"}}
         self.assertEqual(self.user("slots", "gpu", **dora)[0], "2\n")

@@ -8,7 +8,7 @@ import sys
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from own_machine import HOMES, PROGRAMS, end_all, remove
+from own_machine import HOMES, PROGRAMS, end_all, remove, require
 from world import WAIT_S, until
 
 REDMUTEX = f"{PROGRAMS}/client/redmutex"
@@ -26,6 +26,7 @@ CONTAINER = ["unshare", "--net", *PRIVATE_TMP]
 
 class User(unittest.TestCase):
     def setUp(self):
+        require()
         self.addCleanup(self.clean_up)
         os.makedirs(LOGIN["XDG_RUNTIME_DIR"], mode=0o700, exist_ok=True)
 
@@ -77,6 +78,7 @@ class User(unittest.TestCase):
 
     def end_job(self, job):
         """Ends the command of the job: fakeroot(1) passes no signal on."""
+        require()
         until("the command", lambda: subprocess.call(["/usr/bin/pkill", "-x", "sleep"]) == 0)
         job.communicate(timeout=WAIT_S)
 

@@ -150,6 +150,7 @@ def can_test_tls() -> bool:
 
 def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) -> None:
     world.limit(5 * world.WAIT_S)
+    own_machine.require()
     test.addCleanup(reap)
     if program.stem.endswith("_tls") and not can_test_tls():
         test.skipTest("this needs openssl(1), and a daemon with TLS")

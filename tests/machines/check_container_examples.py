@@ -144,6 +144,7 @@ def stop(container: subprocess.Popen[bytes]) -> None:
 
 class Examples(unittest.TestCase):
     def setUp(self) -> None:
+        own_machine.require()
         self.addCleanup(own_machine.end_all)
         redis = load("compose.redis.yaml")[0]["services"]["redis"]
         subprocess.Popen(redis["command"], cwd=new_directory(), stdout=subprocess.DEVNULL)

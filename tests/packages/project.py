@@ -50,6 +50,7 @@ def commit_source() -> str:
 
 class Project(unittest.TestCase):
     def setUp(self) -> None:
+        own_machine.require()
         self.directory = Path(tempfile.mkdtemp())
         self.environment = dict(ENVIRONMENT)
         self.addCleanup(shutil.rmtree, self.directory)

@@ -38,6 +38,7 @@ class UserDaemon(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
+        own_machine.require()
         self.addCleanup(end_daemons)
 
     def run_program(self, program, **env):

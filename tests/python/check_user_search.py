@@ -59,10 +59,10 @@ class Search(unittest.TestCase):
         if os.environ["OWN_MACHINE_UID"] != "0":
             raise unittest.SkipTest("this needs root, to play other users")
         # Alice may have no access to the source tree, or to a Node.js in somebody's home.
-        subprocess.run(["mount", "--bind", "--mkdir", f"{world.SRCDIR}/client", "/mnt/client"], check=True)
+        own_machine.mount("--bind", "--mkdir", f"{world.SRCDIR}/client", "/mnt/client")
         if node := shutil.which("node"):
             directory = os.path.dirname(os.path.realpath(node))
-            subprocess.run(["mount", "--bind", "--mkdir", directory, "/mnt/bin"], check=True)
+            own_machine.mount("--bind", "--mkdir", directory, "/mnt/bin")
 
     def tearDown(self) -> None:
         end_daemons()

@@ -44,6 +44,9 @@ def write_configuration(directory, text):
 class Setups(unittest.TestCase):
     maxDiff = None
 
+    def setUp(self):
+        own_machine.require()
+
     def tearDown(self):
         end_daemons()
         own_machine.remove(f"{HOME}/.config", f"{HOME}/.local")

@@ -90,5 +90,5 @@ if __name__ == "__main__":
         sys.exit(world.SKIPPED)
     own_machine.enter()
     for path in ("/run", "/var/lib"):
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", path], check=True)
+        own_machine.mount("-t", "tmpfs", "-o", "mode=755", "none", path)
     unittest.main()

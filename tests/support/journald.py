@@ -16,8 +16,7 @@ class Journald:
     """Hides /run until close()."""
 
     def __init__(self) -> None:
-        own_machine.require()
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", "/run"], check=True)
+        own_machine.mount("-t", "tmpfs", "-o", "mode=755", "none", "/run")
         os.makedirs("/run/systemd/journal")
         self.lines: list[str] = []
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)

@@ -7,7 +7,6 @@ import contextlib
 import select
 import socket
 import struct
-import subprocess
 import threading
 from pathlib import Path
 from typing import Callable, Optional
@@ -25,7 +24,7 @@ def replace_file(path: str, text: str) -> None:
     is_mounted = own.exists()
     own.write_text(text, encoding="ascii")
     if not is_mounted and Path(path).exists():
-        subprocess.run(["mount", "--bind", own, path], check=True)
+        own_machine.mount("--bind", str(own), path)
 
 
 def configure_resolver(*lines: str) -> None:

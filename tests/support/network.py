@@ -29,9 +29,19 @@ STORES = ("one", "sentinel", "cluster", "quorum")
 ports = itertools.count(7000)
 
 
+def is_inside() -> bool:
+    current = os.readlink("/proc/self/ns/net")
+    return os.environ.get("OUTER_NETWORK", current) != current
+
+
+def require() -> None:
+    if not is_inside():
+        raise RuntimeError("refusing to run outside the test's own network namespace")
+
+
 def enter() -> None:
     """Runs this program again in a network namespace of its own, or exits as skipped. To be called first."""
-    if "OWN_NETWORK" in os.environ:
+    if is_inside():
         ip("link set lo up", f"address add {SERVERS}/32 dev lo")
         return
     unshare = ["unshare", "--net", *(["--map-root-user"] if os.getuid() != 0 else [])]
@@ -39,15 +49,17 @@ def enter() -> None:
     if not world.REDIS or subprocess.run(probe, capture_output=True).returncode != 0:
         print("SKIP: this needs redis-server, ip, nsenter, network namespaces and /dev/net/tun")
         sys.exit(world.SKIPPED)
-    os.environ["OWN_NETWORK"] = "1"
+    os.environ["OUTER_NETWORK"] = os.readlink("/proc/self/ns/net")
     os.execvp("unshare", [*unshare, sys.executable, os.path.abspath(sys.argv[0]), *sys.argv[1:]])
 
 
 def ip(*commands: str, before: Sequence[str] = ()) -> None:
+    require()
     subprocess.run([*before, "ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
 
 
 def open_tun(name: str) -> int:
+    require()
     fd = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
     fcntl.ioctl(fd, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TUN_NO_PI))
     return fd
@@ -119,6 +131,7 @@ class Network:
 
 class Server(world.Redis):
     def __init__(self, *arguments: str) -> None:
+        require()
         self.port = next(ports)
         self.address = f"{SERVERS}:{self.port}"
         super().__init__("--port", str(self.port), "--bind", SERVERS, "--protected-mode", "no", *arguments)

@@ -86,7 +86,12 @@ def make_homes():
                 os.chown(f"{HOMES}/{name}", int(uid), int(uid))
         if os.environ["OWN_MACHINE_UID"] != "0":  # the user namespace shows the caller as uid 0
             print(f"me:x:0:0::{HOMES}/me:/bin/sh", file=passwd)
-    subprocess.run(["mount", "--bind", "/mnt/passwd", "/etc/passwd"], check=True)
+    mount("--bind", "/mnt/passwd", "/etc/passwd")
+
+
+def mount(*arguments: str) -> None:
+    require()
+    subprocess.run(["mount", *arguments], check=True)
 
 
 def remove(*patterns: str) -> None:

@@ -31,7 +31,7 @@ def sections(url: str, slots: int, lease_s: int) -> str:
 
 def mount_disk(path: str) -> str:
     os.makedirs(path)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m,mode=700", "none", path], check=True)
+    own_machine.mount("-t", "tmpfs", "-o", "size=4m,mode=700", "none", path)
     return path
 
 

@@ -51,6 +51,9 @@ class Helpers(unittest.TestCase):
         calls = [
             "own_machine.remove('../*')",
             "own_machine.end_daemons()",
+            "own_machine.mount('-t', 'tmpfs', 'none', '..')",
+            "network.ip('link set lo up')",
+            "network.open_tun('cable')",
         ]
         for number, call in enumerate(calls):
             with self.subTest(call):
