@@ -259,13 +259,8 @@ class TwentyFourJobs(Queue):
         self.train(restart)
 
     def test_across_restarts_of_the_users_daemon(self) -> None:
-        def restart() -> None:
-            for pid in own_machine.daemons():
-                os.kill(pid, signal.SIGTERM)
-                until("the end of the daemon", lambda pid=pid: pid not in own_machine.daemons())
-
         self.says("slots", "build", "4")
-        self.train(restart)
+        self.train(lambda: own_machine.end_daemons(signal.SIGTERM))
 
 
 class KeptPlaces(Queue):

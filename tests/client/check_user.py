@@ -19,7 +19,7 @@ import own_machine
 from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
 from user_case import CONTAINER, CRON, HOME, LOGIN, PRIVATE_NETWORK, PRIVATE_TMP, PYTHON, REDMUTEX, REDMUTEXD, UID, User
-from world import WAIT_S, until
+from world import WAIT_S, signal_all, until
 
 # Arguments: the path of a socket, and the command that gets the socket as from systemd.
 ACTIVATE = """
@@ -269,8 +269,7 @@ class Daemon(User):
     def test_command_that_meets_the_end_of_a_daemon_starts_another(self):
         for _ in range(10):
             self.user("ping")
-            for pid in daemons():
-                os.kill(pid, signal.SIGTERM)
+            signal_all(daemons(), signal.SIGTERM)
             self.assertEqual(self.user("run", "gpu", "--", "echo", "1"), ("1\n", ""))
 
     def test_socket_of_a_service_manager(self):

@@ -5,7 +5,6 @@
 Without that, it would meet the daemon of whoever runs the test. All processes end with the test.
 """
 
-import contextlib
 import glob
 import os
 import shutil
@@ -143,9 +142,7 @@ def has_exited(pid):
 def end_daemons(number=signal.SIGKILL):
     """Waits for those that ran: a job starts the next one at once."""
     ended = daemons()
-    for pid in ended:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, number)
+    world.signal_all(ended, number)
     world.until("the end of the daemons", lambda: all(map(has_exited, ended)))
 
 

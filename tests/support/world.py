@@ -6,6 +6,7 @@ timeout is long, for busy machines.
 """
 
 import atexit
+import contextlib
 import ctypes
 import faulthandler
 import os
@@ -17,6 +18,7 @@ import sys
 import tempfile
 import time
 import unittest
+from collections.abc import Iterable
 
 WAIT_S = 60
 SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
@@ -72,6 +74,13 @@ def until(what, true, seconds=None):
         if time.monotonic() > end:
             raise AssertionError(f"{what} did not come in {seconds} s")
         time.sleep(0.005)
+
+
+def signal_all(pids: Iterable[int], number: int) -> None:
+    """Send a signal to processes, any of which may have exited since it was listed."""
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
 
 
 def python_with(module):

@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import signal
@@ -33,8 +34,9 @@ def container(host: str) -> list[str]:
 def kill_containers(*jobs: Any) -> None:
     """Their daemons are stopped first. One that outlives its job by a moment still records the end."""
     for pid in daemons():
-        if not os.path.samefile(f"/proc/{pid}/ns/pid", "/proc/self/ns/pid"):
-            os.kill(pid, signal.SIGSTOP)
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has just exited
+            if not os.path.samefile(f"/proc/{pid}/ns/pid", "/proc/self/ns/pid"):
+                os.kill(pid, signal.SIGSTOP)
     for job in jobs:
         job.kill()
 

@@ -122,8 +122,7 @@ class Workers(UrlCase):
             slow = threads.submit(get, "/slow")
             world.until("the slow request", lambda: self.is_held("slow"))
             workers = Path(f"/proc/{server.pid}/task/{server.pid}/children").read_text(encoding="ascii").split()
-            for pid in [*daemons(), *map(int, workers), server.pid]:
-                os.kill(pid, signal.SIGTERM)
+            world.signal_all([*daemons(), *map(int, workers), server.pid], signal.SIGTERM)
             self.command("run", "-n", "slow", "--", "true", status=1)
             self.write("finish", "")
             self.assertEqual(slow.result(), b"done")
