@@ -20,25 +20,30 @@ PROGRAMS = "/mnt/build"  # the build directory, where other users can reach it
 # Root can play further users.
 ALICE, MALLORY = 1000, 1001
 
-# Arguments: the build directory, the directories that /tmp must not hide, --, the command.
+# Arguments: the build directory, the directories that /tmp and /mnt must not hide, --, the command.
 ENTER = """
 set -e
 ip link set lo up
-mount -t tmpfs -o mode=755 none /mnt
-mkdir /mnt/build /mnt/tmp /mnt/own-machine
-mount --rbind "$1" /mnt/build
-mount --rbind /tmp /mnt/tmp
-mount -t tmpfs -o mode=1777 none /tmp
-while shift && [ "$1" != -- ]; do
-    case $1 in
-    /tmp/*) mkdir -p "$1" && mount --rbind "/mnt$1" "$1" ;;
-    esac
-done
-umount -l /mnt/tmp
-[ ! -d /dev/shm ] || mount -t tmpfs -o mode=1777 none /dev/shm
 [ -d /run/user ] || mount -t tmpfs -o mode=755 none /run
 mkdir -p /run/user
 mount -t tmpfs -o mode=755 none /run/user
+real=/run/user
+mkdir $real/build $real/mnt $real/tmp
+mount --rbind "$1" $real/build
+mount --rbind /mnt $real/mnt
+mount --rbind /tmp $real/tmp
+mount -t tmpfs -o mode=755 none /mnt
+mount -t tmpfs -o mode=1777 none /tmp
+mkdir /mnt/build /mnt/own-machine
+while shift && [ "$1" != -- ]; do
+    case $1 in
+    /mnt/* | /tmp/*) mkdir -p "$1" && mount --rbind "$real$1" "$1" ;;
+    esac
+done
+mount --rbind $real/build /mnt/build
+umount -l $real/*
+rmdir $real/*
+[ ! -d /dev/shm ] || mount -t tmpfs -o mode=1777 none /dev/shm
 cd "$PWD"
 shift
 exec "$@"
@@ -96,7 +101,7 @@ def mount(*arguments: str) -> None:
 def remove(*patterns: str) -> None:
     """Remove the files and trees that match, but only from this machine's own file systems.
 
-    The sources, the build and earlier releases may be mounted below /tmp, under any name.
+    The sources, the build and earlier releases may be mounted below /tmp or /mnt, under any name.
     """
     require()
     own_devices = {os.stat(top).st_dev for top in ("/tmp", "/mnt", "/dev/shm", "/run/user") if os.path.isdir(top)}

@@ -42,7 +42,7 @@ class Helpers(unittest.TestCase):
         return done
 
     def test_clone_survives_the_clean_up(self) -> None:
-        for clone in ("/tmp/redmutexd-clone", "/tmp/repositories/a clone"):
+        for clone in ("/tmp/redmutexd-clone", "/tmp/repositories/a clone", "/mnt/c/redmutexd-clone"):
             with self.subTest(clone):
                 done = self.run_in_clone(clone, CLEAN_UP)
                 self.assertEqual(done.returncode, 0, done.stderr)
