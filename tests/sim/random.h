@@ -41,11 +41,21 @@ static inline uint64_t random_next(struct random *random)
 	return result;
 }
 
+/* The upper 64 bits of a * b. 32-bit machines have no __int128. */
+static inline uint64_t random_multiply_high(uint64_t a, uint64_t b)
+{
+	uint64_t low = (a & UINT32_MAX) * (b & UINT32_MAX);
+	uint64_t first = (a >> 32) * (b & UINT32_MAX) + (low >> 32);
+	uint64_t second = (a & UINT32_MAX) * (b >> 32) + (first & UINT32_MAX);
+
+	return (a >> 32) * (b >> 32) + (first >> 32) + (second >> 32);
+}
+
 /* A number from 0 to n - 1. */
 static inline int64_t random_below(struct random *random, int64_t n)
 {
 	assert(n >= 0);
-	return (int64_t)(((unsigned __int128)random_next(random) * (uint64_t)n) >> 64);
+	return (int64_t)random_multiply_high(random_next(random), (uint64_t)n);
 }
 
 /* A number from low to high, inclusive. */
