@@ -518,6 +518,9 @@ START_TEST(a_socket_that_was_handed_over_stays_open)
 		struct client *client;
 		char *path;
 
+#ifndef HAVE_LIBSYSTEMD
+		test_skip("built without libsystemd");
+#endif
 		daemon_ = daemon_spawn_activated(settings, sections);
 		upgrade();
 		client = client_connect(daemon_);
