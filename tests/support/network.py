@@ -148,7 +148,7 @@ class Sentinel(world.Process):
                 f"sentinel monitor locks {SERVERS} {master.port} 1\n"
             )
         self.process = world.spawn([world.REDIS, conf, "--sentinel"], self.log)
-        world.until("the sentinel", lambda: world.accepts(self.path))
+        self.until_ready("the sentinel", lambda: world.accepts(self.path))
 
 
 class Store(NamedTuple):

@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 import unittest
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 WAIT_S = 60
 SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
@@ -126,6 +126,16 @@ class Process:
         self.process = None
         living.append(self)
 
+    def until_ready(self, what: str, is_ready: Callable[[], bool]) -> None:
+        """Fails at once, with the log, if the process exits instead."""
+
+        def check() -> bool:
+            if self.process.poll() is not None:
+                raise AssertionError(f"{what} has ended: {self.log_text()}")
+            return is_ready()
+
+        until(what, check)
+
     def signal(self, number):
         self.process.send_signal(number)
 
@@ -178,12 +188,7 @@ class Daemon(Process):
         self.until_it_listens()
 
     def until_it_listens(self):
-        def listens():
-            if self.process.poll() is not None:
-                raise AssertionError(f"the daemon has ended: {self.log_text()}")
-            return accepts(self.path)
-
-        until("the daemon", listens)
+        self.until_ready("the daemon", lambda: accepts(self.path))
 
     def until_it_logs(self, text, times=1):
         until(f"{text!r} in the log", lambda: self.log_text().count(text) >= times)
@@ -204,7 +209,7 @@ class Redis(Process):
     def start(self):
         argv = [REDIS, "--port", "0", "--unixsocket", self.path, "--save", "", "--dir", self.directory]
         self.process = spawn([*argv, *self.arguments], self.log)
-        until("redis-server", lambda: self.ask("PING") == b"PONG")
+        self.until_ready("redis-server", lambda: self.ask("PING") == b"PONG")
 
     def ask(self, *words):
         """Sends a command. Return: the answer; None: it is nil, or the server can't be reached."""
