@@ -5,7 +5,6 @@
 import json
 import os
 import pwd
-import shutil
 import signal
 import subprocess
 import sys
@@ -17,6 +16,7 @@ from typing import Any, Dict, List
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import terminal
 import world
+from versions import NO_NODE, has_node
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
 DAY_MS = 86400000
@@ -145,7 +145,7 @@ class Log(unittest.TestCase):
         )
         self.check_program(sys.executable, "program")
 
-    @unittest.skipUnless(shutil.which("node"), "Node.js is not installed")
+    @unittest.skipUnless(has_node(), NO_NODE)
     def test_a_node_program_is_recorded_with_its_command(self) -> None:
         (self.home / "program.mjs").write_text(
             f"import {{ acquire }} from '{world.SRCDIR}/client/node/index.js';\n"

@@ -22,6 +22,7 @@ import world
 from connection import Connection
 from holders import KINDS, REDMUTEX, Holder
 from own_machine import daemons, end_all, end_daemons
+from versions import NO_NODE, has_node
 from world import WAIT_S, until
 
 RESTART, CRASH = signal.SIGUSR1, signal.SIGKILL
@@ -318,7 +319,7 @@ class LostGrant(Case):
         program = "import os, redmutex\nwith redmutex.lock('b', owner=os.getpid()): input('held\\n')"
         self.lose_grant(sys.executable, "-c", program)
 
-    @unittest.skipUnless(shutil.which("node"), "needs Node.js")
+    @unittest.skipUnless(has_node(), NO_NODE)
     def test_node_gets_its_lock(self):
         program = """require(process.argv[1]).lock("b", () => {
             console.log("held");

@@ -4,7 +4,6 @@
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import interface
 import releases
 import world
+from versions import NO_NODE, has_node
 
 DATA = Path(world.SRCDIR, "tests/data")
 PROGRAMS = {"redmutex": f"{world.BUILD}/client/redmutex", "redmutexd": world.DAEMON}
@@ -70,7 +70,7 @@ class Interfaces(unittest.TestCase):
     def test_python(self) -> None:
         self.assert_covers(interface.python_package(Path(world.SRCDIR, "client/python")), released("python"))
 
-    @unittest.skipUnless(shutil.which("node"), "node is not installed")
+    @unittest.skipUnless(has_node(), NO_NODE)
     def test_node(self) -> None:
         self.assert_covers(interface.node_package(Path(world.SRCDIR, "client/node")), released("node"))
 

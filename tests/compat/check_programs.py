@@ -16,6 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 import releases
 import world
+from versions import NO_NODE, has_node
 
 HERE = Path(world.SRCDIR, "tests/compat")
 DATA = Path(world.SRCDIR, "tests/data")
@@ -100,6 +101,8 @@ def build(source: Path, version: str) -> Path:
 def command_of(program: Path, version: str) -> list[str]:
     if program.suffix == ".c":
         return [str(build(program, version))]
+    if program.suffix == ".mjs" and not has_node():
+        raise unittest.SkipTest(NO_NODE)
     interpreter = shutil.which(INTERPRETERS[program.suffix], path="/usr/bin:/bin")
     interpreter = interpreter or shutil.which(INTERPRETERS[program.suffix])
     if interpreter is None:

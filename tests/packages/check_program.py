@@ -14,6 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 import world
 from project import PATH, Project
+from versions import NO_NODE, has_node
 
 COMMAND = f"{world.BUILD}/client/redmutex"
 IS_INSTALLED = shutil.which("redmutex", path=f"{PATH}:{sys.prefix}/bin:/usr/local/bin") is not None
@@ -119,7 +120,7 @@ class Python(Project):
         self.assertIn("requires redmutex 0.6.0", self.error_of(self.main, REDMUTEX_URL="redis://127.0.0.1"))
 
 
-@unittest.skipUnless(shutil.which("node"), "Node.js is not installed")
+@unittest.skipUnless(has_node(), NO_NODE)
 @unittest.skipUnless(platform.machine() in ("x86_64", "aarch64"), "the npm package has no program for this machine")
 class Node(Python):
     package = ("client/node", "node_modules/redmutex")

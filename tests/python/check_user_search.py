@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 import world
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
+from versions import NO_NODE, has_node
 
 ENV = {
     "PATH": f"{PROGRAMS}/client:/mnt/bin:/usr/bin:/bin",
@@ -74,6 +75,8 @@ class Search(unittest.TestCase):
         for situation, before in SITUATIONS.items():
             for client, command in CLIENTS.items():
                 with self.subTest(f"{client}, {situation}"):
+                    if client == "node" and not has_node():
+                        self.skipTest(NO_NODE)
                     if as_alice([*before, command[0], "--version"])[0] != 0:
                         self.skipTest(f"cannot run {' '.join([*before, command[0]])}")
                     self.assertEqual(as_alice([*before, *command]), (0, ""))

@@ -2,14 +2,16 @@
 # SPDX-License-Identifier: MIT
 """The main cases of each client under gVisor. It is too slow for `make check`; run it in the build directory."""
 
+import shlex
 import shutil
 import subprocess
 
 from url_case import AS_ANY_USER, HOLDERS, PASSWORD, PORT, URL, WAIT_MS, UrlCase, environment, for_clients, main, world
+from versions import all_permissions
 
 CLIENTS = ["command", "c", "python", "node"]
 RUNSC = ["runsc", "--root=/mnt/runsc", "--ignore-cgroups", "--network=none", "do"]
-SERVER = f"{world.REDIS} --port {PORT} --save '' --user app on '>{PASSWORD}' '~*' '&*' +@all"
+SERVER = f"{world.REDIS} --port {PORT} --save '' --user app on '>{PASSWORD}' {shlex.join(all_permissions())}"
 
 # One holder keeps a lock while a second one tries it, and then hands it to a third. Then a holder nests in a job.
 MAIN_CASES = f"""

@@ -13,6 +13,7 @@ import time
 from typing import Any
 
 from url_case import CONTAINER, PORT, URL, UrlCase, daemons, environment, for_clients, key_of, main, world
+from versions import need_channel_rules
 from connection import Connection
 import releases
 
@@ -245,6 +246,7 @@ class Stores(LogCase):
         self.assertRegex(client.send("LIST b hosts=all")[0], "^ERR unavailable")
 
     def test_documented_acl(self) -> None:
+        need_channel_rules()
         self.redis.ask("ACL", "SETUSER", "locker", *ACL)
         self.check_works(ACL_URL)
 
@@ -267,6 +269,7 @@ class Stores(LogCase):
         self.assertEqual(self.results("a", f"{url}/0"), ["released"])
 
     def test_only_log_and_status_report_that_writing_fails(self) -> None:
+        need_channel_rules()
         self.redis.ask("ACL", "SETUSER", "locker", *ACL, "-zadd")
         job = self.command("run", "a", "--", "true", url=f"{ACL_URL}&log_file=/proc/1/fd/2", before=CONTAINER)
         self.assertNotRegex(job.stderr, "history|error|redmutex:")

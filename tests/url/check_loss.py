@@ -14,6 +14,7 @@ from typing import Any
 from unittest import mock
 
 from url_case import PORT, URL, UrlCase, environment, for_clients, key_of, main, world
+from versions import need_channel_rules
 from connection import Connection
 import releases
 
@@ -166,6 +167,7 @@ class Flush(LossCase):
         self.assertFalse(holder.has_input())
 
     def test_documented_acl_in_another_database(self) -> None:
+        need_channel_rules()
         manual = Path(world.SRCDIR, "daemon/redmutexd.8").read_text(encoding="utf-8")
         rule = re.findall(r"^ACL SETUSER.*?(?=^\.Ed)", manual, re.M | re.S)[0]
         self.redis.ask(*rule.replace("orders:", key_of("")).split())

@@ -6,6 +6,7 @@ import tempfile
 from pathlib import Path
 
 from url_case import CONTAINER, PASSWORD, URL, UrlCase, key_of, main, world
+from versions import need_channel_rules
 
 
 class LossChannel(UrlCase):
@@ -15,6 +16,7 @@ class LossChannel(UrlCase):
         return self.WARNING in self.command("status", "--json", url=url).stdout
 
     def test_status_says_if_a_rule_turns_the_protection_off(self) -> None:
+        need_channel_rules()
         rules = {"+@all": False, "-pubsub": True, "resetchannels &*:free*": True}
         for db, (rule, is_off) in enumerate(rules.items()):
             with self.subTest(rule):

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 
 from url_case import CONTAINER, PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
+from versions import has_node, need_channel_rules
 
 TLS_PORT = 7002
 TLS_URL = f"rediss://app:{PASSWORD}@localhost:{TLS_PORT}"
@@ -120,6 +121,7 @@ class FirstCall(UrlCase):
         self.assert_warns_once("volatile-lru")
 
     def test_missing_pubsub_warns_only_the_client_that_starts_the_daemon(self) -> None:
+        need_channel_rules()
         self.redis.ask("ACL", "SETUSER", "app", "resetchannels")
         self.assert_warns_once("Pub/Sub")
 
@@ -136,7 +138,7 @@ class FirstCall(UrlCase):
 
 class NoServer(UrlCase):
     def test_first_call_of_each_client_gives_up(self) -> None:
-        clients = ["command", "c", "c_loop", "python", "aio", *(["node"] if shutil.which("node") else [])]
+        clients = ["command", "c", "c_loop", "python", "aio", *(["node"] if has_node() else [])]
         holders = [self.holder(f"redis://127.0.0.1:{PORT + 1}", client=client) for client in clients]
         for holder in holders:
             holder.send(f"lock a {10 * WAIT_MS}")

@@ -3,7 +3,6 @@
 """A URL in real servers and worker pools, and beside the locks of redis-py and node-redlock."""
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -12,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from url_case import URL, WAIT_MS, Holder, UrlCase, daemons, environment, main, world
+from versions import NO_NODE, has_node
 
 N_CALLS = 40
 
@@ -161,8 +161,8 @@ class Workers(UrlCase):
             self.assert_all_counted_through_one_daemon()
 
     def test_node_cluster(self) -> None:
-        if shutil.which("node") is None:
-            self.skipTest("node is not installed")
+        if not has_node():
+            self.skipTest(NO_NODE)
         self.write("cluster.js", CLUSTER)
         self.assertEqual(self.start("node", "cluster.js", str(N_CALLS)).wait(world.WAIT_S), 0)
         self.assert_all_counted_through_one_daemon()

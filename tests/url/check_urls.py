@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 from url_case import PASSWORD, PORT, URL, UrlCase, daemons, environment, key_of, main, own_machine, world
+from versions import has_node
 
 SERVER = f"redis://app@127.0.0.1:{PORT}"
 
@@ -207,7 +208,7 @@ class Options(UrlCase):
         old = Path(self.redis.directory, "redmutex")
         old.write_text("#!/bin/sh\necho \"redmutex: unknown command '$1'\" >&2\nexit 64\n", encoding="ascii")
         old.chmod(0o755)
-        for client in ["python", *(["node"] if shutil.which("node") else [])]:
+        for client in ["python", *(["node"] if has_node() else [])]:
             holder = self.holder(client=client, PATH=f"{old.parent}:{os.environ['PATH']}")
             self.assertEqual(holder.ask("ping"), "error 69")
             self.assertIn("0.6.0", holder.errors())

@@ -39,6 +39,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
+from versions import NO_NODE, all_permissions, has_node
 
 own_machine.enter()
 world.limit(900)  # each test runs once for each client
@@ -99,7 +100,7 @@ def daemons() -> list[int]:
 
 
 def start_server(port: int, *arguments: str) -> Any:
-    user = ["--user", "app", "on", f">{PASSWORD}", "~*", "&*", "+@all"]
+    user = ["--user", "app", "on", f">{PASSWORD}", *all_permissions()]
     return world.Redis("--port", str(port), "--bind", "127.0.0.1", *user, *arguments)
 
 
@@ -210,8 +211,8 @@ class UrlCase(unittest.TestCase):
     def setUp(self) -> None:
         if world.REDIS is None:
             self.skipTest("redis-server is not installed")
-        if self.client == "node" and shutil.which("node") is None:
-            self.skipTest("node is not installed")
+        if self.client == "node" and not has_node():
+            self.skipTest(NO_NODE)
         self.holders: list[Holder] = []
         self.addCleanup(self.end_all)
         self.redis = self.server(PORT)
