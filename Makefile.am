@@ -175,8 +175,10 @@ check-valgrind: all-am
 # For a build with --enable-sanitizers, which is several times slower. Random tests do a tenth of their
 # runs, and tests that cannot find further memory errors are left out. The quarantine is smaller than
 # the default, because every exit scans it for leaks. Tests that start no process run unforked, which
-# saves 0.1 s each. SANITIZED_ONLY in the environment is a pattern that selects tests by name.
-SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock -e tests/compat/ \
+# saves 0.1 s each. SANITIZED_ONLY in the environment is a pattern that selects tests by name, and
+# SANITIZED_EXCEPT one that leaves further tests out.
+SANITIZED_NOT = -e "$${SANITIZED_EXCEPT:-^$$}" \
+	-e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock -e tests/compat/ \
 	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python -e tests/node/
 UNFORKED_TESTS = \
 	$(proto_tests) \

@@ -57,7 +57,7 @@ sanitized_c()
 
 sanitized_rest()
 {
-	sanitized_tests '\.(py|sh)$'
+	SANITIZED_EXCEPT='^tests/(sim|fuzz)/' sanitized_tests '\.(py|sh)$'
 }
 
 other_pythons()
