@@ -34,6 +34,7 @@ SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
 BUILD = os.getcwd()
 WAIT_S = 30
 PAGES = {
+    "README.md": "console",
     "doc/application.md": "console",
     "doc/coming-from.md": "console",
     "doc/jobs.md": "console",
@@ -50,8 +51,8 @@ PAGES = {
 # Examples for other products, and ours that other tests run: check_python.py, check_monitoring.py and
 # tests/node/check_user.py.
 FOREIGN = ("text", "python", "js", "java", "yaml")
-# Examples that need root.
-NOT_RUN = "sudo "
+# Examples that need root, or build the tree.
+NOT_RUN = ("sudo ", "scripts/")
 DEFAULT_INI = "[defaults]\nurl = local:\n[mutex *]\nrenew = no\n"
 
 tmp = tempfile.mkdtemp(prefix="rmx")
@@ -452,7 +453,7 @@ def build(source, compiler):
 
 
 def run_c(example, machine):
-    """Runs a program twice. During its work, the daemon restarts, or its lock is broken."""
+    """Runs a program twice. The daemon restarts in the first run, if the program reconnects. The second is broken."""
     source = os.path.join(tmp, "example.c")
     with open(source, "w", encoding="utf-8") as file:
         work = 'puts("working"); fflush(stdout); getchar();'
@@ -464,7 +465,8 @@ def run_c(example, machine):
         machine.process.wait(WAIT_S)
         machine.configure(DEFAULT_INI)
 
-    for disturb, status in (restart, 0), (lambda: run_text(["redmutex", "break", "deploy"], ""), 76):
+    harmless = restart if "reconnect_ms" in example.text else lambda: None
+    for disturb, status in (harmless, 0), (lambda: run_text(["redmutex", "break", "deploy"], ""), 76):
         with subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
             assert process.stdout.readline() == "working\n"
             disturb()
