@@ -249,8 +249,8 @@ def furnish():
     os.symlink(os.path.join(BUILD, "client", "redmutex"), os.path.join(tmp, "bin", "redmutex"))
     os.symlink(DAEMON, os.path.join(tmp, "bin", "redmutexd"))
     # What the examples run, and whose effects are not of interest here.
-    for name in ("systemctl", "nightly-report"):
-        executable(os.path.join(tmp, "bin", name), "exit 0\n")
+    executable(os.path.join(tmp, "bin", "systemctl"), "exit 0\n")
+    executable(os.path.join(tmp, "bin", "nightly-report"), "echo report\n")
     executable(os.path.join(tmp, "work", "deploy.sh"), 'test -n "$REDMUTEX_FENCE"\n')
     executable(os.path.join(tmp, "work", "import.sh"), 'test -n "$REDMUTEX_SLOT"\n')
     for name in ("backup.sh", "deploy", "dump", "load", "report", "train"):
@@ -282,7 +282,7 @@ def run_sh(example, _machine):
 
 
 def run_cron(example, _machine):
-    """Runs the line of a crontab as ten hosts would. One of them runs the job, and the others print nothing."""
+    """Runs the line of a crontab as ten hosts would. One of them runs the job, and all succeed."""
     *settings, line = example.text.rstrip("\n").split("\n")
     assert all(re.fullmatch(r"\w+=\S+", setting) for setting in settings), settings
     command = re.fullmatch(r"(\S+ +){5}(.*)", line).group(2)
@@ -291,7 +291,7 @@ def run_cron(example, _machine):
         for _ in range(10)
     ]
     ends = [(job.wait(WAIT_S), job.communicate()[0]) for job in jobs]
-    assert sorted(ends) == [(0, b"")] + 9 * [(1, b"")], ends
+    assert sorted(ends) == 9 * [(0, b"")] + [(0, b"report\n")], ends
 
 
 def run_make(example, _machine):
