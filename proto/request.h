@@ -46,15 +46,16 @@ struct request {
 	bool keeps_locks; /* GOODBYE: release=no */
 	int64_t slot;	  /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	  /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
-	bool all_hosts;	  /* LIST, QUEUE: hosts=all */
-	int64_t n_slots;  /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
-	int64_t before;	  /* LOG: only entries before this one; 0 when not given */
-	int64_t status;	  /* JOB: 0 to 255 */
-	bool omits_brief; /* JOB: brief=no */
-	int64_t pid;	  /* DEQUEUE; 0 when not given */
-	int64_t child;	  /* JOB: the pid of the command; 0: it is about to start */
-	bool background;  /* JOB */
-	bool stopped;	  /* JOB */
+	bool last_success;	  /* LOG: success=yes */
+	bool all_hosts;		  /* LIST, QUEUE: hosts=all */
+	int64_t n_slots;	  /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
+	int64_t before;		  /* LOG: only entries before this one; 0 when not given */
+	int64_t status;		  /* JOB: 0 to 255 */
+	bool omits_brief;	  /* JOB: brief=no */
+	int64_t pid;		  /* DEQUEUE; 0 when not given */
+	int64_t child;		  /* JOB: the pid of the command; 0: it is about to start */
+	bool background;	  /* JOB */
+	bool stopped;		  /* JOB */
 	struct span command, dir; /* JOB: percent-encoded; empty when not given */
 	/* Must be the last members: request_parse() clears only those before them. */
 	char note[PROTO_NOTE_MAX + 1];	  /* decoded, terminated; empty when not given */

@@ -67,6 +67,8 @@ void log_entry_json(const struct redmutex_log_entry *entry)
 	if (entry->slot_mask != 0)
 		json_number("slot", __builtin_ffsll((long long)entry->slot_mask));
 	json_slots(entry->slot_mask);
+	if (entry->depth > 0)
+		json_number("depth", entry->depth);
 	json_text("result", entry->result);
 	json_text("cause", entry->cause);
 	json_number("status", entry->status);

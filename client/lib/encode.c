@@ -160,6 +160,7 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.action = span_of(ask->action),
 		.n_slots = ask->n_slots,
 		.before = ask->before,
+		.last_success = ask->last_success,
 	};
 	request->options.id = rm->refuses_id ? 0 : call->request_id;
 	if (ask->verb == VERB_ACQUIRE && (call->was_delivered || rm->resume.n_proofs > 0))
@@ -174,7 +175,7 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			 GIVEN(BEFORE, ask->before != 0) | GIVEN(PID, ask->pid != 0) |
 			 GIVEN(LOST, ask->is_lost) | GIVEN(DONE, ask->is_done) |
-			 GIVEN(SLOTS, ask->verb == VERB_SLOTS);
+			 GIVEN(SUCCESS, ask->last_success) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 }
 

@@ -164,6 +164,7 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 		.user = user,
 		.comm = comm,
 		.failed = span_equals(reply_find(reply, MEMBER_FAILED), "yes"),
+		.depth = rm_reply_number(reply, MEMBER_DEPTH, 0),
 	};
 
 	if (reader->stopped || percent_decode(reply->words[0], name, sizeof(name)) < 0)
@@ -214,4 +215,43 @@ int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *ar
 int redmutex_log_all_hosts(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
 {
 	return read_log(rm, name, true, fn, arg);
+}
+
+/* ---- the last success ---- */
+
+struct success_reader {
+	int64_t age_ms, covered_ms;
+};
+
+static void read_success(struct redmutex *rm, const struct reply *reply, void *arg)
+{
+	struct success_reader *reader = arg;
+
+	(void)rm;
+	reader->age_ms = rm_reply_number(reply, MEMBER_SUCCEEDED, INT64_MAX);
+	reader->covered_ms = rm_reply_number(reply, MEMBER_COVERED, INT64_MAX);
+}
+
+int redmutex_last_success(redmutex_t *rm, const char *name, int64_t *age_ms, int64_t *covered_ms)
+{
+	struct success_reader reader = {.age_ms = INT64_MAX};
+	struct rm_wait wait = {.done = false};
+	struct rm_ask ask = {
+		.verb = VERB_LOG,
+		.name = name,
+		.last_success = true,
+		.reply_item = read_success,
+		.arg = &reader,
+		.wait = &wait,
+	};
+	int error;
+
+	if (name == NULL || age_ms == NULL || covered_ms == NULL)
+		return rm_invalid(rm, "an argument is NULL");
+	error = rm_submit(rm, &ask, NULL);
+	if (error < 0)
+		return error;
+	*age_ms = reader.age_ms;
+	*covered_ms = reader.covered_ms;
+	return 0;
 }

@@ -99,6 +99,7 @@ struct rm_ask {
 	int64_t slot;					/* BREAK; 0: all */
 	bool no_rest, is_done, is_lost;			/* RELEASE */
 	int64_t place;					/* QUEUE: the first place to list */
+	bool last_success;				/* LOG */
 	bool all_hosts;					/* LIST, QUEUE */
 	int64_t pid;					/* DEQUEUE; 0: any */
 	const char *action;				/* DAEMON; a constant */

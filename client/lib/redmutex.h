@@ -932,6 +932,7 @@ struct redmutex_log_entry {
 	/* Only in the shared history, which has no uid, command or directory. Since: 0.7 */
 	const char *host, *user, *comm;
 	int64_t failed; /* 1 if the holder reported a failure, such as an exception. Since: 0.8 */
+	int64_t depth;	/* as in struct redmutex_lock. Since: 0.8 */
 };
 
 /* Receives one history entry. Return 0 to continue, or nonzero to stop. Since: 0.5 */
@@ -954,6 +955,17 @@ REDMUTEX_EXPORT int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_
  */
 REDMUTEX_EXPORT int redmutex_log_all_hosts(redmutex_t *rm, const char *name, redmutex_log_fn *fn,
 					   void *arg);
+
+/*
+ * redmutex_last_success - find out when a job under this lock last ended with status 0
+ * @age_ms: out; how long ago, or INT64_MAX if no success is recorded
+ * @covered_ms: out; the age from which successes may have been dropped, or INT64_MAX
+ *
+ * Return: 0, REDMUTEX_EUNSUPPORTED if the lock has no history that all its hosts write to, or
+ * another error. Since: 0.8
+ */
+REDMUTEX_EXPORT int redmutex_last_success(redmutex_t *rm, const char *name, int64_t *age_ms,
+					  int64_t *covered_ms);
 
 /*
  * redmutex_set_slots - set how many clients can hold a lock at once, on the user daemon

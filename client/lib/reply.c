@@ -175,6 +175,10 @@ static void explain_age(struct redmutex_result *result)
 		result->error = REDMUTEX_EUNSUPPORTED;
 		result->text = "the running daemon is too old for the option 'once'" PROTO_TEXT_HINT
 			       "upgrade it; see UPGRADE in redmutexd(8)";
+	} else if (option == OPTION_BIT(OPTION_SUCCESS)) {
+		result->error = REDMUTEX_EUNSUPPORTED;
+		result->text = "the running daemon is too old to record successes" PROTO_TEXT_HINT
+			       "upgrade it; see UPGRADE in redmutexd(8)";
 	} else if (option == OPTION_BIT(OPTION_HOSTS)) {
 		result->text = "the daemon is too old to show this for other "
 			       "hosts; hint: upgrade it";

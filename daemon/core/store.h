@@ -300,6 +300,13 @@ struct store_scan {
 struct store_history {
 	const char *added; /* the lines to add; NULL: read */
 	const char *name;  /* read only the lines of this encoded name; NULL: all */
+	/*
+	 * The key has the last success of each name instead. An added line is a time on the clock
+	 * of now_ms, a space, and an encoded name. A read gets a line from each server: OK, with
+	 * the members of the reply to LOG success=yes.
+	 */
+	bool is_successes;
+	int64_t now_ms;
 
 	/* The answer to a read. */
 	const char *lines;	/* not checked, and in any order; NULL: none */

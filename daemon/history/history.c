@@ -119,6 +119,10 @@ static struct history_entry *entry_parse(struct span line)
 	entry->uid = (uid_t)uid;
 	entry->held_ms = held_ms;
 	entry->end_ms = start_ms > INT64_MAX - held_ms ? INT64_MAX : start_ms + held_ms;
+	entry->is_success = span_equals(reply_find(&reply, MEMBER_RESULT), "released") &&
+			    span_equals(reply_find(&reply, MEMBER_STATUS), "0") &&
+			    reply_find(&reply, MEMBER_FAILED).len == 0 &&
+			    reply_find(&reply, MEMBER_DEPTH).len == 0;
 	command = reply_find(&reply, MEMBER_COMMAND);
 	if (command.len > 0 && reply_find(&reply, MEMBER_STATUS).len > 0)
 		entry->job_hash = job_hash(name, command);
@@ -429,6 +433,8 @@ void history_write_public(struct reply_writer *w, char *line, size_t size,
 		reply_member_number(w, MEMBER_SLOT, __builtin_ctzll(record->slot_mask) + 1);
 	if (__builtin_popcountll(record->slot_mask) > 1)
 		reply_member_slots(w, MEMBER_SLOT_LIST, record->slot_mask);
+	if (record->depth > 0)
+		reply_member_number(w, MEMBER_DEPTH, record->depth);
 	reply_member(w, MEMBER_RESULT, record->result);
 	if (record->status != HISTORY_NO_STATUS)
 		reply_member_number(w, MEMBER_STATUS, record->status);
@@ -542,4 +548,47 @@ int64_t history_usual_ms(const struct history *history, uid_t uid, const char *n
 		return -1;
 	qsort(runs_ms, n_runs, sizeof(*runs_ms), compare_ms);
 	return runs_ms[n_runs / 2];
+}
+
+/* ------------------------------------------------------------------ the last success */
+
+static int64_t age_ms(const struct history_entry *entry, int64_t now_ms)
+{
+	return now_ms > entry->end_ms ? now_ms - entry->end_ms : 0;
+}
+
+/*
+ * The file does not record evictions. But a history that has evicted entries stays almost full, and
+ * their users stay among the largest.
+ */
+static int64_t covered_ms(const struct history *history, int64_t now_ms)
+{
+	const size_t slack = 2 * (size_t)HISTORY_LINE_MAX;
+	const struct history_user *largest = largest_user(history);
+	int64_t shortest_ms = INT64_MAX;
+
+	if (history->n_bytes + slack < HISTORY_BYTES_MAX)
+		return INT64_MAX;
+	for (const struct history_user *user = history->users; user; user = user->hh.next) {
+		const int64_t oldest_ms = age_ms(TAILQ_FIRST(&user->entries), now_ms);
+
+		if (user->n_bytes + slack >= largest->n_bytes && oldest_ms < shortest_ms)
+			shortest_ms = oldest_ms;
+	}
+	return shortest_ms;
+}
+
+struct last_success history_last_success(const struct history *history, struct span name,
+					 int64_t now_ms)
+{
+	const struct history_entry *entry;
+
+	TAILQ_FOREACH_REVERSE (entry, &history->entries, history_entries, entry)
+		if (entry->is_success && entry->name.len == name.len &&
+		    memcmp(entry->name.at, name.at, name.len) == 0)
+			break;
+	return (struct last_success){
+		.age_ms = entry ? age_ms(entry, now_ms) : INT64_MAX,
+		.covered_ms = covered_ms(history, now_ms),
+	};
 }

@@ -41,6 +41,7 @@ struct history_record {
 	const char *result; /* the word for result= */
 	int status;	    /* the command's exit status, or HISTORY_NO_STATUS */
 	bool has_failed;    /* the holder has reported that its work failed */
+	unsigned depth;	    /* 0: the lock is not nested */
 	const char *note;
 	const char *command, *dir; /* private to the user */
 	const char *cause;	   /* of a loss */
@@ -71,8 +72,15 @@ struct history_entry {
 	/* For history_usual_ms(): a hash of name and command; 0: the command did not finish. */
 	uint64_t job_hash;
 	int64_t held_ms, end_ms;
+	bool is_success; /* of a command that was not nested */
 	struct span line;
 	char bytes[];
+};
+
+/* What a history knows about the last success of a name. */
+struct last_success {
+	int64_t age_ms;	    /* INT64_MAX: none is recorded */
+	int64_t covered_ms; /* older successes may have been dropped; INT64_MAX: none was */
 };
 
 struct history;
@@ -121,6 +129,10 @@ void history_settle(struct history *history, uint64_t lock_id, enum history_stat
 /* The entries from the newest to the oldest. @newer: NULL for the first. Return: NULL at the end */
 const struct history_entry *history_next(const struct history *history,
 					 const struct history_entry *newer);
+
+/* @now_ms: since the Unix epoch */
+struct last_success history_last_success(const struct history *history, struct span name,
+					 int64_t now_ms);
 
 /* The median time for which the user's command has held this lock lately; -1: too few entries. */
 int64_t history_usual_ms(const struct history *history, uid_t uid, const char *name,

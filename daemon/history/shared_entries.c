@@ -213,3 +213,22 @@ bool shared_entry_may_be_holder(const struct shared_entry *entry, const char *an
 		return false;
 	return has_same(&own, &holder, MEMBER_HOST) && has_same(&own, &holder, MEMBER_PID);
 }
+
+/* ------------------------------------------------------------------ the last success */
+
+struct last_success shared_success_parse(struct span lines)
+{
+	struct last_success last = {INT64_MAX, INT64_MAX};
+	struct reply reply;
+	int64_t ms;
+
+	while (lines.len > 0) {
+		if (!reply_parse(span_take_until(&lines, '\n'), &reply))
+			continue;
+		if (reply_find_number(&reply, MEMBER_SUCCEEDED, &ms) && ms < last.age_ms)
+			last.age_ms = ms;
+		if (reply_find_number(&reply, MEMBER_COVERED, &ms) && ms < last.covered_ms)
+			last.covered_ms = ms;
+	}
+	return last;
+}

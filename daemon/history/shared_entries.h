@@ -50,4 +50,7 @@ bool shared_entries_supersede(const struct shared_entries *entries,
  */
 bool shared_entry_may_be_holder(const struct shared_entry *entry, const char *announced);
 
+/* Combines the answers of all servers that were asked for a last success. */
+struct last_success shared_success_parse(struct span lines);
+
 #endif

@@ -109,8 +109,8 @@ void answer_request(struct lock_request *request)
 	/* The daemon began to stop after it had granted the lock, so the client must not use it. */
 	if (call->verb == VERB_ACQUIRE && request->outcome == OUTCOME_OK && request->lock->dead)
 		request->outcome = OUTCOME_SHUTTING_DOWN;
-	if (call->released && request->outcome == OUTCOME_UNLOCK_FAIL)
-		lock_log_release_failed(call);
+	if (call->released)
+		lock_log_released(call);
 	if (session->server->env.is_for_url)
 		unconfirmed_track_answer(call);
 	if (call->open) {

@@ -144,7 +144,7 @@ struct call {
 	struct mutex *mutex;		/* borrowed; valid while the core has the request */
 	struct list *list;		/* the progress of a LIST; NULL for other verbs */
 	struct log_query *query;	/* of a LOG that reads the shared history; otherwise NULL */
-	struct released_lock *released; /* owned; see lock_log_release_failed(). May be NULL */
+	struct released_lock *released; /* owned; see lock_log_released(). May be NULL */
 	char *note, *announce;		/* owned; only an ACQUIRE has them */
 	char *command, *dir; /* owned; the session's job when an ACQUIRE with keep= arrived */
 	char *job_token;     /* owned, like the timer: see detached_warning.h; NULL: none */

@@ -54,7 +54,8 @@ lua_scripts = \
 	daemon/store/redis/lua/release_slot.lua \
 	daemon/store/redis/lua/replace.lua \
 	daemon/store/redis/lua/serve.lua \
-	daemon/store/redis/lua/stay.lua
+	daemon/store/redis/lua/stay.lua \
+	daemon/store/redis/lua/successes.lua
 lua_blocks = \
 	daemon/store/redis/lua/blocks/announce.lua \
 	daemon/store/redis/lua/blocks/describe.lua \

@@ -37,6 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		shared_entry_may_be_holder(&entries.list[i], announced);
 	}
 	shared_entries_deinit(&entries);
+	CHECK(shared_success_parse((struct span){(const char *)data, size}).age_ms >= 0);
 	free(announced);
 	return 0;
 }

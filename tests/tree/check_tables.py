@@ -169,7 +169,7 @@ JSON_MANUAL = part("client/cli/redmutex.1", r"^\.Sh JSON OUTPUT", r"^\.Sh ")
 for subcommand, verbs, skipped, path in (
     ("info", ["INFO", "LIST"], NOT_IN_C_INFO | ABOUT_OWN_WAIT, "client/cli/json.c"),
     ("queue", ["QUEUE"], {"waiters", "waiters_elsewhere"}, "client/cli/commands/queue.c"),
-    ("log", ["LOG"], {"before"}, "client/cli/log_entry.c"),
+    ("log", ["LOG"], {"before", "succeeded", "covered"}, "client/cli/log_entry.c"),
 ):
     source = read(path)
     for helper, home in (("job_json", "client/cli/job.c"), ("json_slots", "client/cli/json.c")):

@@ -18,7 +18,12 @@ enum check_status { CHECK_OK = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_U
 
 /* INT64_MAX: no limit */
 struct check_limits {
-	int64_t held_ms, waiters;
+	int64_t held_ms, waiters, age_ms;
+};
+
+struct verdict {
+	enum check_status status;
+	struct text text;
 };
 
 /* Prints the status line, with / for each |: monitoring expects numbers after |. Return: @status */
@@ -33,8 +38,9 @@ static int print_verdict(enum check_status status, const char *name, const char 
 	return (int)status;
 }
 
-static int judge(const char *name, const struct check_limits *limits,
-		 const struct redmutex_info *info, const struct redmutex_info *slots, int n_slots)
+static struct verdict judge_lock(const struct check_limits *limits,
+				 const struct redmutex_info *info,
+				 const struct redmutex_info *slots, int n_slots)
 {
 	int64_t held_ms = info->held_ms; /* of the slot that has been held longest */
 	bool untimed = info->locked == REDMUTEX_LOCKED && held_ms < 0 && info->slots <= 1;
@@ -72,7 +78,40 @@ static int judge(const char *name, const struct check_limits *limits,
 		text_add(&text, "; more than %jd waiting", limits->waiters);
 	else if (untimed && !info_in_cooldown(info) && limits->held_ms != INT64_MAX)
 		text_add(&text, "; hold time unknown");
-	return print_verdict(status, name, text.s);
+	return (struct verdict){status, text};
+}
+
+static struct verdict judge_age(redmutex_t *rm, const char *name, int64_t max_age_ms)
+{
+	int64_t age_ms, covered_ms;
+	const int error = redmutex_last_success(rm, name, &age_ms, &covered_ms);
+	struct verdict verdict = {.status = CHECK_UNKNOWN};
+
+	if (error < 0) {
+		verdict.text = text_of("%s", error_reason(name, error, redmutex_error_text(NULL)));
+	} else if (age_ms > max_age_ms && covered_ms < max_age_ms) {
+		verdict.text =
+			text_of("no success in the last %s, and the history goes back no further",
+				time_text(covered_ms).s);
+	} else if (age_ms == INT64_MAX) {
+		verdict.status = CHECK_CRITICAL;
+		verdict.text = text_of("no success recorded");
+	} else {
+		verdict.status = age_ms > max_age_ms ? CHECK_CRITICAL : CHECK_OK;
+		verdict.text = text_of("last success %s ago", time_text(age_ms).s);
+	}
+	return verdict;
+}
+
+/* Mentions the state of the lock only if that is a problem, too. */
+static struct verdict combine(struct verdict age, struct verdict lock)
+{
+	if (lock.status == CHECK_OK)
+		return age;
+	if (lock.status == CHECK_CRITICAL || age.status == CHECK_OK)
+		age.status = lock.status;
+	text_add(&age.text, "; %s", lock.text.s);
+	return age;
 }
 
 static int print_unknown(const char *name, int error, const char *text)
@@ -82,8 +121,10 @@ static int print_unknown(const char *name, int error, const char *text)
 
 static int check_main(struct invocation *inv)
 {
-	struct check_limits limits = {INT64_MAX, INT64_MAX};
+	struct check_limits limits = {INT64_MAX, INT64_MAX, INT64_MAX};
 	const struct option_spec specs[] = {
+		OPT_TIME(0, "max-age", &limits.age_ms, 0, TIME_MAX_MS,
+			 "Report CRITICAL if no job has succeeded within TIME"),
 		OPT_TIME(0, "max-held", &limits.held_ms, 0, TIME_MAX_MS,
 			 "Report CRITICAL if the lock is held for longer than TIME"),
 		OPT_NUMBER(0, "max-waiters", &limits.waiters, "N", 0, INT32_MAX,
@@ -93,6 +134,7 @@ static int check_main(struct invocation *inv)
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
 	const struct redmutex_info *slots;
 	const struct exchange *ping;
+	struct verdict verdict;
 	int n_slots, error;
 
 	subcommand_parse(inv, specs, COUNT(specs));
@@ -112,7 +154,10 @@ static int check_main(struct invocation *inv)
 	n_slots = connection_list_slots(conn, &info, &slots);
 	if (n_slots < 0)
 		return print_unknown(inv->name, n_slots, redmutex_error_text(NULL));
-	return judge(inv->name, &limits, &info, slots, n_slots);
+	verdict = judge_lock(&limits, &info, slots, n_slots);
+	if (limits.age_ms != INT64_MAX)
+		verdict = combine(judge_age(conn->rm, inv->name, limits.age_ms), verdict);
+	return print_verdict(verdict.status, inv->name, verdict.text.s);
 }
 
 const struct subcommand check_subcommand = {

@@ -15,6 +15,7 @@
 #include "common/secrets.h"
 #include "core/job.h"
 #include "history/history.h"
+#include "history/shared_entries.h"
 #include "serve/report/log_query.h"
 #include "serve/report/shared_history.h"
 #include "serve/server_sections.h"
@@ -30,6 +31,7 @@ enum {
 /* The record of a lock whose RELEASE is open. Its other strings last as long as the call. */
 struct released_lock {
 	struct history_record record;
+	int64_t ended_us;
 	bool is_shareable;
 	char note[];
 };
@@ -113,6 +115,7 @@ static struct history_record record_of(const struct server *server, const struct
 		.result = lock->owner->gone ? "owner_ended" : "released",
 		.status = HISTORY_NO_STATUS,
 		.has_failed = release && release->has_failed,
+		.depth = lock_depth(lock),
 		.ttl_ms = lock->lease.ttl_us / MS_US,
 		.is_job = lock->job,
 		.is_shared = lock->shared,
@@ -172,6 +175,7 @@ static void await_release(const struct lock *lock)
 		return;
 	released = xcalloc(1, sizeof(*released) + (lock->note ? strlen(lock->note) + 1 : 0));
 	released->record = record_of(session->server, lock, NULL);
+	released->ended_us = server_now_us(session->server);
 	released->is_shareable = is_shareable(lock);
 	if (lock->note)
 		released->record.note = strcpy(released->note, lock->note);
@@ -180,7 +184,7 @@ static void await_release(const struct lock *lock)
 	call->released = released;
 }
 
-void lock_log_release_failed(struct call *call)
+static void note_late_loss(struct call *call)
 {
 	struct history_record record = call->released->record;
 	struct server *server = call->session->server;
@@ -194,6 +198,22 @@ void lock_log_release_failed(struct call *call)
 		history_correct(server->report.history, &record);
 	if (call->released->is_shareable && shared_history_covers(mutex_section(call->mutex)))
 		share(server, call->mutex, call->session, &record);
+}
+
+void lock_log_released(struct call *call)
+{
+	const struct released_lock *released = call->released;
+	const struct history_record *record = &released->record;
+	const struct section *section = mutex_section(call->mutex);
+	const bool is_success = record->is_job && record->status == 0 && !record->has_failed;
+
+	if (call->request.outcome == OUTCOME_UNLOCK_FAIL) {
+		note_late_loss(call);
+	} else if (is_success && released->is_shareable && shared_history_covers(section)) {
+		shared_history_add_success(call->session->server->report.shared_history, section,
+					   record->name, released->ended_us);
+		call->session->has_shared_lines = true;
+	}
 }
 
 void lock_log_granted(struct session *session, const struct lock *lock)
@@ -390,6 +410,34 @@ static bool write_entry(struct session *session, struct span tag, const struct h
 	return true;
 }
 
+static const char history_is_off[] = "history is disabled (history = no in redmutexd.ini)";
+
+/* Any host may run the job of a lock in Redis, so this host's history cannot answer for that. */
+static void find_last_success(struct session *session, const struct request *request)
+{
+	const struct server *server = session->server;
+	const struct span name = request->name;
+	const struct section *section =
+		name.len > 0 ? table_covers(server->table, name.at, name.len) : NULL;
+
+	if (!section) {
+		session_error(session, request->tag, PROTO_E_UNKNOWN_MUTEX, NULL);
+	} else if (!server_allows(section, session)) {
+		session_error(session, request->tag, PROTO_E_DENIED, NULL);
+	} else if (!section->store->in_process || server->env.is_for_url) {
+		log_query_start(session, request);
+	} else if (!server->report.history) {
+		session_error(session, request->tag, PROTO_E_UNSUPPORTED, history_is_off);
+	} else {
+		char *encoded = shared_entry_encode_name(name);
+
+		log_reply_success(
+			session, request->tag, encoded,
+			history_last_success(server->report.history, name, wall_clock_ms()));
+		free(encoded);
+	}
+}
+
 void command_log(struct session *session, const struct request *request)
 {
 	const struct history *history = session->server->report.history;
@@ -398,13 +446,16 @@ void command_log(struct session *session, const struct request *request)
 	struct reply_writer w;
 	unsigned n = 0;
 
+	if (request->last_success) {
+		find_last_success(session, request);
+		return;
+	}
 	if (session->server->env.is_for_url || request->all_hosts) {
 		log_query_start(session, request);
 		return;
 	}
 	if (!history) {
-		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
-			      "history is disabled (history = no in redmutexd.ini)");
+		session_error(session, request->tag, PROTO_E_UNSUPPORTED, history_is_off);
 		return;
 	}
 	while (n < LOG_ITEMS_MAX && (entry = history_next(history, entry))) {

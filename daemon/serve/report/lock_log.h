@@ -22,8 +22,8 @@ void lock_log_disconnected(const struct session *session);
 
 /* The core's table_env.lock_ended. @arg: the server */
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost);
-/* Reports, counts and records the lock of call->released as lost: the store has not found it. */
-void lock_log_release_failed(struct call *call);
+/* The RELEASE of call->released has its outcome. Records a loss that it found, or a success. */
+void lock_log_released(struct call *call);
 /* The time for which the command of the lock's holder usually holds it; -1: not known. */
 int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock);
 

@@ -93,6 +93,39 @@ static void write_page(const struct log_query *query)
 	end_call(call);
 }
 
+void log_reply_success(struct session *session, struct span tag, const char *name,
+		       struct last_success last)
+{
+	struct reply_writer w;
+
+	session_line_begin(session, &w, tag, "ITEM");
+	reply_word(&w, name);
+	if (last.age_ms != INT64_MAX)
+		reply_member_number(&w, MEMBER_SUCCEEDED, last.age_ms);
+	if (last.covered_ms != INT64_MAX)
+		reply_member_number(&w, MEMBER_COVERED, last.covered_ms);
+	session_line_end(session, &w);
+	session_line_begin(session, &w, tag, "OK");
+	reply_number(&w, 1);
+	session_line_end(session, &w);
+}
+
+static void write_success(const struct log_query *query, const struct store_history *history)
+{
+	struct call *call = query->call;
+
+	if (history->unwritable) {
+		char *text = xasprintf(PROTO_TEXT_NO_HISTORY ": %s", history->unwritable);
+
+		session_error(call->session, call_tag(call), PROTO_E_UNAVAILABLE, text);
+		free(text);
+	} else {
+		log_reply_success(call->session, call_tag(call), query->name,
+				  shared_success_parse(span_of(history->lines)));
+	}
+	end_call(call);
+}
+
 /* ------------------------------------------------------------------ commands */
 
 static void command_done(struct store_op *op);
@@ -110,23 +143,26 @@ static struct query_command *command_new(struct log_query *query, enum store_ver
 	return command;
 }
 
-static void read_history(struct log_query *query, const struct section *section)
+static void read_history(struct log_query *query, const struct section *section,
+			 enum shared_history_part part)
 {
-	for (enum shared_history_part part = 0; part < N_SHARED_HISTORY_PARTS; part++) {
-		struct query_command *command =
-			command_new(query, STORE_HISTORY, shared_history_key(section, part));
+	struct query_command *command =
+		command_new(query, STORE_HISTORY, shared_history_key(section, part));
 
-		command->history.name = query->name;
-		command->op.history = &command->history;
-		store_submit(section->store, &command->op);
-	}
+	command->history.name = query->name;
+	command->history.is_successes = part == SHARED_HISTORY_SUCCESSES;
+	command->op.history = &command->history;
+	store_submit(section->store, &command->op);
 }
 
 static void take_history(const struct query_command *command)
 {
 	const struct store_history *history = &command->history;
 
-	shared_entries_parse(&command->query->entries, span_of(history->lines));
+	if (!history->is_successes)
+		shared_entries_parse(&command->query->entries, span_of(history->lines));
+	else if (command->query->call)
+		write_success(command->query, history);
 	shared_history_note_failure(command->key->section, history->unwritable);
 }
 
@@ -267,7 +303,9 @@ static const char off_for_service[] =
 void log_query_start(struct session *session, const struct request *request)
 {
 	struct server *server = session->server;
-	const struct span name = span_equals(request->name, "*") ? span_of("") : request->name;
+	const struct span name = span_equals(request->name, "*") && !request->last_success
+					 ? span_of("")
+					 : request->name;
 	const struct section **sections =
 		xcalloc(table_n_sections(server->table) + 1, sizeof(struct section *));
 	const size_t n_sections = find_histories(session, name, sections);
@@ -282,8 +320,14 @@ void log_query_start(struct session *session, const struct request *request)
 		struct log_query *query = query_new(session, request, name);
 
 		shared_history_flush(server->report.shared_history);
-		for (size_t i = 0; i < n_sections; i++)
-			read_history(query, sections[i]);
+		for (size_t i = 0; i < n_sections; i++) {
+			if (request->last_success) {
+				read_history(query, sections[i], SHARED_HISTORY_SUCCESSES);
+			} else {
+				read_history(query, sections[i], SHARED_HISTORY_JOBS);
+				read_history(query, sections[i], SHARED_HISTORY_LOCKS);
+			}
+		}
 	}
 	free(sections);
 }

@@ -6,6 +6,7 @@
  * belongs to a running job or to a dead one, so its lock is looked up, and a running job is
  * omitted.
  */
+#include "history/history.h"
 #include "serve/state.h"
 
 enum { LOG_ITEMS_MAX = 100 }; /* in one page */
@@ -16,5 +17,9 @@ void log_query_start(struct session *session, const struct request *request);
 void log_query_cancel(struct call *call);
 /* Refuses all open queries, since an upgrade cannot save them. */
 void log_queries_refuse(struct server *server);
+
+/* Answers LOG success=yes. @name: encoded */
+void log_reply_success(struct session *session, struct span tag, const char *name,
+		       struct last_success last);
 
 #endif

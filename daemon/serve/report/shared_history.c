@@ -56,8 +56,12 @@ bool shared_history_is_same(const struct section *a, const struct section *b)
 
 struct key_set *shared_history_key(const struct section *section, enum shared_history_part part)
 {
-	char *name = xasprintf("%s:%s", stem_of(section),
-			       part == SHARED_HISTORY_JOBS ? "jobs" : "locks");
+	static const char *const suffixes[] = {
+		[SHARED_HISTORY_JOBS] = "jobs",
+		[SHARED_HISTORY_LOCKS] = "locks",
+		[SHARED_HISTORY_SUCCESSES] = "successes",
+	};
+	char *name = xasprintf("%s:%s", stem_of(section), suffixes[part]);
 	struct key_set *key = key_set_new_at((struct section *)section, name, 1);
 
 	free(name);
@@ -165,6 +169,8 @@ static void send_queued(struct shared_history *log)
 		LIST_INSERT_HEAD(&log->sent, batch, entry);
 		batch->number = ++log->n_sent;
 		batch->history.added = batch->lines;
+		batch->history.is_successes = batch->part == SHARED_HISTORY_SUCCESSES;
+		batch->history.now_ms = server_now_us(log->server) / MS_US;
 		batch->op = (struct store_op){
 			.verb = STORE_HISTORY,
 			.key = batch->key->keys,
@@ -193,13 +199,10 @@ static void timer_cb(evutil_socket_t fd, short what, void *arg)
 	send_queued(log);
 }
 
-void shared_history_add(struct shared_history *log, const struct section *section,
-			const struct history_record *record)
+static void queue_line(struct shared_history *log, const struct section *section,
+		       enum shared_history_part part, const char *line, size_t len)
 {
-	const enum shared_history_part part =
-		record->is_job ? SHARED_HISTORY_JOBS : SHARED_HISTORY_LOCKS;
 	struct batch *batch = find_queued(log, section, part);
-	char line[PROTO_REPLY_MAX];
 
 	if (!batch) {
 		batch = xcalloc(1, sizeof(*batch));
@@ -208,10 +211,30 @@ void shared_history_add(struct shared_history *log, const struct section *sectio
 		batch->part = part;
 		LIST_INSERT_HEAD(&log->queued, batch, entry);
 	}
-	batch_append(batch, line, shared_entry_format(record, line));
+	batch_append(batch, line, len);
 	log->has_new = true;
 	send_by(log,
 		log->server->phase == SERVER_RUNNING ? log->paced_us - BURST_WRITES * PACE_US : 0);
+}
+
+void shared_history_add(struct shared_history *log, const struct section *section,
+			const struct history_record *record)
+{
+	char line[PROTO_REPLY_MAX];
+
+	queue_line(log, section, record->is_job ? SHARED_HISTORY_JOBS : SHARED_HISTORY_LOCKS, line,
+		   shared_entry_format(record, line));
+}
+
+void shared_history_add_success(struct shared_history *log, const struct section *section,
+				const char *name, int64_t ended_us)
+{
+	char *encoded = shared_entry_encode_name(span_of(name));
+	char *line = xasprintf("%lld %s\n", (long long)(ended_us / MS_US), encoded);
+
+	queue_line(log, section, SHARED_HISTORY_SUCCESSES, line, strlen(line));
+	free(line);
+	free(encoded);
 }
 
 void shared_history_flush(struct shared_history *log)

@@ -9,8 +9,8 @@
 #include "history/history.h"
 #include "serve/state.h"
 
-/* Each key pattern has two keys, so that the locks of libraries cannot displace jobs. */
-enum shared_history_part { SHARED_HISTORY_JOBS, SHARED_HISTORY_LOCKS, N_SHARED_HISTORY_PARTS };
+/* Each key pattern has a key for each part, so that the locks of libraries cannot displace jobs. */
+enum shared_history_part { SHARED_HISTORY_JOBS, SHARED_HISTORY_LOCKS, SHARED_HISTORY_SUCCESSES };
 
 struct shared_history *shared_history_new(struct server *server);
 /* Drops the lines that are not sent yet. Call it after the stores are closed. */
@@ -31,6 +31,9 @@ void shared_history_note_failure(const struct section *section, const char *text
 /* Queues the line of a grant or an end. Callbacks of the core may call this. */
 void shared_history_add(struct shared_history *log, const struct section *section,
 			const struct history_record *record);
+/* Queues the success of a job. @ended_us: from server_now_us() */
+void shared_history_add_success(struct shared_history *log, const struct section *section,
+				const char *name, int64_t ended_us);
 /* Sends all queued lines without the usual pause. */
 void shared_history_flush(struct shared_history *log);
 /* True while lines are due or on their way. Lines that wait for a retry don't count. */

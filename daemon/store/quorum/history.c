@@ -84,8 +84,12 @@ void quorum_history(struct quorum *quorum, struct store_op *op)
 		struct copy *copy = &broadcast->copies[i];
 
 		copy->broadcast = broadcast;
-		copy->history =
-			(struct store_history){.name = broadcast->name, .added = broadcast->added};
+		copy->history = (struct store_history){
+			.name = broadcast->name,
+			.added = broadcast->added,
+			.is_successes = op->history->is_successes,
+			.now_ms = op->history->now_ms,
+		};
 		copy->op = (struct store_op){
 			.verb = STORE_HISTORY,
 			.key = broadcast->key,

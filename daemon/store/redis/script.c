@@ -51,7 +51,7 @@
  *			and SET of {K}:fence when a listener releases its lock
  *	announcements	TIME; GET, SET, DEL and PTTL of their keys
  *	scan		SCAN, without a script
- *	history		EVAL; ZREVRANGE, ZSCORE, ZADD, ZREM, PEXPIRE and DEL of its own key
+ *	history		EVAL; TIME; ZREVRANGE, ZSCORE, ZADD, ZREM, PEXPIRE and DEL of its own key
  *	no string at K	TYPE of K; HLEN and HKEYS, or ZREVRANGE, to recognise other locks
  *	raise		GET and SET of {K}:fence (for majorities of servers only)
  *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
@@ -559,12 +559,13 @@ static void write_scan(struct resp *out, const struct store_op *op, int64_t roun
 
 static void write_history(struct resp *out, const struct store_op *op)
 {
-	resp_command(out, "EVAL", 5);
-	resp_text(out, script_texts[SCRIPT_HISTORY]);
+	resp_command(out, "EVAL", 6);
+	resp_text(out, script_texts[op->history->is_successes ? SCRIPT_SUCCESSES : SCRIPT_HISTORY]);
 	resp_integer(out, 1);
 	resp_text(out, op->key->key);
 	resp_text(out, op->history->name ? op->history->name : "");
 	resp_text(out, op->history->added ? op->history->added : "");
+	resp_integer(out, op->history->now_ms);
 }
 
 bool script_is_transaction(const struct store_op *op)

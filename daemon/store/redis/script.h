@@ -50,9 +50,10 @@ enum script_id {
 	SCRIPT_STAY,
 	SCRIPT_SERVE,
 	SCRIPT_ADVISE,
-	/* Many daemons never need the next script, so it is sent with each of its commands. */
+	/* Many daemons never need the next scripts, so they are sent with each command. */
 	N_LOADED_SCRIPTS,
 	SCRIPT_HISTORY = N_LOADED_SCRIPTS,
+	SCRIPT_SUCCESSES,
 	N_SCRIPTS
 };
 

@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""redmutex check --max-age: the alert for a job that has not succeeded."""
+
+from __future__ import annotations
+
+import signal
+import time
+
+from url_case import CONTAINER, PORT, URL, key_of, main, world
+from check_log import ACL, ACL_URL, READER, Client, LogCase
+import releases
+
+SUCCESSES = "{red_mutex_lock:\x1f}:successes"
+OK, CRITICAL, UNKNOWN = 0, 2, 3
+
+
+class Shared(LogCase):
+    def check(self, status: int, name: str = "a", age: str = "26h", url: str = READER) -> str:
+        return self.command("check", "--max-age", age, name, url=url, status=status).stdout
+
+    def backdate(self, name: str, hours: int) -> None:
+        self.redis.ask("ZINCRBY", SUCCESSES, -hours * 3600_000, name)
+
+    def test_job_that_never_ran_failed_or_was_skipped(self) -> None:
+        self.assertEqual(self.check(CRITICAL), "CRITICAL: a: no success recorded\n")
+        self.command("run", "--hold", "1m", "a", "-c", "redmutex run a -- true && exit 4", status=4)
+        self.command("run", "-n", "-E", "0", "a", "--", "true")
+        self.check(CRITICAL)
+
+    def test_loss_that_only_the_release_finds_is_no_success(self) -> None:
+        job = self.start_job("a")
+        self.redis.ask("DEL", key_of("a"))
+        job.communicate()
+        self.check(CRITICAL)
+
+    def test_success_outlasts_failures_and_other_locks_until_it_is_too_old(self) -> None:
+        self.command("run", "a", "--", "true", before=CONTAINER)
+        client = self.connect()
+        client.send("JOB command=false status=1")
+        for _ in range(50):
+            client.cycle(["a"], "job=yes")
+        for batch in range(3):
+            self.connect().cycle([f"event-{batch}-{n}" for n in range(500)], "hold=1")
+        self.assertRegex(self.check(OK, url=URL), r"^OK: a: last success \S+ ago\n$")
+        self.assertEqual(self.redis.ask("ZCARD", SUCCESSES), 1)
+        self.backdate("a", 51)
+        self.assertEqual(self.check(CRITICAL), "CRITICAL: a: last success 2d3h ago\n")
+
+    def test_every_kind_of_job_counts(self) -> None:
+        url = f"{URL}?slots.slot=2"
+        for words in "-n try", "--shared shared", "--hold 1m hold", "slot", "one,two", "-o -t 1m fixed":
+            self.command("run", *words.split(), "--", "true", url=url, before=CONTAINER)
+            for name in words.split()[-1].split(","):
+                self.check(OK, name)
+
+    def test_once_counts_the_run_but_not_a_skip(self) -> None:
+        self.command("run", "--once", "1h", "a", "--", "true")
+        self.check(OK)
+        self.backdate("a", 27)
+        self.command("run", "--once", "1h", "a", "--", "true")
+        self.check(CRITICAL)
+
+    def test_record_that_may_have_been_displaced_or_expired(self) -> None:
+        self.check(UNKNOWN, age="41d")
+        self.command("run", "a", "--", "true")
+        client = self.connect()
+        client.send("JOB command=true status=0")
+        for batch in range(2):
+            client.cycle([f"job-{batch}-{n}" for n in range(500)], "job=yes")
+        self.check(OK, "job-1-499", url=URL)
+        self.assertIn("the history goes back no further", self.check(UNKNOWN))
+        self.assertEqual(self.redis.ask("ZCARD", SUCCESSES), 1000)
+        self.assertEqual(round(self.redis.ask("TTL", SUCCESSES) / 86400), 40)
+        self.backdate("job-0-0", 27)
+        self.check(CRITICAL)
+
+    def test_history_that_is_off_or_cannot_be_written(self) -> None:
+        self.assertIn("turned off", self.check(UNKNOWN, url=f"{URL}?shared_history=no"))
+        self.redis.ask("ACL", "SETUSER", "locker", *ACL)
+        self.command("run", "a", "--", "true", url=ACL_URL)
+        self.check(OK, url=ACL_URL)
+        self.redis.ask("ACL", "SETUSER", "locker", "-zadd")
+        self.assertIn("cannot write the shared history", self.check(UNKNOWN, url=ACL_URL))
+
+    def test_job_of_0_7_0_does_not_count(self) -> None:
+        self.command("run", "a", "--", "/bin/true", PATH=f"{releases.prefix('0.7.0')}/bin")
+        self.check(CRITICAL)
+
+    def test_any_name_is_found_and_other_limits_still_apply(self) -> None:
+        name = "a=b %é"
+        self.command("run", name, "--", "true")
+        self.start_job(name)
+        self.check(OK, name)
+        done = self.command("check", "--max-age", "1h", "--max-held", "0", name, status=CRITICAL)
+        self.assertRegex(done.stdout, "last success .* held longer than")
+
+    def test_success_in_an_outage_keeps_its_time(self) -> None:
+        client = self.connect()
+        token = client.send("JOB command=true status=0", "ACQUIRE a job=yes")[1].split()[1]
+        self.redis.kill()
+        self.assertRegex(client.send(f"RELEASE a {token}")[0], "^ERR unavailable")
+        self.check(CRITICAL, url=URL)
+        self.redis.start()
+        back_ms = time.time() * 1000
+        world.until("the success", lambda: self.redis.ask("EXISTS", SUCCESSES))
+        self.assertLess(float(self.redis.ask("ZSCORE", SUCCESSES, "a")), back_ms)
+
+    def test_quorum_with_changing_majorities(self) -> None:
+        third = [self.server(port) for port in (7002, 7003)][1]
+        url = " ".join(f"redis://127.0.0.1:{port}" for port in (PORT, 7002, 7003))
+        third.kill()
+        self.command("run", "a", "--", "true", url=url, before=CONTAINER)
+        third.start()
+        self.redis.signal(signal.SIGSTOP)
+        self.check(OK, url=f"{url}/0")
+
+
+class Local(LogCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.daemon = world.Daemon(f"[mutex *]\nurl = local:\n[mutex remote]\nurl = {URL}\n")
+
+    def run_job(self, name: str, script: str, status: int = 0) -> None:
+        self.command("run", name, "-c", script, status=status, url=None, REDMUTEX_SOCKET=self.daemon.path)
+
+    def check(self, status: int, name: str = "a", age: str = "26h") -> str:
+        return self.command("-s", self.daemon.path, "check", "--max-age", age, name, status=status).stdout
+
+    def test_only_the_outer_job_counts_and_a_restart_keeps_it(self) -> None:
+        self.run_job("a", "redmutex run --nested a -- true && exit 4", status=4)
+        self.check(CRITICAL)
+        self.run_job("a", "true")
+        self.run_job("a", "false", status=1)
+        self.daemon.stop()
+        self.daemon.start()
+        self.check(OK)
+        self.check(CRITICAL, age="0")
+
+    def test_record_that_may_have_been_displaced(self) -> None:
+        self.run_job("a", "true")
+        client = Client(self.daemon.path)
+        for _ in range(8):
+            client.cycle([f"job-{n}" for n in range(500)], f"job=yes note={'x' * 250}")
+        self.check(UNKNOWN)
+
+    def test_lock_in_redis_needs_the_shared_history(self) -> None:
+        self.run_job("remote", "true")
+        self.assertIn("shared_history = yes", self.check(UNKNOWN, "remote"))
+
+
+if __name__ == "__main__":
+    main()
