@@ -164,7 +164,7 @@ class Holder {
                 owner: ownedByProcess ? `pid:${process.pid}` : detached ? "none" : undefined,
                 stoppable: ownedByProcess ? "yes" : undefined,
                 nest: nested === undefined ? undefined : yesOrNo(nested),
-                id: ownedByProcess || detached ? id : undefined,
+                id,
                 since: connection === firstConnection ? undefined : Math.round(start * 1000),
             }));
         };

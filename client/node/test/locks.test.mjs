@@ -367,10 +367,10 @@ test("the connection owns the lock if the daemon refuses the pid", async () => {
     const daemon = await scriptedDaemon();
     const acquired = daemon.client.acquire("a");
     (await daemon.expect(/ owner=pid:\d+ stoppable=yes id=\d+$/))("ERR denied another pid namespace");
-    (await daemon.expect(/^ACQUIRE a renew=yes wait=forever$/))(`OK ${TOKEN} ttl=600000`);
+    (await daemon.expect(/^ACQUIRE a renew=yes wait=forever id=\d+$/))(`OK ${TOKEN} ttl=600000`);
     await acquired;
     const denied = daemon.client.acquire("b");
-    (await daemon.expect(/^ACQUIRE b renew=yes wait=forever$/))("ERR denied not in allow_users");
+    (await daemon.expect(/^ACQUIRE b renew=yes wait=forever id=\d+$/))("ERR denied not in allow_users");
     await assert.rejects(denied, { code: "denied" });
 });
 
