@@ -68,6 +68,8 @@ class Connection {
     locks = new Map();
     /** True after a failure, a loss or a hold: the daemon finishes the cleanup or the history after it has replied. */
     hasLeftWork = false;
+    /** True once the daemon has replied to any request, including the JOB before a wait. */
+    hasReplied = false;
     onClose = () => {};
 
     /**
@@ -243,6 +245,7 @@ class Connection {
         const [first = "", kind = ""] = words;
         const rest = words.slice(2);
         const request = this.#requests.get(first);
+        this.hasReplied ||= first.startsWith("@");
         if (first === "EVENT" && kind === "LOST") {
             const [, token = "", reason = "unknown"] = rest;
             this.locks.get(token)?.onLost(reason);

@@ -4,13 +4,14 @@
 
 const { Backlog } = require("./backlog.js");
 const { isMainThread } = require("./builtins.js").workerThreads;
+const { Call } = require("./call.js");
 const { now } = require("./clock.js");
 const { addHeldLock, watchForDeadlock } = require("./deadlock.js");
 const { channel } = require("./events.js");
 const { sayGoodbye } = require("./goodbye.js");
 const { describeBusy, toInfo } = require("./info.js");
 const { HeldLock, isRenewed } = require("./lock.js");
-const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
+const { RedmutexError, addParents, formatOptions, formatRequest, hasCode, withoutOption } = require("./protocol.js");
 const { shared } = require("./shared.js");
 
 /** @import { LockOptions } from "../index.js" */
@@ -184,10 +185,21 @@ class Holder {
             }
             return lock;
         };
+        // A grant whose reply was lost would last as long as its owner. So fetch it by its id, and release it.
+        const onUnanswered = () => {
+            const { session } = this;
+            if ((ownedByProcess || detached) && session.reconnect > 0 && session.endpoint.kind === "socket") {
+                const request = { call: new Call(), patience: Infinity, background: true, optional: OPTIONAL };
+                session.request((connection) => withoutOption(format(connection), "wait"), accept, request)
+                    .then(undo)
+                    .catch(() => undefined); // there was no such grant
+            }
+        };
 
         for (;;) {
             try {
-                return await this.session.call(format, accept, { signal, wait, optional: OPTIONAL, undo });
+                const request = { signal, wait, optional: OPTIONAL, undo, onUnanswered };
+                return await this.session.call(format, accept, request);
             } catch (error) {
                 if (hasCode(error, "denied") && ownedByProcess && firstConnection) {
                     ownedByProcess = false; // the daemon refuses pids from another pid namespace

@@ -60,8 +60,8 @@ class Session {
         /** @type {string[]} */
         let refused = [];
         let downSince;
+        let lastTried;
         while (!call.cancelled) {
-            const start = now();
             try {
                 const connection = this.#usableConnection() ?? await this.#connect(call, background);
                 if (call.cancelled) {
@@ -75,8 +75,9 @@ class Session {
                     continue;
                 }
                 refused = []; // the next daemon may be newer
-                // An attempt that lasted has reached a working daemon, so this is a new outage.
-                if (downSince === undefined || (now() - start > SLOW_RETRY_MS && !hasCode(error, "connect"))) {
+                // If another daemon has worked in the meantime, this is a new outage.
+                if (downSince === undefined || (this.connection !== lastTried && this.connection?.hasReplied)) {
+                    lastTried = this.connection;
                     downSince = now();
                 }
                 const restarting = this.connection && hasCode(error, "closed", "connect", "shutting_down");
@@ -100,9 +101,10 @@ class Session {
      * @param {string[]} [options.optional]
      * @param {number} [options.wait] How long the request itself may wait in the daemon.
      * @param {(result: T) => Promise<void>} [options.undo] Called if the request succeeds after the call has rejected.
+     * @param {() => void} [options.onUnanswered] Called if the call fails, although a daemon may have carried it out.
      * @returns {Promise<T>}
      */
-    call(format, accept, { signal, patience, optional, wait = 0, undo } = {}) {
+    call(format, accept, { signal, patience, optional, wait = 0, undo, onUnanswered } = {}) {
         return new Promise((resolve, reject) => {
             if (this.#closed) {
                 throw this.#closed;
@@ -140,7 +142,12 @@ class Session {
             answered.then((result) => {
                 end();
                 return call.cancelled ? undo?.(result).catch(abort) : resolve(result);
-            }, abort);
+            }, (error) => {
+                abort(error);
+                if (call.mayHaveArrived && hasCode(error, "cancelled", "closed", "connect", "shutting_down")) {
+                    onUnanswered?.();
+                }
+            });
         });
     }
 

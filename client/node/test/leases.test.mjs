@@ -6,8 +6,8 @@ import fs from "node:fs";
 import net from "node:net";
 import { setImmediate, setTimeout } from "node:timers/promises";
 import {
-    COMMAND, DAEMON, TOKEN, aborted, blockEventLoop, connect, scriptedDaemon, startDaemon, startRedis, test, until,
-    waiters, withClock,
+    COMMAND, DAEMON, TOKEN, aborted, afterTest, blockEventLoop, connect, scriptedDaemon, startDaemon, startRedis,
+    temporaryDirectory, test, until, waiters, withClock,
 } from "./harness.mjs";
 
 const hasRedis = !spawnSync("redis-server", ["--version"]).error;
@@ -304,4 +304,41 @@ test("with a daemon of release 0.4.0, locks and waiters survive a crash too", as
     await other.request("BREAK", ["a"]);
     await aborted(lock.signal);
     await waiting;
+});
+
+function listen(onConnection) {
+    const socket = `${temporaryDirectory()}/sock`;
+    const server = net.createServer((peer) => onConnection(peer.on("error", () => undefined))).listen(socket);
+    afterTest(() => server.close());
+    return socket;
+}
+
+test("a waiter outlasts any number of daemons that work only briefly", async () => {
+    let nDaemons = 0;
+    const socket = listen((peer) => peer.once("data", () => {
+        peer.end(++nDaemons < 5 ? "@job OK\n" : "@1 ERR superseded by a newer waiter\n");
+    }));
+    await assert.rejects(connect(socket, { reconnect: 100 }).acquire("a"), { code: "superseded" });
+});
+
+test("a lock whose grant was lost is released, even if the call has given up", async () => {
+    const daemon = await startDaemon();
+    let isDown = false;
+    let dropsGrants = true;
+    const socket = listen((peer) => {
+        if (isDown) {
+            return peer.destroy();
+        }
+        const upstream = peer.pipe(net.connect(daemon.socket)).on("error", () => undefined);
+        upstream.on("data", (data) => {
+            isDown ||= dropsGrants && data.includes(" ttl=");
+            return isDown ? peer.end() : peer.write(data);
+        });
+    });
+    await assert.rejects(connect(socket, { reconnect: 100 }).acquire("a", { hold: 600_000 }), { code: "closed" });
+    const other = connect(daemon.socket);
+    assert.equal(await other.exists("a"), true);
+    dropsGrants = false;
+    isDown = false;
+    await other.acquire("a");
 });
