@@ -354,7 +354,8 @@ class HeldLock {
                 } else if (hasCode(error, "unknown_command") && !this.#polling) {
                     this.#polling = true;
                 } else if (hasCode(error, "unlock_fail", "unknown_mutex", "denied")) {
-                    this.lose(this.#connection.closed ? "disconnected" : "expired");
+                    const reason = now() < this.#deadline ? "unknown" : "expired";
+                    this.lose(this.#connection.closed ? "disconnected" : reason);
                 } else {
                     await sleep(RETRY_MS); // a limit, for example; the lease still holds
                 }
@@ -381,13 +382,16 @@ class HeldLock {
     /** @param {{ rest?: "no" }} [options] */
     async #release(options) {
         const withinLease = now() < this.#deadline;
+        const connection = this.#connection;
         // Even a lock that seems lost may still be held for this process, so RELEASE is always sent.
         const sent = this.#sendRelease(options, withinLease);
         this.#stopWatching();
         const error = this.#loss ? undefined : await this.#session.within(sent, UNANSWERED);
 
         if (hasCode(error, "unlock_fail")) {
-            this.lose(withinLease ? "disconnected" : "expired");
+            // If the daemon knows the reason, its EVENT LOST has come first, and that reason stands.
+            const reason = connection.closed ? "disconnected" : "unknown";
+            this.lose(withinLease ? reason : "expired");
         } else if (error && !withinLease) {
             this.#expire(); // nothing shows that the lock was held until now
         }
@@ -406,9 +410,16 @@ class HeldLock {
         const patience = this.#survivesDisconnect ? Infinity : 0;
         const line = this.#format("RELEASE", { rest: options?.rest, lost: this.#loss && "yes" });
         const request = { call: new Call(), patience, background: this.#loss !== undefined, optional: OPTIONAL };
+        /** @param {Connection} connection */
+        const format = (connection) => {
+            if (connection !== this.#connection && this.#connection.locks.has(this.#token)) {
+                this.#listen(connection); // the next daemon may report a loss
+            }
+            return line;
+        };
         for (;;) {
             try {
-                await this.#session.request(() => line, () => undefined, request);
+                await this.#session.request(format, () => undefined, request);
                 return undefined;
             } catch (error) {
                 if (!hasCode(error, "limit")) {

@@ -342,3 +342,14 @@ test("a lock whose grant was lost is released, even if the call has given up", a
     isDown = false;
     await other.acquire("a");
 });
+
+for (const [reason, event] of [["replaced", `EVENT LOST a ${TOKEN} replaced\n`], ["unknown", ""]]) {
+    test(`a loss that the release finds has only the daemon's reason: ${reason}`, async () => {
+        const { daemon, lock } = await scriptedLock(600_000);
+        const released = assert.rejects(lock.release(), { code: "lost", reason });
+        const answer = await daemon.expect(/^RELEASE/);
+        await daemon.send(event);
+        answer("ERR unlock_fail not held");
+        await released;
+    });
+}
