@@ -205,6 +205,8 @@ export interface LockEvent {
     readonly waited: number;
     /** For "released" and "lost": how long the lock was held. */
     readonly held?: number | undefined;
+    /** For "released" and "lost": whether the callback had thrown by then. */
+    readonly failed?: boolean | undefined;
     /** For "lost": the error's `reason`. */
     readonly reason?: string | undefined;
     /** For "busy", "failed" and "lost". */

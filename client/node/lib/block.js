@@ -25,6 +25,7 @@ async function runBlock(locks, work) {
         result = await keepAlive(work());
     } catch (error) {
         errors.push(error);
+        locks.forEach((lock) => HeldLock.of(lock)?.markFailed());
     }
     for (const released of locks.map((lock) => release(lock, errors))) {
         await released;

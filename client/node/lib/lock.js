@@ -18,7 +18,7 @@ const GRACE_MS = 1000; // how long the daemon has to confirm a lease that ended 
 const RETRY_MS = 100;
 const MAX_NOTICE_MS = 5000; // EVENT EXPIRING comes this long before a lease ends, or a third of the lease if less
 const SILENCE_MS = 100; // how long the daemon has to answer while the lease lasts
-const OPTIONAL = ["rest", "lost"]; // the options that RELEASE can do without
+const OPTIONAL = ["rest", "lost", "failed"]; // the options that RELEASE can do without
 const UNANSWERED = Symbol("unanswered");
 const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
 
@@ -76,6 +76,7 @@ class HeldLock {
     #released;
     /** @type {Promise<void> | undefined} */
     #releasedByProgram;
+    #hasFailed = false;
     /** Called once, when the lock is lost, or when its release begins. */
     onEnd = () => {};
     /** Called when nothing is left to do for the lock. */
@@ -151,6 +152,12 @@ class HeldLock {
 
     get isLossDelivered() {
         return isDelivered(this.#loss);
+    }
+
+    /** The callback has thrown. */
+    markFailed() {
+        this.#hasFailed = true;
+        this.#connection.hasLeftWork = true;
     }
 
     throwIfLost() {
@@ -250,7 +257,7 @@ class HeldLock {
         if (channel.hasSubscribers && since !== undefined && !(error && this.detached)) {
             const event = { name: this.handle.name, waited: this.#waited, held: now() - since };
             const loss = error && { reason: error.reason, error };
-            channel.publish({ type: loss ? "lost" : "released", ...event, ...loss });
+            channel.publish({ type: loss ? "lost" : "released", ...event, failed: this.#hasFailed, ...loss });
         }
     }
 
@@ -408,7 +415,11 @@ class HeldLock {
      */
     async #sendRelease(options, withinLease) {
         const patience = this.#survivesDisconnect ? Infinity : 0;
-        const line = this.#format("RELEASE", { rest: options?.rest, lost: this.#loss && "yes" });
+        const line = this.#format("RELEASE", {
+            rest: options?.rest,
+            lost: this.#loss && "yes",
+            failed: this.#hasFailed ? "yes" : undefined,
+        });
         const request = { call: new Call(), patience, background: this.#loss !== undefined, optional: OPTIONAL };
         /** @param {Connection} connection */
         const format = (connection) => {

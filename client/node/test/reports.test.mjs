@@ -100,3 +100,17 @@ test("the exception of a listener becomes a warning", async () => {
     await client.lock("a", () => undefined);
     assert.deepEqual(warnings.map((message) => message.includes("SyntaxError")), [true, true, true, true]);
 });
+
+test("a callback that throws is reported as failed, to the daemon and in the event", async () => {
+    const daemon = await scriptedDaemon();
+    const failures = [];
+    const unsubscribe = subscribe(({ type, failed }) => type === "released" && failures.push(failed));
+    for (const [json, release] of [["{", /^RELEASE a \S+ failed=yes$/], ["{}", /^RELEASE a \S+$/]]) {
+        const ended = daemon.client.lock("a", () => JSON.parse(json)).catch(() => undefined);
+        (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+        (await daemon.expect(release))("OK");
+        await ended;
+    }
+    unsubscribe();
+    assert.deepEqual(failures, [true, false]);
+});
