@@ -36,6 +36,11 @@ export interface LockOptions {
     onExpiring?: ((lock: Lock, left: number) => unknown) | undefined;
 }
 
+export interface ReleaseOptions {
+    /** With false, the lock is free at once, without the cooldown of `hold`. Default: true. */
+    rest?: boolean | undefined;
+}
+
 export interface Lock {
     readonly name: string;
     /** Aborts when the lock is lost. Its reason is a RedmutexError with the code "lost". */
@@ -50,6 +55,9 @@ export interface Lock {
     readonly token: string;
     /** Extends the lease to `ttl` from now (default: the previous ttl). Resolves to the remaining time. */
     extend(ttl?: number): Promise<number>;
+    /** Like release(), with options. */
+    // eslint-disable-next-line @typescript-eslint/unified-signatures -- without a parameter, it fits any callback
+    release(options: ReleaseOptions): Promise<void>;
     /** Releases the lock, and rejects with the code "lost" if it was lost. Further calls have no effect. */
     release(): Promise<void>;
     /** Calls release(), for `await using`. */

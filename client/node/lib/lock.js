@@ -93,7 +93,9 @@ class HeldLock {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
         const token = grant.words[0] ?? "";
         const slots = slotList?.split(",").map(Number) ?? [];
-        const release = () => (this.#releasedByProgram ??= this.release().then(() => this.throwIfLost()));
+        /** @param {import("../index.js").ReleaseOptions} [how] Not checked: `.then(lock.release)` passes anything. */
+        const release = (how) => (this.#releasedByProgram ??=
+            this.release(how?.rest === false ? { rest: "no" } : undefined).then(() => this.throwIfLost()));
         const members = {
             name,
             fence: fence !== undefined && /^\d+$/.test(fence) ? BigInt(fence) : undefined,

@@ -506,3 +506,10 @@ test("concurrent callers share their writes", async () => {
         .finally(() => delete net.Socket.prototype.write);
     assert.equal(nWrites, 2); // the first request goes at once
 });
+
+test("only rest: false skips the cooldown", async () => {
+    const { client } = await setUp();
+    await client.lock("a", { hold: 600_000 }, ({ release }) => release({ rest: false }));
+    await client.lock("b", { hold: 600_000 }, ({ release }) => Promise.resolve("any value").then(release));
+    assert.deepEqual([await client.exists("a"), await client.exists("b")], [false, true]);
+});
