@@ -227,6 +227,9 @@ export interface LockEvent {
  */
 export function subscribe(listener: (event: LockEvent) => unknown): () => void;
 
+/** Closes the client that the module-level functions share. The next call opens a new one. */
+export function close(): Promise<void>;
+
 export interface ClientOptions {
     /** The path of a daemon's socket, or "user" for the user daemon. */
     socket?: string | undefined;

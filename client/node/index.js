@@ -49,6 +49,13 @@ const list = (pattern, options) => client().list(pattern, options);
 /** @type {typeof import("./index.js").queue} */
 const queue = (name, options) => client().queue(name, options);
 
+/** @type {typeof import("./index.js").close} */
+async function close() {
+    const closing = shared;
+    shared = undefined;
+    await closing?.close();
+}
+
 module.exports = {
-    lock, lockAll, acquire, release, exists, setSlots, info, list, queue, subscribe, Client, RedmutexError,
+    lock, lockAll, acquire, release, exists, setSlots, info, list, queue, subscribe, close, Client, RedmutexError,
 };

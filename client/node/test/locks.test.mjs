@@ -24,7 +24,7 @@ test("import and require give the same functions", () => {
     assert.deepEqual(
         Object.keys(required),
         ["lock", "lockAll", "acquire", "release", "exists", "setSlots", "info", "list", "queue", "subscribe",
-            "Client", "RedmutexError"],
+            "close", "Client", "RedmutexError"],
     );
     for (const [name, value] of Object.entries(required)) {
         assert.equal(redmutex[name], value);
@@ -512,4 +512,13 @@ test("only rest: false skips the cooldown", async () => {
     await client.lock("a", { hold: 600_000 }, ({ release }) => release({ rest: false }));
     await client.lock("b", { hold: 600_000 }, ({ release }) => Promise.resolve("any value").then(release));
     assert.deepEqual([await client.exists("a"), await client.exists("b")], [false, true]);
+});
+
+test("close() ends the locks of the default client, and the next call opens a new one", async () => {
+    const child = start(node(`
+        await redmutex.close();
+        const { signal } = await redmutex.acquire("a");
+        await redmutex.close();
+        console.log(signal.reason.reason, await redmutex.exists("a"));`), (await startDaemon()).env);
+    assert.equal(await child.readLine(), "closed false");
 });
