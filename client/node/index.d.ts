@@ -284,6 +284,8 @@ export type ErrorCode =
 export class RedmutexError extends Error {
     constructor(code: ErrorCode, message: string, details?: { reason?: string; cause?: unknown });
     readonly code: ErrorCode;
+    /** True for the code "unavailable", and for "connect" if the first login with a URL has failed. */
+    readonly isUnavailable?: boolean;
     /** Why a lock was lost, such as "expired", "unavailable", "broken" or "disconnected". */
     readonly reason?: string;
 }

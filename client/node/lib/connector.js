@@ -46,7 +46,8 @@ class Connector {
                 attempt.connected.then(resolve, reject);
                 if (attempt.limit > limit) {
                     const message = "cannot connect to Redis: the URL daemon is still waiting for the server";
-                    cancelAlarm = alarm(limit, () => reject(new RedmutexError("connect", message)));
+                    const giveUp = () => reject(new RedmutexError("connect", message, { isUnavailable: true }));
+                    cancelAlarm = alarm(limit, giveUp);
                 }
             });
         } catch (error) {

@@ -25,11 +25,12 @@ class RedmutexError extends Error {
     /**
      * @param {ErrorCode} code
      * @param {string} message
-     * @param {{ reason?: string, cause?: unknown }} [details]
+     * @param {{ reason?: string, cause?: unknown, isUnavailable?: boolean }} [details]
      */
     constructor(code, message, details = {}) {
         super(message, details);
         this.code = code;
+        this.isUnavailable = details.isUnavailable ?? code === "unavailable";
         if (details.reason !== undefined) {
             this.reason = details.reason;
         }

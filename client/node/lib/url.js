@@ -30,7 +30,8 @@ async function findSocket(url, { deadline, signal }) {
             return text;
         } else if (word === "error") {
             const message = text.replace(/^\w+ /, "").replace("; hint: ", "\nhint: ");
-            throw new RedmutexError(text.startsWith("invalid ") ? "invalid" : "connect", message);
+            const code = text.startsWith("invalid ") ? "invalid" : "connect";
+            throw new RedmutexError(code, message, { isUnavailable: text.startsWith("connect ") });
         }
         warn(text);
     }

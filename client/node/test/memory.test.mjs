@@ -145,7 +145,7 @@ test("while the store is unavailable, tries fail and waiters wait", async () => 
     locks.setAvailable(false);
     const waiting = client.acquire("a");
     for (const call of [() => client.acquire("b", { wait: 1 }), () => client.exists("b"), held.extend]) {
-        await assert.rejects(call, { code: "unavailable" });
+        await assert.rejects(call, { code: "unavailable", isUnavailable: true });
     }
     await held.release();
     const { locked, waiters } = await client.info("a");

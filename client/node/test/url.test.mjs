@@ -49,7 +49,7 @@ test("a long login outlasts the timeout, and is repeated for a call that waits l
 test("a try does not sit out another call's login, which ends when that call gives up", () => withClock(async (add) => {
     const [program, client, controller] = [fakeProgram(), connect({ url: URL }), new AbortController()];
     const waiting = assert.rejects(client.acquire("a", { wait: 600_000, signal: controller.signal }), RangeError);
-    const tried = assert.rejects(client.acquire("a", { wait: 0 }), { code: "connect" });
+    const tried = assert.rejects(client.acquire("a", { wait: 0 }), { code: "connect", isUnavailable: true });
     const { pid, wait } = await until(() => program.runs()[0]);
     assert.ok(wait > 500_000 && wait <= 600_000);
     add(6000);
@@ -138,4 +138,13 @@ test("without access to the descriptor, the command releases the locks that are 
         require("fs").writeSync = () => { throw new Error("EBADF"); };`), { REDMUTEX_URL: URL }, "pipe");
     assert.deepEqual([await text(child.stderr), await child.exited, program.runs().length], ["", 0, 2]);
     assert.equal(await connect(daemon.socket).exists("c"), true);
+});
+
+test("a failed login is an outage, unlike an invalid URL or a missing daemon", async () => {
+    const program = fakeProgram();
+    for (const [code, isUnavailable] of [["connect", true], ["invalid", false]]) {
+        program.answer(`error ${code} text`);
+        await assert.rejects(connect({ url: URL }).exists("a"), { code, isUnavailable });
+    }
+    await assert.rejects(connect("/nonexistent").exists("a"), { code: "connect", isUnavailable: false });
 });
