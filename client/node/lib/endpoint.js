@@ -82,8 +82,9 @@ function chooseEndpoint(socket, options) {
     }
     const url = options.url ?? (socket ? undefined : process.env.REDMUTEX_URL);
     const address = url ?? (socket || process.env.REDMUTEX_SOCKET || SERVICE_SOCKET);
-    if (/^\s*memory:\/\//i.test(address)) {
-        return memoryEndpoint(() => require("./memory/url.js").connectToMemory(address));
+    const unquoted = address.trim().replace(/^(["'])(.*)\1$/, "$2"); // as from Docker's --env-file
+    if (/^memory:\/\//i.test(unquoted)) {
+        return memoryEndpoint(() => require("./memory/url.js").connectToMemory(unquoted));
     }
     const isUrl = url !== undefined || address.includes("://");
     return isUrl ? urlEndpoint(address) : socketEndpoint(address, !socket && "url" in options);

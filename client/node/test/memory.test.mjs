@@ -41,7 +41,7 @@ test("the URL sets the lease and the fences, and its mistakes are reported", () 
     await client.acquire("day", { detached: true, hold: 86_400_000 });
     assert.ok((await client.info("day")).ttl > 86_000_000);
     await assert.rejects(connect({ url: "memory://?slots.a=0" }).exists("a"), { code: "invalid", message: /slots.a/ });
-    await assert.rejects(client.acquire("c", { priority: 1 }), { code: "unsupported", message: /priority/ });
+    await assert.rejects(client.acquire("c", { newest: true }), { code: "unsupported", message: /newest/ });
 }));
 
 for (const platform of ["darwin", "win32"]) {
@@ -158,4 +158,15 @@ test("the example of the documentation passes with node:test, whatever the envir
     const file = `${createProject(filesOf("doc/app-testing.md"))}/report.test.mjs`;
     const child = start([process.execPath, "--test-reporter=tap", file], { REDMUTEX_URL: "unix:///nonexistent" });
     assert.match(await text(child.stdout), /^# pass 3\n# fail 0$/m);
+});
+
+test("the highest priority is served first, and equal ones in order", async () => {
+    const other = openBroker().hold("a");
+    const client = connect("/nonexistent");
+    const order = [];
+    const turns = [0, 5, 9, 5].map((priority, i) => client.lock("a", { priority }, () => order.push(i)));
+    await waiters(client, "a", 4);
+    other.release();
+    await Promise.all(turns);
+    assert.deepEqual(order, [2, 1, 3, 0]);
 });

@@ -16,6 +16,7 @@ const { alarm } = require("../time.js");
  * @property {boolean} renew
  * @property {boolean} shared
  * @property {boolean} detached
+ * @property {number} [priority]
  * @property {string} [note]
  */
 /**
@@ -86,6 +87,12 @@ class Mutex {
         this.#broker = broker;
         this.name = name;
         this.slots = Array.from({ length: nSlots }, (_, i) => i + 1);
+    }
+
+    /** The waiters that want the lock, in the order in which they are served. */
+    get queue() {
+        const priority = (/** @type {Waiter} */ { terms }) => terms?.priority ?? 0;
+        return [...this.waiters].filter(({ terms }) => terms).sort((a, b) => priority(b) - priority(a));
     }
 
     get isLocked() {
@@ -176,10 +183,9 @@ class Mutex {
         const time = now();
         const refusal = () =>
             isAvailable ? new RedmutexError("already_locked", "the lock is already held") : unavailable();
-        const waiters = [...this.waiters];
         let isBlocked = !isAvailable;
         // WAIT comes last, because it must not see the moment between two holders.
-        for (const waiter of [...waiters.filter(({ terms }) => terms), ...waiters.filter(({ terms }) => !terms)]) {
+        for (const waiter of [...this.queue, ...[...this.waiters].filter(({ terms }) => !terms)]) {
             const lock = waiter.terms && !isBlocked ? this.grant(waiter.terms) : undefined;
             if (lock || (!waiter.terms && isAvailable && !this.isLocked)) {
                 this.answer(waiter, lock);

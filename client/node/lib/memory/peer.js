@@ -5,7 +5,7 @@
 const { now } = require("../clock.js");
 const { RedmutexError, encodeName, formatOptions, parseLine } = require("../protocol.js");
 const { Lock, unavailable } = require("./mutex.js");
-const { MAX_SLOTS, MAX_TIME_MS, matches } = require("./settings.js");
+const { MAX_SLOTS, MAX_TIME_MS, MIN_TTL_MS, matches } = require("./settings.js");
 
 /** @import { Options } from "../protocol.js" */
 /** @import { Broker } from "./broker.js" */
@@ -13,13 +13,13 @@ const { MAX_SLOTS, MAX_TIME_MS, matches } = require("./settings.js");
 /** @import { Settings } from "./settings.js" */
 /** @typedef {{ tag: string, words: string[], options: Record<string, string> }} Request */
 
-const MIN_TTL_MS = 10;
+const MAX_PRIORITY = 100;
 const MAX_NOTE_BYTES = 256;
 
 /** @type {Record<string, [minWords: number, maxWords: number, options: string]>} `key=value` allows only that value. */
 const VERBS = {
     ACQUIRE: [1, 1, "wait ttl hold note renew=yes renew=no mode=exclusive mode=shared owner=connection owner=none " +
-        "stoppable since id parent nest=no"],
+        "priority stoppable since id parent nest=no"],
     BREAK: [1, 1, "slot"],
     CANCEL: [1, 1, ""],
     EXISTS: [1, 1, ""],
@@ -226,6 +226,7 @@ class Peer {
             peer: this,
             ttl: ttl ?? Math.max(this.#settings.ttl, hold),
             hold,
+            priority: number(request, "priority", 0, MAX_PRIORITY),
             renew: renew === "yes",
             shared: mode === "shared",
             detached: owner === "none",
@@ -354,9 +355,8 @@ class Peer {
 
     /** @type {(mutex: Mutex) => Options} */
     #describeMutex(mutex) {
-        const { slots, locks } = mutex;
+        const { slots, locks, queue } = mutex;
         const { isAvailable } = this.#broker;
-        const queue = [...mutex.waiters].filter(({ terms }) => terms);
         const taken = slots.filter((slot) => mutex.isTaken(slot)).length;
         return {
             locked: isAvailable ? String(mutex.isLocked) : "unknown",

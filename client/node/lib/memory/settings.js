@@ -5,7 +5,17 @@
 const { RedmutexError, decode } = require("../protocol.js");
 
 const MAX_SLOTS = 64;
+const MIN_TTL_MS = 10;
 const MAX_TIME_MS = 315_360_000_000;
+
+/** @type {[spelling: RegExp, ms: number][]} */
+const UNITS = [
+    [/^(ms|msecs?)$/, 1],
+    [/^(s|secs?|seconds?)$/, 1000],
+    [/^(m|mins?|minutes?)$/, 60_000],
+    [/^(h|hrs?|hours?)$/, 3_600_000],
+    [/^(d|days?)$/, 86_400_000],
+];
 
 /**
  * @param {string} pattern Each * matches any text.
@@ -37,6 +47,24 @@ function count(key, value, max) {
     return Number(value);
 }
 
+/**
+ * Converts seconds, or a time with units such as 1h30m, like duration_parse() in common/input.c.
+ * @param {string} key
+ * @param {string} value
+ */
+function leaseMs(key, value) {
+    let ms = 0;
+    const withUnits = /[a-z]/.test(value) ? value : `${value}s`;
+    const rest = withUnits.replace(/ *([\d.]+) *([a-z]+) */gy, (_, number, unit) => {
+        ms += Number(number) * (UNITS.find(([spelling]) => spelling.test(unit))?.[1] ?? NaN);
+        return "";
+    });
+    if (rest !== "" || !(ms >= MIN_TTL_MS && ms <= MAX_TIME_MS)) {
+        throw new RedmutexError("invalid", `memory://: ${key} must be a time from 10ms to 3650d`);
+    }
+    return Math.round(ms);
+}
+
 class Settings {
     ttl = 3_600_000;
     hasFences = true;
@@ -50,7 +78,7 @@ class Settings {
             if (key === "slots" || key.startsWith("slots.")) {
                 this.sections.set(key.slice("slots.".length) || "*", count(key, value, MAX_SLOTS));
             } else if (key === "expiration_in_seconds") {
-                this.ttl = count(key, value, MAX_TIME_MS / 1000) * 1000;
+                this.ttl = leaseMs(key, value);
             } else if (key === "fence") {
                 this.hasFences = !/^(no|false|off|0)$/i.test(value);
             }
@@ -74,4 +102,4 @@ class Settings {
     }
 }
 
-module.exports = { MAX_SLOTS, MAX_TIME_MS, Settings, matches };
+module.exports = { MAX_SLOTS, MAX_TIME_MS, MIN_TTL_MS, Settings, matches };
