@@ -16,7 +16,7 @@ const dispose = Symbol.dispose ?? Symbol.for("Symbol.dispose");
 class TestBroker {
     #broker = new Broker();
     #settings;
-    #entry = { connect: () => this.#broker.connect(this.#settings) };
+    #entry = { connect: () => this.#broker.connect(this.#settings), outer: shared.testBroker, isClosed: false };
 
     /** @param {Settings} settings */
     constructor(settings) {
@@ -26,8 +26,9 @@ class TestBroker {
 
     /** @type {PublicBroker["hold"]} */
     hold(name, options = {}) {
-        checkOptions(options, { shared: FLAG, note: TEXT });
-        const terms = { ttl: 0, hold: 0, renew: true, detached: false, shared: !!options.shared, note: options.note };
+        checkOptions(options, { shared: FLAG, note: TEXT, skipWaits: FLAG });
+        const { shared: isShared = false, note, skipWaits: skipsWaits } = options;
+        const terms = { ttl: 0, hold: 0, renew: true, detached: false, shared: isShared, note, skipsWaits };
         const lock = this.#broker.use(name, this.#settings, (mutex) => mutex.grant(terms));
         if (!lock) {
             throw new RedmutexError("already_locked", `cannot hold '${name}': it is already locked`);
@@ -51,14 +52,17 @@ class TestBroker {
     }
 
     /** @type {PublicBroker["setAvailable"]} */
-    setAvailable(isAvailable) {
+    setAvailable(isAvailable, options = {}) {
+        checkOptions(options, { skipWaits: FLAG });
+        this.#broker.skipsWaits = !isAvailable && Boolean(options.skipWaits);
         this.#broker.isAvailable = isAvailable;
         this.#broker.mutexes.forEach((mutex) => mutex.settle());
     }
 
     close() {
-        if (shared.testBroker === this.#entry) {
-            shared.testBroker = undefined;
+        this.#entry.isClosed = true;
+        while (shared.testBroker?.isClosed) {
+            shared.testBroker = shared.testBroker.outer;
         }
         this.#broker.close();
     }
@@ -71,10 +75,6 @@ class TestBroker {
 /** @type {typeof import("./testing.js").broker} */
 function broker(options = {}) {
     checkOptions(options, { slots: ["an object with a number for each name", (value) => Object(value) === value] });
-    if (shared.testBroker) {
-        const hint = "call close() after each test, and don't run such tests concurrently";
-        throw new RedmutexError("invalid", `another test broker is still open\nhint: ${hint}`);
-    }
     if (shared.nRealLocks > 0) {
         throw new RedmutexError("invalid", "cannot open a test broker while a real lock is held or waited for");
     }

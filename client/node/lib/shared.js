@@ -4,7 +4,7 @@
 
 /** @import { Broker } from "./memory/broker.js" */
 /** @import { Stream } from "./connection.js" */
-/** @typedef {{ connect(): Stream }} TestBroker */
+/** @typedef {{ connect(): Stream, outer?: TestBroker, isClosed?: boolean }} TestBroker */
 
 const KEY = Symbol.for("redmutex.shared.1");
 

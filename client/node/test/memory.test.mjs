@@ -105,14 +105,13 @@ test("a test broker replaces the daemon of existing clients, starts empty, and l
     assert.deepEqual([await client.exists("real"), await client.exists("nightly"), warnings], [true, false, []]);
 });
 
-test("a test broker is refused beside a real lock, a real waiter, or another test broker", async () => {
+test("a test broker is refused beside a real lock or a real waiter", async () => {
     const acquired = connect((await startDaemon()).socket).acquire("a");
     assert.throws(openBroker, /real lock/);
     const lock = await acquired;
     assert.throws(openBroker, /real lock/);
     await lock.release();
     openBroker();
-    assert.throws(openBroker, /still open/);
 });
 
 test("hold() plays another host", async () => {

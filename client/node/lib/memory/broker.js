@@ -12,6 +12,8 @@ const { Peer } = require("./peer.js");
 
 class Broker {
     isAvailable = true;
+    /** True during an outage that ends limited waits at once. */
+    skipsWaits = false;
     /** @type {Map<string, Mutex>} */
     mutexes = new Map();
     /** @type {Set<Peer>} */

@@ -18,6 +18,7 @@ const { alarm } = require("../time.js");
  * @property {boolean} detached
  * @property {number} [priority]
  * @property {string} [note]
+ * @property {boolean} [skipsWaits] While this lock is held, limited waits end at once.
  */
 /**
  * @typedef {object} Waiter
@@ -79,7 +80,7 @@ class Mutex {
     #cancelAlarm = () => {};
 
     /**
-     * @param {{ isAvailable: boolean, mutexes: Map<string, Mutex> }} broker
+     * @param {{ isAvailable: boolean, skipsWaits: boolean, mutexes: Map<string, Mutex> }} broker
      * @param {string} name
      * @param {number} nSlots
      */
@@ -183,13 +184,14 @@ class Mutex {
         const time = now();
         const refusal = () =>
             isAvailable ? new RedmutexError("already_locked", "the lock is already held") : unavailable();
+        const skipsWaits = this.#broker.skipsWaits || [...this.locks.values()].some(({ terms }) => terms.skipsWaits);
         let isBlocked = !isAvailable;
         // WAIT comes last, because it must not see the moment between two holders.
         for (const waiter of [...this.queue, ...[...this.waiters].filter(({ terms }) => !terms)]) {
             const lock = waiter.terms && !isBlocked ? this.grant(waiter.terms) : undefined;
             if (lock || (!waiter.terms && isAvailable && !this.isLocked)) {
                 this.answer(waiter, lock);
-            } else if (time >= waiter.deadline) {
+            } else if (time >= waiter.deadline || (skipsWaits && waiter.deadline < Infinity)) {
                 this.answer(waiter, refusal());
             } else {
                 isBlocked = true;
