@@ -9,6 +9,7 @@ import os from "node:os";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
 import * as redmutex from "../index.js";
+import { Backlog } from "../lib/backlog.js";
 import {
     COMMAND, PACKAGE, TOKEN, aborted, connect, node, scriptedDaemon, start, startDaemon, test, until, waiters,
     withClock,
@@ -521,4 +522,13 @@ test("close() ends the locks of the default client, and the next call opens a ne
         await redmutex.close();
         console.log(signal.reason.reason, await redmutex.exists("a"));`), (await startDaemon()).env);
     assert.equal(await child.readLine(), "closed false");
+});
+
+test("requests that have ended don't keep later ones in the client", () => {
+    const backlog = new Backlog();
+    backlog.enter("a", 0, undefined, true);
+    for (let i = 0; i < 1000; i++) {
+        assert.equal(backlog.enter("a", 0, undefined, true), undefined);
+        backlog.leave("a");
+    }
 });

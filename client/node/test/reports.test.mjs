@@ -114,3 +114,15 @@ test("a callback that throws is reported as failed, to the daemon and in the eve
     unsubscribe();
     assert.deepEqual(failures, [true, false]);
 });
+
+test("a loss that has been delivered gives no warning later", () => withClock(async (sleepFor) => {
+    const client = connect((await startDaemon()).socket);
+    const warnings = collectWarnings();
+    await assert.rejects(client.lock("b", () => client.request("BREAK", ["b"])), { code: "lost" });
+    const ignored = await client.acquire("a");
+    await client.request("BREAK", ["a"]);
+    await aborted(ignored.signal);
+    sleepFor(10_000);
+    await until(() => warnings.includes(LOST));
+    assert.deepEqual(warnings, [LOST]);
+}));
