@@ -84,3 +84,15 @@ test("many waits can share a signal", async () => {
     await Promise.all(waits);
     await waiters(client, "a", 0);
 });
+
+test("a holder is shown as node, whatever Node.js calls its main thread", async () => {
+    const child = start(node(`
+        for (const name of ["MainThread", "node-MainThread", "billing"]) {
+            require("node:fs").writeFileSync("/proc/self/comm", name);
+            const client = new redmutex.Client();
+            console.log((await client.lock("a", () => client.info("a"))).comm);
+        }`), (await startDaemon()).env);
+    for (const expected of ["node", "node", "billing"]) {
+        assert.equal(await child.readLine(), expected);
+    }
+});

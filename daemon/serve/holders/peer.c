@@ -203,13 +203,25 @@ bool user_may_name_process(uid_t uid, pid_t pid)
 	return !process_status(pid, &real_uid, &same_namespace) || real_uid == uid;
 }
 
+/*
+ * Node.js 24 and later name their main thread, and with it the process. /proc/PID/cmdline has the
+ * program's name, but reading it can block on the process's memory.
+ */
+static const char *program_name(const char *comm)
+{
+	if (strcmp(comm, "MainThread") == 0 || strcmp(comm, "node-MainThread") == 0)
+		return "node";
+	return comm;
+}
+
 bool process_comm(pid_t pid, char *out, size_t size)
 {
 	char *text = pid > 0 ? proc_read(pid, "comm") : NULL;
 
 	if (!text)
 		return false;
-	snprintf(out, size, "%.*s", (int)strcspn(text, "\n"), text);
+	text[strcspn(text, "\n")] = '\0';
+	snprintf(out, size, "%s", program_name(text));
 	free(text);
 	return true;
 }
