@@ -24,6 +24,8 @@ export interface LockOptions {
     renew?: boolean | undefined;
     /** Block others for at least this long, even if the lock is released earlier. */
     hold?: number | undefined;
+    /** For lock(): if the callback succeeds, calls with `once` fail with "already_done" for this long. */
+    once?: number | undefined;
     /** Keep the lock after the process ends, until `ttl` is over or any process releases it by its token. */
     detached?: boolean | undefined;
     /** Replace an earlier waiter that also set `newest`. That waiter fails with the code "superseded". */
@@ -116,6 +118,8 @@ export interface Info {
     waitersElsewhere?: number;
     /** The time until the cooldown ends. */
     resting?: number;
+    /** True if that cooldown follows a success with `once`. */
+    done?: boolean;
     /** Whether `name` is a pattern from the configuration. */
     family: boolean;
     /** The number of names in use that match the pattern. */
@@ -276,7 +280,7 @@ export class Client {
 
 /** An error code. The last five are raised by the client; the others come from the daemon. */
 export type ErrorCode =
-    | "already_locked" | "cancelled" | "deadlock" | "denied" | "internal" | "limit" | "line_too_long"
+    | "already_done" | "already_locked" | "cancelled" | "deadlock" | "denied" | "internal" | "limit" | "line_too_long"
     | "shutting_down" | "superseded" | "syntax" | "unavailable" | "unknown_command" | "unknown_mutex"
     | "unlock_fail" | "unsupported"
     | "closed" | "connect" | "invalid" | "lost" | "timed_out";

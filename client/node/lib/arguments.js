@@ -23,6 +23,7 @@ const LOCK_RULES = {
     ttl: TIME,
     renew: FLAG,
     hold: TIME,
+    once: ["a positive number of milliseconds", (value) => Number.isFinite(value) && Number(value) > 0],
     detached: FLAG,
     newest: FLAG,
     nested: FLAG,

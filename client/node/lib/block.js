@@ -5,6 +5,7 @@
 const { now } = require("./clock.js");
 const { HeldLock } = require("./lock.js");
 const { reportLoss } = require("./losses.js");
+const { OUTCOME } = require("./once.js");
 const { hasCode } = require("./protocol.js");
 const { keepAlive } = require("./time.js");
 
@@ -34,6 +35,25 @@ async function runBlock(locks, work) {
         throw errors[0];
     }
     return /** @type {T} */ (result);
+}
+
+/**
+ * lock() with `once`.
+ * @template T
+ * @param {Client} client
+ * @param {string} name
+ * @param {LockOptions} options
+ * @param {import("../index.js").LockCallback<T>} work
+ */
+async function runOnce(client, name, options, work) {
+    const outcome = { isDone: false };
+    const withOutcome = { ...options, [OUTCOME]: outcome };
+    const lock = await client.acquire(name, withOutcome);
+    return runBlock([lock], async () => {
+        const result = await work(lock);
+        outcome.isDone = true;
+        return result;
+    });
 }
 
 /** @param {Lock} lock */
@@ -83,4 +103,4 @@ async function acquireAll(client, names, { wait = Infinity, ...options }) {
     return { signal: controller.signal, locks: names.flatMap((name) => held.get(name) ?? []) };
 }
 
-module.exports = { acquireAll, runBlock };
+module.exports = { acquireAll, runBlock, runOnce };

@@ -3,10 +3,11 @@
 "use strict";
 
 const { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, optionsAndCallback } = require("./arguments.js");
-const { acquireAll, runBlock } = require("./block.js");
+const { acquireAll, runBlock, runOnce } = require("./block.js");
 const { chooseEndpoint, memoryEndpoint } = require("./endpoint.js");
 const { Holder } = require("./holder.js");
 const { mergeWaiters, toInfo, toInfos } = require("./info.js");
+const { checkOnce } = require("./once.js");
 const { RedmutexError, encode, formatRequest } = require("./protocol.js");
 const { Session } = require("./session.js");
 const { shared } = require("./shared.js");
@@ -50,6 +51,9 @@ class Client {
      */
     async lock(name, options, callback) {
         const [lockOptions, work] = optionsAndCallback("lock", options, callback);
+        if (lockOptions?.once !== undefined) {
+            return runOnce(this, name, lockOptions, work);
+        }
         const lock = await this.acquire(name, lockOptions);
         return runBlock([lock], () => work(lock));
     }
@@ -75,6 +79,7 @@ class Client {
      */
     async acquire(name, options = {}) {
         checkOptions(options, LOCK_RULES);
+        checkOnce(options);
         return this.#holder.acquire(name, options);
     }
 

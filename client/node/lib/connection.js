@@ -11,7 +11,7 @@ const { warn } = require("./warning.js");
 
 /** @import { Line, Reply } from "../index.js" */
 /** @import { Call } from "./call.js" */
-/** @typedef {Reply & { connection: Connection, sentAt: number }} Answer */
+/** @typedef {Reply & { connection: Connection, request: string, sentAt: number }} Answer */
 /**
  * @typedef {object} Listener
  * @property {string} name
@@ -162,7 +162,8 @@ class Connection {
                 call,
                 line,
                 items,
-                resolve: ({ words, options }) => resolve(accept({ words, options, items, connection: this, sentAt })),
+                resolve: ({ words, options }) =>
+                    resolve(accept({ words, options, items, connection: this, request: line, sentAt })),
                 reject,
             });
             if (call) {

@@ -11,7 +11,9 @@ const { channel } = require("./events.js");
 const { sayGoodbye } = require("./goodbye.js");
 const { describeBusy, toInfo } = require("./info.js");
 const { HeldLock, isRenewed } = require("./lock.js");
-const { RedmutexError, addParents, formatOptions, formatRequest, hasCode, withoutOption } = require("./protocol.js");
+const {
+    RedmutexError, addParents, formatOptions, formatRequest, hasCode, unknownOption, withoutOption,
+} = require("./protocol.js");
 const { shared } = require("./shared.js");
 
 /** @import { LockOptions } from "../index.js" */
@@ -35,7 +37,7 @@ const yesOrNo = (flag) => (flag ? "yes" : "no");
  * @returns {Options}
  */
 function wireOptions(options, start) {
-    const { take, priority, ttl, hold, newest, note } = options;
+    const { take, priority, ttl, hold, once, newest, note } = options;
     return {
         mode: options.shared ? "shared" : undefined,
         take: take === 1 ? undefined : take,
@@ -43,6 +45,7 @@ function wireOptions(options, start) {
         ttl: ttl && Math.ceil(ttl),
         renew: yesOrNo(isRenewed(options)),
         hold: hold && Math.ceil(hold),
+        once: once && Math.ceil(once),
         newest: newest ? Math.round(start * 1000) : undefined,
         note: note || undefined,
     };
@@ -89,7 +92,7 @@ class Holder {
             return lock.handOver(start);
         } catch (error) {
             if (channel.hasSubscribers) {
-                const type = hasCode(error, "already_locked") ? "busy" : "failed";
+                const type = hasCode(error, "already_locked", "already_done") ? "busy" : "failed";
                 channel.publish({ type, name, waited: now() - start, error });
             }
             throw error;
@@ -205,6 +208,9 @@ class Holder {
                     ownedByProcess = false; // the daemon refuses pids from another pid namespace
                 } else if (hasCode(error, "already_locked")) {
                     throw await this.#busyError(name, /** @type {Error} */ (error), signal);
+                } else if (unknownOption(error) === "once") {
+                    const hint = "upgrade the daemon; see UPGRADE in redmutexd(8)";
+                    throw new RedmutexError("unsupported", `option 'once' requires redmutexd 0.8.0\nhint: ${hint}`);
                 } else {
                     throw error;
                 }

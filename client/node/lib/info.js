@@ -16,6 +16,7 @@ const MEMBERS = {
     command: String,
     depth: Number,
     dir: String,
+    done: (value) => value === "yes",
     failure: String,
     fence: BigInt,
     held: Number,

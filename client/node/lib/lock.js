@@ -7,8 +7,10 @@ const { Call } = require("./call.js");
 const { RESOLUTION_MS, now } = require("./clock.js");
 const { channel } = require("./events.js");
 const { expectDelivery, isDelivered, markDelivered } = require("./losses.js");
+const { OUTCOME } = require("./once.js");
 const { RedmutexError, encodeName, formatOptions, hasCode } = require("./protocol.js");
 const { TICK_MS, alarm, keepAlive, sleep } = require("./time.js");
+const { warn } = require("./warning.js");
 
 /** @import { Lock as PublicLock, LockOptions } from "../index.js" */
 /** @import { Answer, Connection } from "./connection.js" */
@@ -18,7 +20,7 @@ const GRACE_MS = 1000; // how long the daemon has to confirm a lease that ended 
 const RETRY_MS = 100;
 const MAX_NOTICE_MS = 5000; // EVENT EXPIRING comes this long before a lease ends, or a third of the lease if less
 const SILENCE_MS = 100; // how long the daemon has to answer while the lease lasts
-const OPTIONAL = ["rest", "lost", "failed"]; // the options that RELEASE can do without
+const OPTIONAL = ["rest", "lost", "failed", "done"]; // the options that RELEASE can do without
 const UNANSWERED = Symbol("unanswered");
 const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
 
@@ -77,6 +79,9 @@ class HeldLock {
     /** @type {Promise<void> | undefined} */
     #releasedByProgram;
     #hasFailed = false;
+    /** Only with `once`. */
+    #outcome;
+    #isSuccessRecorded = false;
     /** Called once, when the lock is lost, or when its release begins. */
     onEnd = () => {};
     /** Called when nothing is left to do for the lock. */
@@ -87,7 +92,7 @@ class HeldLock {
      * @param {string} name
      * @param {Answer} grant
      * @param {boolean} survivesDisconnect False if the connection owns the lock.
-     * @param {LockOptions} options
+     * @param {import("./once.js").OnceOptions} options
      */
     constructor(session, name, grant, survivesDisconnect, options) {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
@@ -114,11 +119,12 @@ class HeldLock {
         this.#token = token;
         this.#survivesDisconnect = survivesDisconnect;
         this.detached = options.detached ?? false;
+        this.#outcome = options[OUTCOME];
         this.#onExpiring = options.onExpiring;
         this.#renewed = isRenewed(options) && !("depth" in grant.options); // a nested lock expires with its parent
         this.#lease = Number(grant.options.ttl) || 0;
         this.#connection = grant.connection;
-        grant.connection.hasLeftWork ||= Boolean(options.hold);
+        grant.connection.hasLeftWork ||= Boolean(options.hold || options.once);
         this.#listen(grant.connection);
         this.#setLease(grant);
     }
@@ -332,8 +338,8 @@ class HeldLock {
         // While the event loop was blocked, the daemon has probably renewed the lease. Give it time to report that.
         const grace = now() >= this.#deadline ? GRACE_MS : Math.min(this.#ttl / 3, SILENCE_MS);
         this.#cancelAlarm = alarm(Math.max(this.#deadline, now() + grace), () => this.#expire(), GRACE_MS);
-        const warn = () => this.#warn("clock", this.#deadline - now());
-        const cancelWarning = alarm(Math.max(this.#noticeTime(), now() + SILENCE_MS), warn, SILENCE_MS);
+        const warnByClock = () => this.#warn("clock", this.#deadline - now());
+        const cancelWarning = alarm(Math.max(this.#noticeTime(), now() + SILENCE_MS), warnByClock, SILENCE_MS);
         await new Promise((resolve) => {
             this.#confirming = { call: new Call(), done: () => resolve(undefined) };
             void this.#askForLease(this.#confirming.call).then(resolve);
@@ -396,17 +402,24 @@ class HeldLock {
         const sent = this.#sendRelease(options, withinLease);
         this.#stopWatching();
         const error = this.#loss ? undefined : await this.#session.within(sent, UNANSWERED);
+        const isReleasedLater = hasCode(error, "unavailable");
 
         if (hasCode(error, "unlock_fail")) {
             // If the daemon knows the reason, its EVENT LOST has come first, and that reason stands.
             const reason = connection.closed ? "disconnected" : "unknown";
             this.lose(withinLease ? reason : "expired");
-        } else if (error && !withinLease) {
+        } else if (error && !isReleasedLater && !withinLease) {
             this.#expire(); // nothing shows that the lock was held until now
         }
         this.#forget();
-        if (error && error !== UNANSWERED && !this.#loss) {
+        if (this.#loss) {
+            return;
+        }
+        if (error && error !== UNANSWERED && !isReleasedLater) {
             throw error;
+        }
+        if (this.#outcome?.isDone && !this.#isSuccessRecorded) {
+            warn(`lock '${this.handle.name}': the success may not have been recorded, so the work may be repeated`);
         }
     }
 
@@ -421,6 +434,7 @@ class HeldLock {
             rest: options?.rest,
             lost: this.#loss && "yes",
             failed: this.#hasFailed ? "yes" : undefined,
+            done: this.#outcome?.isDone && !this.#loss ? "yes" : undefined,
         });
         const request = { call: new Call(), patience, background: this.#loss !== undefined, optional: OPTIONAL };
         /** @param {Connection} connection */
@@ -432,14 +446,14 @@ class HeldLock {
         };
         for (;;) {
             try {
-                await this.#session.request(format, () => undefined, request);
+                const answer = await this.#session.request(format, (reply) => reply, request);
+                this.#isSuccessRecorded = answer.request.includes(" done=yes"); // an older daemon may have taken over
                 return undefined;
             } catch (error) {
                 if (!hasCode(error, "limit")) {
                     // A repeat fails if an earlier attempt has worked. After the lease, a loss is just as likely.
                     const releasedEarlier = hasCode(error, "unlock_fail") && request.call.mayHaveArrived && withinLease;
-                    const releasedLater = hasCode(error, "unavailable");
-                    return releasedEarlier || releasedLater ? undefined : error;
+                    return releasedEarlier ? undefined : error;
                 }
             }
             await sleep(RETRY_MS);

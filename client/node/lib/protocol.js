@@ -17,8 +17,9 @@ const KEY = /^[a-z_]+=/;
 
 /** @type {ErrorCode[]} */
 const DAEMON_CODES = [
-    "already_locked", "cancelled", "deadlock", "denied", "internal", "limit", "line_too_long", "shutting_down",
-    "superseded", "syntax", "unavailable", "unknown_command", "unknown_mutex", "unlock_fail", "unsupported",
+    "already_done", "already_locked", "cancelled", "deadlock", "denied", "internal", "limit", "line_too_long",
+    "shutting_down", "superseded", "syntax", "unavailable", "unknown_command", "unknown_mutex", "unlock_fail",
+    "unsupported",
 ];
 
 class RedmutexError extends Error {

@@ -11,7 +11,7 @@ const time = (text) => (text === "forever" ? Infinity : text && Number(text));
 const flag = (text) => text && text === "yes";
 
 const commands = {
-    features: () => "ok",
+    features: () => "ok once",
     reconnect() {
         client = new Client(undefined, { reconnect: 60_000 });
     },
@@ -38,6 +38,11 @@ const commands = {
         lock.signal.addEventListener("abort", reportLoss);
         locks.set(lock.token, lock);
         return `ok ${lock.token} fence=${lock.fence ?? 0}${lock.slot ? ` slots=${lock.slots}` : ""}`;
+    },
+    async once([name, ms], { wait = "0", fail }) {
+        const failure = new Error("the work has failed");
+        await client.lock(name, { once: time(ms), wait: time(wait) }, () => fail && Promise.reject(failure))
+            .catch((error) => error === failure || Promise.reject(error));
     },
     async release([name, token]) {
         const lock = locks.get(token);

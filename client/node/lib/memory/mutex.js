@@ -16,6 +16,7 @@ const { alarm } = require("../time.js");
  * @property {boolean} renew
  * @property {boolean} shared
  * @property {boolean} detached
+ * @property {number} [once]
  * @property {number} [priority]
  * @property {string} [note]
  * @property {boolean} [skipsWaits] While this lock is held, limited waits end at once.
@@ -28,6 +29,7 @@ const { alarm } = require("../time.js");
  */
 
 const MAX_NOTICE_MS = 5000;
+const MIN_DONE_MS = 5000; // how long a success lasts after its release, at least
 const RENEWED_TTL_MS = 24 * 86_400_000; // what a daemon reports for a renewed local lock
 
 // Fences start from the time of day, as the daemon's do, so they keep growing when a development server restarts.
@@ -76,6 +78,8 @@ class Mutex {
     cooldowns = new Map();
     /** @type {Set<Waiter>} In order of arrival. */
     waiters = new Set();
+    /** True if the latest lock has ended as a success with `once`. */
+    #hasSucceeded = false;
     #broker;
     #cancelAlarm = () => {};
 
@@ -94,6 +98,10 @@ class Mutex {
     get queue() {
         const priority = (/** @type {Waiter} */ { terms }) => terms?.priority ?? 0;
         return [...this.waiters].filter(({ terms }) => terms).sort((a, b) => priority(b) - priority(a));
+    }
+
+    get isDone() {
+        return this.#hasSucceeded && this.cooldowns.size > 0;
     }
 
     get isLocked() {
@@ -127,12 +135,15 @@ class Mutex {
 
     /**
      * @param {Lock} lock
-     * @param {{ cooldown?: boolean, reason?: string }} how With a reason, the holder is notified of a loss.
+     * @param {{ cooldown?: boolean, done?: boolean, reason?: string }} how A reason notifies the holder of a loss.
      */
-    end(lock, { cooldown = true, reason } = {}) {
+    end(lock, { cooldown = true, done = false, reason } = {}) {
         this.locks.delete(lock.token);
         if (cooldown) {
-            this.cooldowns.set(lock.slot, lock.holdEnd);
+            const { once = 0 } = lock.terms;
+            const doneEnd = Math.max(lock.grantedAt + once, now() + MIN_DONE_MS);
+            this.#hasSucceeded = done && once > 0;
+            this.cooldowns.set(lock.slot, this.#hasSucceeded ? doneEnd : lock.holdEnd);
         }
         if (reason) {
             lock.terms.peer?.notify("LOST", lock, reason);
@@ -191,6 +202,8 @@ class Mutex {
             const lock = waiter.terms && !isBlocked ? this.grant(waiter.terms) : undefined;
             if (lock || (!waiter.terms && isAvailable && !this.isLocked)) {
                 this.answer(waiter, lock);
+            } else if (waiter.terms?.once && isAvailable && this.isDone) {
+                this.answer(waiter, new RedmutexError("already_done", "the work is already done"));
             } else if (time >= waiter.deadline || (skipsWaits && waiter.deadline < Infinity)) {
                 this.answer(waiter, refusal());
             } else {

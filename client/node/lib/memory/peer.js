@@ -19,7 +19,7 @@ const MAX_NOTE_BYTES = 256;
 /** @type {Record<string, [minWords: number, maxWords: number, options: string]>} `key=value` allows only that value. */
 const VERBS = {
     ACQUIRE: [1, 1, "wait ttl hold note renew=yes renew=no mode=exclusive mode=shared owner=connection owner=none " +
-        "priority stoppable since id parent nest=no"],
+        "once priority stoppable since id parent nest=no"],
     BREAK: [1, 1, "slot"],
     CANCEL: [1, 1, ""],
     EXISTS: [1, 1, ""],
@@ -30,7 +30,7 @@ const VERBS = {
     LIST: [0, 1, "hosts"],
     PING: [0, 0, ""],
     QUIT: [0, 0, ""],
-    RELEASE: [2, 2, "rest=no lost=yes failed=yes"],
+    RELEASE: [2, 2, "rest=no lost=yes failed=yes done=yes"],
     WAIT: [1, 1, "wait parent"],
 };
 
@@ -226,6 +226,7 @@ class Peer {
             peer: this,
             ttl: ttl ?? Math.max(this.#settings.ttl, hold),
             hold,
+            once: number(request, "once", 1),
             priority: number(request, "priority", 0, MAX_PRIORITY),
             renew: renew === "yes",
             shared: mode === "shared",
@@ -237,6 +238,12 @@ class Peer {
         }
         if (formatOptions({ note }).length > " note=".length + MAX_NOTE_BYTES) {
             throw new RedmutexError("syntax", `note= takes up to ${MAX_NOTE_BYTES} bytes`);
+        }
+        if (terms.once && (hold > 0 || terms.shared)) {
+            throw new RedmutexError("syntax", "once= cannot be used with hold= or mode=shared");
+        }
+        if (terms.once && mutex.slots.length > 1) {
+            throw new RedmutexError("unsupported", "once= cannot be used with slots");
         }
         if (hold > terms.ttl) {
             throw new RedmutexError("syntax", "the hold time exceeds the lease; hint: increase the ttl");
@@ -282,7 +289,9 @@ class Peer {
     /** @type {(mutex: Mutex, request: Request) => void} */
     #release(mutex, request) {
         const lock = namedLock(mutex, request);
-        mutex.end(lock, { cooldown: !request.options.rest, reason: lock.terms.peer === this ? undefined : "released" });
+        const { rest, done, failed, lost } = request.options;
+        const reason = lock.terms.peer === this ? undefined : "released";
+        mutex.end(lock, { cooldown: !rest, done: Boolean(done && !failed && !lost), reason });
         this.#requireStore();
         this.#reply(request, "OK");
     }
@@ -377,6 +386,7 @@ class Peer {
             ...(holders[0] && this.#describeLock(mutex, holders[0])),
             holders: holders[0]?.terms.shared ? holders.length : undefined,
             resting: cooldownEnd && Math.max(1, Math.ceil(cooldownEnd - now())),
+            done: mutex.isDone ? "yes" : undefined,
         };
     }
 

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: MIT
+// The option `once`: work that is repeated until it has succeeded.
+"use strict";
+
+const { RedmutexError } = require("./protocol.js");
+
+/** The key under which lock() passes the callback's outcome through acquire(), which a subclass may wrap. */
+const OUTCOME = Symbol("outcome");
+
+/** @typedef {import("../index.js").LockOptions & { [OUTCOME]?: { isDone: boolean } }} OnceOptions */
+
+/** @param {OnceOptions} options */
+function checkOnce({ once, hold, shared, take = 1, [OUTCOME]: outcome }) {
+    if (once === undefined) {
+        return;
+    }
+    if (!outcome) {
+        throw new RedmutexError("invalid", "option 'once' requires a single name and a callback\nhint: use lock()");
+    }
+    if (hold || shared || take !== 1) {
+        throw new RedmutexError("invalid", "option 'once' cannot be used with 'hold', 'shared' or 'take'");
+    }
+}
+
+module.exports = { OUTCOME, checkOnce };

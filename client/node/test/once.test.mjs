@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: MIT
+// Work that must succeed once.
+import assert from "node:assert/strict";
+import { TOKEN, collectWarnings, connect, scriptedDaemon, startDaemon, test } from "./harness.mjs";
+
+const ONCE = { once: 600_000 };
+
+for (const [kind, open] of Object.entries({
+    "a daemon": async () => connect((await startDaemon()).socket),
+    "memory://": async () => connect({ url: "memory://" }),
+})) {
+    test(`with ${kind}, waiters take over after an error, a release or a loss, but not after a success`, async () => {
+        const client = await open();
+        const warnings = collectWarnings();
+        const callbacks = [
+            () => JSON.parse("{"),
+            ({ release }) => release().then(() => "released"),
+            () => client.request("BREAK", ["a"]),
+            () => "done",
+            assert.fail,
+        ];
+        const calls = callbacks.map((work) => client.lock("a", ONCE, work).catch(({ code, name }) => code ?? name));
+        assert.deepEqual(await Promise.all(calls), ["SyntaxError", "released", "lost", "done", "already_done"]);
+        assert.equal((await client.info("a")).done, true);
+        await assert.rejects(client.acquire("a", { wait: 0 }), { code: "already_locked" });
+        await client.request("BREAK", ["a"]);
+        assert.equal(await client.lock("a", ONCE, () => "again"), "again");
+        assert.deepEqual(warnings, []);
+    });
+}
+
+test("once is refused without a callback, with several names, and with conflicting options", async () => {
+    const client = connect("/nonexistent");
+    const refusal = { code: "invalid", message: /'once'/ };
+    await assert.rejects(client.acquire("a", ONCE), refusal);
+    await assert.rejects(client.lockAll(["a", "b"], ONCE, assert.fail), refusal);
+    for (const options of [{ once: 0 }, { once: true }, { hold: 1 }, { shared: true }, { take: 2 }]) {
+        await assert.rejects(client.lock("a", { ...ONCE, ...options }, assert.fail), refusal);
+    }
+});
+
+test("once is not dropped for an older daemon", async () => {
+    const daemon = await scriptedDaemon();
+    const locked = daemon.client.lock("a", ONCE, assert.fail);
+    (await daemon.expect(/ once=600000 /))('ERR syntax option not taken here: "once"');
+    await assert.rejects(locked, { code: "unsupported", message: /upgrade the daemon/ });
+});
+
+test("a success that is not recorded gives a warning, and the result", async () => {
+    const daemon = await scriptedDaemon();
+    const warnings = collectWarnings();
+    const locked = daemon.client.lock("a", ONCE, () => "done");
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    (await daemon.expect(/^RELEASE .* done=yes$/))("ERR unavailable no answer");
+    assert.equal(await locked, "done");
+    assert.match(warnings.join(), /may be repeated/);
+});
+
+test("if an older daemon has taken over, the lock is released with a warning", async () => {
+    const daemon = await scriptedDaemon();
+    const warnings = collectWarnings();
+    const locked = daemon.client.lock("a", ONCE, () => "done");
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    (await daemon.expect(/^RELEASE .* done=yes$/))('ERR syntax option not taken here: "done"');
+    (await daemon.expect(/^RELEASE a \S+$/))("OK");
+    assert.equal(await locked, "done");
+    assert.match(warnings.join(), /may be repeated/);
+});
