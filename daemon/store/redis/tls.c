@@ -327,7 +327,7 @@ static bool tls_expect(SSL *ssl, const char *name)
 	if (is_address(name))
 		return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1;
 	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	return SSL_set1_host(ssl, name) == 1;
+	return X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), name, 0) == 1;
 }
 
 /* Sets the server's name for SNI, which allows no address. A cluster's node gets the url's host. */
