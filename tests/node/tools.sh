@@ -16,4 +16,4 @@ if [ "$(cat "$tools/installed" 2>/dev/null)" != "${packages[*]}" ]; then
 	npm install --prefix "$tools" --ignore-scripts --no-audit --no-fund --loglevel=error "${packages[@]}"
 	echo "${packages[*]}" >"$tools/installed"
 fi
-NODE_TOOLS=$tools/node_modules exec "$top/tests/node/check_user.py" tools
+NODE_TOOLS=$tools/node_modules exec node --test-reporter=tap "$top/client/node/test/tools.test.mjs"

@@ -49,7 +49,7 @@ PAGES = {
     "proto/redmutex-protocol.7": "session",
 }
 # Examples for other products, and ours that other tests run: check_python.py, check_monitoring.py and
-# tests/node/check_user.py.
+# client/node/test/user.test.mjs.
 FOREIGN = ("text", "python", "js", "java", "yaml")
 # Examples that need root, or build the tree.
 NOT_RUN = ("sudo ", "scripts/")

@@ -2,9 +2,7 @@
 // The examples of the documentation, and a project in which they run.
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
-import { PACKAGE, temporaryDirectory } from "./harness.mjs";
-
-const TOP = `${PACKAGE}/../..`;
+import { TOP, temporaryDirectory } from "./harness.mjs";
 
 export const examplesOf = (page) =>
     [...fs.readFileSync(`${TOP}/${page}`, "utf8").matchAll(/^```js\n(.*?)^```/gms)].map(([, code]) => code);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
-// Real daemons, scripted daemons and child processes for the tests. Run the tests in a build directory.
+// Real daemons, scripted daemons and child processes for the tests.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
 import net from "node:net";
@@ -14,16 +14,47 @@ import { fileURLToPath } from "node:url";
 import { Client } from "../index.js";
 
 export const PACKAGE = fileURLToPath(new URL("..", import.meta.url));
-export const COMMAND = path.resolve("client/redmutex");
-export const DAEMON = path.resolve("daemon/redmutexd");
+export const TOP = path.resolve(PACKAGE, "../..");
+const BUILD = path.resolve(fs.existsSync("config.status") ? "." : process.env.BUILD_DIR || `${TOP}/build`);
+export const COMMAND = `${BUILD}/client/redmutex`;
+export const DAEMON = `${BUILD}/daemon/redmutexd`;
 export const TOKEN = `${"A".repeat(43)}=`;
 const TIMEOUT_MS = 60_000;
+const EXIT_SKIPPED = 77;
+
+assert.ok([COMMAND, DAEMON].every(fs.existsSync), `nothing is built in ${BUILD}\nhint: run make, or set BUILD_DIR`);
+for (const name of ["REDMUTEX_HELD", "REDMUTEX_PROGRAM", "REDMUTEX_SOCKET", "REDMUTEX_URL"]) {
+    delete process.env[name];
+}
+
+/** Why the tests of this file cannot run, if they can't. */
+let skip;
+
+export const skipAll = (reason) => (skip = reason);
+
+/** Runs a program of tests/ as `make check` would. */
+export const runHelper = (program, args, options) =>
+    spawnSync(`${TOP}/tests/${program}`, args, { cwd: BUILD, env: { ...process.env, srcdir: TOP }, ...options });
+
+/** Runs this file again in namespaces that hide the real user daemon. Call it before the first test. */
+export function enterOwnMachine() {
+    if (process.env.OWN_MACHINE_UID && fs.existsSync("/mnt/own-machine")) {
+        return;
+    }
+    const probe = runHelper("node/in_own_machine.py", ["true"], { encoding: "utf8" });
+    if (probe.status === EXIT_SKIPPED) {
+        skipAll(probe.stdout.replace("SKIP: ", "").trim());
+        return;
+    }
+    const again = [process.execPath, ...process.execArgv, process.argv[1]];
+    process.exit(runHelper("node/in_own_machine.py", again, { stdio: "inherit" }).status ?? 1);
+}
 
 /** Cleanup functions of the running test. Tests run one at a time. */
 let cleanups = [];
 
 export function test(name, body) {
-    nodeTest(name, async (context) => {
+    nodeTest(name, { skip }, async (context) => {
         // The timeout option of node:test would start the next test without these cleanups.
         let timer;
         const timeout = new Promise((_, reject) => (timer = setTimeout(reject, TIMEOUT_MS, new Error("timed out"))));
@@ -98,7 +129,9 @@ function lineReader(input) {
 
 /** Starts a process. It has readLine(), and `exited`, a promise of its exit status or signal. */
 export function start([program, ...args], env = {}, stderr = "inherit") {
-    const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ["pipe", "pipe", stderr] });
+    // With NODE_TEST_CONTEXT, a child that uses node:test would report in the runner's binary format.
+    const inherited = { ...process.env, NODE_TEST_CONTEXT: undefined };
+    const child = spawn(program, args, { env: { ...inherited, ...env }, stdio: ["pipe", "pipe", stderr] });
     child.readLine = lineReader(child.stdout);
     child.exited = once(child, "exit").then(([status, signal]) => status ?? signal);
     cleanups.push(() => child.kill("SIGKILL") && child.exited);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-// memory:// and redmutex/testing. tests/node/check_memory.sh compares their broker with the daemon.
+// memory:// and redmutex/testing. conformance.test.mjs compares their broker with the daemon.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { text } from "node:stream/consumers";

@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: MIT
-// The examples that need other packages. tests/node/tools.sh installs those, and runs this file in namespaces.
+// The examples that need other packages. tests/node/tools.sh installs those, and runs this file.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { createProject, examplesOf, filesOf } from "./examples.mjs";
-import { COMMAND, start, startRedis, test } from "./harness.mjs";
+import { COMMAND, enterOwnMachine, skipAll, start, startRedis, test } from "./harness.mjs";
 
 const TOOLS = process.env.NODE_TOOLS;
 const PORT = "7001";
+
+if (TOOLS) {
+    enterOwnMachine();
+} else {
+    skipAll("needs other packages; run tests/node/tools.sh");
+}
 
 /** Returns the output of a program that uses memory://. */
 function run(files, ...args) {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT
-// The user daemon. tests/node/check_user.py runs these tests in namespaces, apart from the real user's daemon.
+// The user daemon.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { examplesOf } from "./examples.mjs";
-import { COMMAND, PACKAGE, aborted, connect, node, start, test, until, waiters } from "./harness.mjs";
+import { COMMAND, PACKAGE, aborted, connect, enterOwnMachine, node, start, test, until, waiters } from "./harness.mjs";
 
-assert.ok(process.env.OWN_MACHINE_UID, "run this with tests/node/check_user.py");
+enterOwnMachine();
 const DIRECTORY = `/tmp/redmutexd-${process.env.OWN_MACHINE_UID}`;
 const USER = { REDMUTEX_SOCKET: "user" };
 const TRY_LOCK = 'await redmutex.lock("a", () => console.log("held")).catch((e) => console.log(e.code, e.message));';
