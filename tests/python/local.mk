@@ -16,6 +16,7 @@ python_tests = \
 	tests/python/check_memory_broker.sh \
 	tests/python/check_messages.py \
 	tests/python/check_nested.py \
+	tests/python/check_once.py \
 	tests/python/check_python.py \
 	tests/python/check_queues.py \
 	tests/python/check_redis_py.py \

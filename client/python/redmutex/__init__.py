@@ -20,6 +20,7 @@ import typing as _typing
 from ._address import DEFAULT_SOCKET
 from ._client import Client, Guard, Lock, Locks, Lost, _shared
 from ._errors import (
+    AlreadyDone,
     AlreadyLocked,
     Cancelled,
     Closed,
@@ -50,6 +51,7 @@ from ._version import __version__
 __all__ = [
     "__version__",
     "DEFAULT_SOCKET",
+    "AlreadyDone",
     "AlreadyLocked",
     "Cancelled",
     "Client",

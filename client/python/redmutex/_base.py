@@ -151,6 +151,8 @@ class BaseGuard(Generic[T]):
         self._options = requests[0]  # the others differ only in their names
         self._grants: list[Grant[T]] = []
         self._failed: dict[object, object] = {}  # the callers whose last attempt failed, each with its job
+        if self._options.once and len(requests) > 1:
+            raise Invalid("once cannot be used with several locks")
         self._check_options()
 
     def _check_options(self) -> None:
@@ -191,6 +193,8 @@ class BaseGuard(Generic[T]):
         self, me: Caller, blocking: Optional[bool], timeout: Optional[Seconds], blocking_timeout: Optional[Seconds]
     ) -> Optional[T]:
         """Return None if the lock is busy and the caller passed any of the arguments."""
+        if self._options.once:
+            raise Invalid("acquire() cannot tell whether the work succeeds; use once in a 'with' block or a decorator")
         if blocking_timeout is not None and (blocking is None or blocking):
             if timeout is not None:
                 raise Invalid("timeout and blocking_timeout cannot be used together")
@@ -267,6 +271,8 @@ class BaseGuard(Generic[T]):
         return None
 
     def _pop_to_release(self) -> Grant[T]:
+        if self._options.once:
+            return self._current()  # it stays, or the end of its block would report success for the next holder
         if self._is_cleaning_up_failure():
             raise UnlockFail(f"cannot release {self._names()!r}: the preceding acquire() failed")
         grant = self._pop(in_block=False)
@@ -341,6 +347,8 @@ class BaseClient(Generic[One, All]):
         shared: Take a shared lock instead of an exclusive one.
         take: How many slots to hold, or "all". They are granted together, and listed in the lock's `slots`.
         hold: Block others for at least this long after acquiring the lock, even if it is released earlier.
+        once: If the block ends without an exception, callers with `once` get `AlreadyDone` for this long from the
+            grant, and for at least 5 seconds. Otherwise the next caller gets the lock.
         newest: Replace an earlier waiter on this host that passed `newest=True`. That waiter gets `Superseded`.
         priority: 0 to 100. Among this user's waiters, the highest priority is served first.
         keep: If the lock is not acquired, keep the queue position for this long.

@@ -68,7 +68,7 @@ class Blocks(Held):
         return self
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
-        run_blocking(held.leave_block(self._states, kind is not None))
+        run_blocking(held.leave_block(self._states, kind if error is None else error))
 
 
 class Lock(Blocks, BaseLock):
@@ -161,7 +161,7 @@ class Guard(BaseGuard[T]):
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
         grant = self._pop(in_block=True)
         if grant is not None:
-            run_blocking(held.leave_block(grant.states, kind is not None))
+            run_blocking(held.leave_block(grant.states, kind if error is None else error))
 
     if not TYPE_CHECKING:  # type checkers report the mistake themselves
 

@@ -6,7 +6,7 @@ The first line of each docstring is the exception's default message.
 
 from __future__ import annotations
 
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Optional
 
 
 class Error(Exception):
@@ -19,11 +19,11 @@ class Error(Exception):
     code: str = "error"
     exit_status: ClassVar[int] = 70
 
-    def __init_subclass__(cls, code: str = "", exit_status: int = 0) -> None:
+    def __init_subclass__(cls, code: str = "", exit_status: Optional[int] = None) -> None:
         if cls.__module__ == __name__:
             cls.__module__ = "redmutex"  # for tracebacks
         cls.code = code or cls.code
-        cls.exit_status = exit_status or cls.exit_status
+        cls.exit_status = cls.exit_status if exit_status is None else exit_status
 
     def __init__(self, text: str = "") -> None:
         super().__init__(text or (type(self).__doc__ or "").split("\n", 1)[0].rstrip("."))
@@ -42,6 +42,13 @@ class AlreadyLocked(ProtocolError, code="already_locked", exit_status=1):
 
 class Deadlock(AlreadyLocked, exit_status=64):
     """The lock is already held by the caller or a parent command, so waiting would deadlock."""
+
+
+class AlreadyDone(ProtocolError, code="already_done", exit_status=0):
+    """The work is already done.
+
+    Only a lock with `once` raises this.
+    """
 
 
 class UnlockFail(ProtocolError, RuntimeError, code="unlock_fail", exit_status=1):

@@ -56,6 +56,7 @@ class Info:
     url: Optional[str] = None  #: the store's URL without its password, or "local:"
     key: Optional[str] = None  #: the lock's key in Redis
     failure: Optional[str] = None  #: the store's error, while it is failing
+    done: bool = False  #: whether the cooldown follows a success with `once`
 
 
 READERS: dict[Any, Callable[[Reply, str], Any]] = {
@@ -73,6 +74,7 @@ def info_of(name: str, reply: Reply, places: Sequence[Info] = ()) -> Info:
         locked={"true": True, "false": False}.get(reply.options.get("locked", "")),
         shared=reply.options.get("mode") == "shared",
         family=reply.options.get("family") == "yes",
+        done=reply.options.get("done") == "yes",
         places=tuple(places),
         slot_list=reply.slot_list(),
         **values,

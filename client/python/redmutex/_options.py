@@ -172,6 +172,7 @@ class LockOptions:
     take: Union[int, Literal["all"]] = 1
     nested: Optional[bool] = None
     blocking_timeout: Optional[Seconds] = None
+    once: Optional[Seconds] = None
 
     def __post_init__(self) -> None:
         checked_name(self.name)
@@ -233,6 +234,12 @@ class LockOptions:
             options["take"] = integer("take", self.take, 1, SLOTS_MAX)
         if self.shared and self.take != 1:
             raise Invalid("take cannot be used with shared=True")
+        if self.once is not None:
+            if isinstance(self.once, bool):
+                raise Invalid(f"once must be the number of seconds for which a success counts, not {self.once}")
+            if self.hold or self.shared or self.take != 1:
+                raise Invalid("once cannot be used with hold, shared or take")
+            options["once"] = milliseconds("once", self.once, 1)
         return options
 
     def _encode_owner(self) -> str:

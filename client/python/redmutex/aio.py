@@ -22,6 +22,7 @@ from ._base import BaseClient, BaseGuard, BaseLock, BaseLocks, BaseLost, Held, T
 from ._callers import Block, Caller
 from ._connection.loop import LoopConnection
 from ._errors import (
+    AlreadyDone,
     AlreadyLocked,
     Cancelled,
     Closed,
@@ -54,6 +55,7 @@ from ._options import LockOptions, Seconds, with_fields_of
 from ._protocol.lock_state import LockState
 
 __all__ = [
+    "AlreadyDone",
     "AlreadyLocked",
     "Cancelled",
     "Client",
@@ -179,7 +181,7 @@ class Blocks(Held):
         interrupted = self._interruption is not None and self._interruption.ended(kind)
         lost = held.first_lost(self._states) if interrupted else None
         loss = lost.take_error() if lost else None
-        await held.leave_block(self._states, kind is not None)
+        await held.leave_block(self._states, kind if error is None else error)
         if loss is not None:
             raise loss from error
 
@@ -265,6 +267,9 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
                         value = await step
                         try:
                             step = values.asend((yield value))
+                        except GeneratorExit:
+                            await values.aclose()
+                            raise
                         except BaseException as error:
                             step = values.athrow(error)
 

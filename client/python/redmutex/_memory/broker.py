@@ -13,12 +13,13 @@ from typing import Callable, Iterator, NamedTuple, Optional, Protocol, Union
 
 from .._clock import MS_NS, NEVER_NS, now_ns
 from .._connection.threads import Bell, start_thread
-from .._errors import AlreadyLocked, Error, Unavailable
+from .._errors import AlreadyDone, AlreadyLocked, Error, Unavailable
 from .._options import checked_name
 from .._protocol.lock_state import NOTICE_NS
 from .settings import UrlSettings
 
 RENEWED_TTL_MS = 24 * 86_400_000  # what a daemon reports for a renewed local lock
+DONE_MIN_NS = 5000 * MS_NS  # a success with once= counts for at least this long after the release
 OUTAGE = "memory://: the test has made the store unavailable"
 
 # Fences start from the time of day, as the daemon's do, so they keep growing when a development server restarts.
@@ -38,6 +39,7 @@ class Terms(NamedTuple):
     renew: bool
     shared: bool
     hold_ms: int = 0
+    once_ms: int = 0
     is_detached: bool = False
     note: Optional[str] = None
 
@@ -84,6 +86,7 @@ class Mutex:
         self.slots = range(1, n_slots + 1)
         self.holders: dict[str, Holder] = {}  # by token
         self.cooldowns: dict[int, int] = {}  # when each slot's ends
+        self.is_done = False  # the cooldown follows a success
         self.waiters: list[Waiter] = []
         self.due_ns = NEVER_NS  # when settle() has work to do
 
@@ -117,6 +120,10 @@ class Mutex:
         if reason:
             holder.notify("LOST", reason)
 
+    def mark_done(self, holder: Holder) -> None:
+        self.cooldowns[holder.slot] = max(holder.granted_ns + holder.terms.once_ms * MS_NS, now_ns() + DONE_MIN_NS)
+        self.is_done = True
+
     def answer(self, waiter: Waiter, outcome: Outcome) -> None:
         self.waiters.remove(waiter)
         waiter.on_end(outcome)
@@ -131,6 +138,7 @@ class Mutex:
                 holder.notice_ns = NEVER_NS
                 holder.notify("EXPIRING", holder.left_ms())
         self.cooldowns = {slot: end_ns for slot, end_ns in self.cooldowns.items() if now < end_ns}
+        self.is_done = self.is_done and bool(self.cooldowns)
         self._serve(now, is_available)
         leases = (min(holder.notice_ns, holder.end_ns) for holder in self.holders.values())
         deadlines = (waiter.deadline_ns for waiter in self.waiters)
@@ -143,6 +151,8 @@ class Mutex:
             holder = self.grant(waiter.terms) if waiter.terms and not is_blocked else None
             if holder or (not waiter.terms and is_available and not self.is_locked()):
                 self.answer(waiter, holder)
+            elif self.is_done and is_available and waiter.terms and waiter.terms.once_ms:
+                self.answer(waiter, AlreadyDone("the work is already done"))
             elif now >= waiter.deadline_ns:
                 self.answer(waiter, AlreadyLocked("the lock is already held") if is_available else Unavailable(OUTAGE))
             else:

@@ -18,7 +18,7 @@ from .settings import UrlSettings, matches
 VERBS = {
     "ACQUIRE": (
         {1},
-        "wait ttl hold note renew=yes renew=no mode=exclusive mode=shared owner=connection owner=none "
+        "wait ttl hold once note renew=yes renew=no mode=exclusive mode=shared owner=connection owner=none "
         "stoppable since id parent nest=no",
     ),
     "BREAK": ({1}, "slot"),
@@ -31,7 +31,7 @@ VERBS = {
     "LIST": ({0, 1}, "hosts"),
     "PING": ({0}, ""),
     "QUIT": ({0}, ""),
-    "RELEASE": ({2}, "rest=no lost=yes"),
+    "RELEASE": ({2}, "rest=no lost=yes done=yes failed=yes"),
     "WAIT": ({1}, "wait parent"),
 }
 
@@ -177,11 +177,14 @@ class Peer:
             renew=line.options.get("renew") == "yes",
             shared=line.options.get("mode") == "shared",
             hold_ms=line.number("hold"),
+            once_ms=line.number("once", 1),
             is_detached=line.options.get("owner") == "none",
             note=percent_decode(note) or None,
         )
         if terms.renew and terms.is_detached:
             raise Syntax("renew=yes cannot be used with owner=none")
+        if terms.once_ms and (terms.hold_ms or terms.shared):
+            raise Syntax("once= cannot be used with hold= or mode=shared")
         if len(note) > NOTE_MAX:
             raise Syntax(f"note= takes up to {NOTE_MAX} bytes")
         if terms.hold_ms > terms.ttl_ms:
@@ -189,6 +192,8 @@ class Peer:
         with self._mutex(line) as mutex:
             if terms.shared and (terms.hold_ms or len(mutex.slots) > 1):
                 raise Unsupported("a shared lock cannot have slots or a hold time")
+            if terms.once_ms and len(mutex.slots) > 1:
+                raise Unsupported("once= cannot be used with slots")
             self._enqueue(line, mutex, terms)
 
     def do_wait(self, line: Line) -> None:
@@ -203,6 +208,8 @@ class Peer:
         with self._mutex(line) as mutex:
             holder = line.holder_in(mutex)
             mutex.end(holder, "" if holder.terms.owner is self else "released", cools_down="rest" not in line.options)
+            if holder.terms.once_ms and line.options == {"done": "yes"}:
+                mutex.mark_done(holder)
             self._require_store()
             self._reply(line, "OK")
 
@@ -288,6 +295,7 @@ class Peer:
             **(self._describe_holder(mutex, holders[0]) if holders else {}),
             "holders": len(holders) if holders and holders[0].terms.shared else None,
             "resting": end_ns and max(1, (end_ns - now_ns()) // MS_NS),
+            "done": "yes" if mutex.is_done else None,
         }
 
     def _describe_holder(self, mutex: Mutex, holder: Holder) -> Members:

@@ -11,7 +11,7 @@ from typing import Any, Callable, Optional, Sequence, Union
 from .._callers import Caller, is_stuck
 from .._clock import monotonic
 from .._connection.channel import Channel, Request, time_left
-from .._errors import AlreadyLocked, Deadlock, Denied, Error
+from .._errors import AlreadyDone, AlreadyLocked, Deadlock, Denied, Error
 from .._events import Event, emit, listeners
 from .._options import LockOptions, Seconds, checked_name, checked_wait
 from .._protocol.lock_state import LockState
@@ -71,7 +71,7 @@ async def acquire_and_announce(channel: Channel, request: Acquire, how: How) -> 
     try:
         await acquire(channel, request, how)
     except BaseException as error:
-        is_busy = isinstance(error, AlreadyLocked) and not isinstance(error, Deadlock)
+        is_busy = isinstance(error, (AlreadyLocked, AlreadyDone)) and not isinstance(error, Deadlock)
         emit(Event("busy" if is_busy else "failed", request.wanted.name, monotonic() - start, error=error))
         raise
     try:

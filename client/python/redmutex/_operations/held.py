@@ -10,6 +10,7 @@ from .._callers import Block, Caller
 from .._clock import now_ns
 from .._connection.channel import Request
 from .._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
+from .._log import logger
 from .._options import Seconds
 from .._protocol.lock_state import LockState
 from . import verbs
@@ -55,10 +56,12 @@ def enter_block(locks: Sequence[LockState], caller: Caller, block: Block) -> Non
         lock.enter_block(caller, block)
 
 
-async def leave_block(locks: Sequence[LockState], failed: bool) -> None:
-    """Release at the end of a `with` block. If the block `failed` with an exception, raise no other."""
+async def leave_block(locks: Sequence[LockState], error: object) -> None:
+    """Release at the end of a `with` block. If the block has raised `error`, raise no other."""
+    for lock in locks:
+        lock.set_outcome(error)
     # The daemon completes a release that is late.
-    await release(locks, True, ignored=(Error,) if failed else (Unavailable, TimedOut), leaving=True)
+    await release(locks, True, ignored=(Unavailable, TimedOut) if error is None else (Error,), leaving=True)
 
 
 async def release(
@@ -117,9 +120,11 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     lock.begin_release()
     reconnect = not lock.ends_with_socket()
     channel = lock.channel.for_caller() if reconnect else lock.channel
-    request = Request("RELEASE", [lock.name, lock.token], {} if rest else {"rest": "no"})
+    request = Request("RELEASE", [lock.name, lock.token], lock.release_options(rest))
+    is_confirmed = False
     try:
         await channel.send(request, reconnect=reconnect)
+        is_confirmed = True
     except UnlockFail:
         # The lock was not lost if its lease ended while the daemon hung, or if an earlier attempt released it.
         if is_overdue or not (lock.is_release_unanswered or (was_held and lock.until_ns < now_ns())):
@@ -136,3 +141,5 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     finally:
         if lock.is_releasing:  # the daemon has not refused
             lock.connection.give_up(lock, rest)
+        if lock.is_done and not is_confirmed and not lock.loss:
+            logger().warning("lock %r: the success may not be recorded, so the work may be repeated", lock.name)

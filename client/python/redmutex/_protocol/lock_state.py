@@ -42,6 +42,7 @@ class LockState:
     announced: Optional[list[Event]] = None  # its event "acquired", until one thread takes it to announce the end
     detail = ""  # the store's last error, or what else the daemon has said about a loss
     is_end_reported = False  # by an exception, a callback or the log
+    is_done = False  # it has `once`, and its block has ended normally
     is_releasing = False
     is_release_unanswered = False  # a daemon exited without answering its RELEASE, and may have carried it out
     is_resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
@@ -93,6 +94,15 @@ class LockState:
     def enter_block(self, caller: Caller, block: Block) -> None:
         self.caller = caller
         self.block = block
+
+    def set_outcome(self, error: object) -> None:
+        """Its block has ended with this exception, or with None."""
+        self.is_done = self.options.once is not None and error is None
+
+    def release_options(self, rest: bool) -> dict[str, str]:
+        if not rest:
+            return {"rest": "no"}
+        return {"done": "yes"} if self.is_done else {}
 
     def leave_block(self) -> None:
         self.block = None

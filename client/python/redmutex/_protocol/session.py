@@ -172,7 +172,7 @@ class Session:
             if isinstance(error, LockLost):
                 # An older daemon refuses this one, and nobody may read its reply. So the plain request follows at once.
                 self.release(lock, {"lost": "yes"})
-            self.release(lock, {} if rest else {"rest": "no"})
+            self.release(lock, lock.release_options(rest))
             self.forget(lock, error)
 
     def abandon(self, call: Call) -> None:
@@ -325,6 +325,8 @@ class Session:
         text = call.reply.text
         if code in ("syntax", "unknown_command") and self.is_older_than(__version__):
             text += f"\nhint: redmutexd {self.version} is older than this package ({__version__}); try upgrading it"
+        if call.reply.unknown_option() == "once":
+            code = "unsupported"
         return from_code(code, f"{call.words[0]}: {text}" if call.words else text)
 
     def _update_lock(self, lock: LockState, call: Call) -> None:

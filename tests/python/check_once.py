@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""What counts as a success with once=, both in memory and with a daemon."""
+
+import asyncio
+import contextlib
+import os
+import sys
+import unittest
+from typing import AsyncIterator, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+import world
+
+sys.path.insert(0, os.path.join(world.SRCDIR, "client", "python"))
+
+import redmutex
+import redmutex.aio
+import redmutex.testing
+
+
+class Cases:
+    def open(self, stack: contextlib.ExitStack) -> None:
+        raise NotImplementedError
+
+    def setUp(self) -> None:
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        self.open(stack)
+        self.client = stack.enter_context(redmutex.Client())
+        self.lock = self.client.lock("a", once=600, wait=0)
+        self.aio_lock = redmutex.aio.Client().lock("a", once=600, wait=world.WAIT_S)
+
+    def test_work_is_repeated_until_it_succeeds(self) -> None:
+        for error in (KeyError(), SystemExit(0), KeyboardInterrupt()):
+            with self.assertRaises(type(error)), self.lock:
+                raise error
+        with self.lock as lock:
+            lock.release()
+        work = self.lock(lambda: 7)
+        self.assertEqual(work(), 7)
+        self.assertRaises(redmutex.AlreadyDone, work)
+        self.assertTrue(self.client.info("a").done)
+        self.assertRaises(redmutex.AlreadyLocked, self.client.acquire, "a", wait=0)
+        self.client.break_("a")
+        self.assertEqual(work(), 7)
+
+    def test_lost_lock_is_no_success(self) -> None:
+        with self.assertRaises(redmutex.LockLost), self.lock:
+            self.client.break_("a")
+        self.assertFalse(self.client.exists("a"))
+
+    def test_generator_succeeds_only_at_its_end(self) -> None:
+        @self.lock
+        def steps() -> Iterator[int]:
+            yield 1
+
+        @self.aio_lock
+        async def aio_steps() -> AsyncIterator[int]:
+            with contextlib.suppress(GeneratorExit):
+                yield 1
+
+        async def main() -> None:
+            unfinished = aio_steps()
+            await unfinished.__anext__()
+            await unfinished.aclose()
+
+        asyncio.run(main())
+        next(steps())
+        self.assertEqual([*steps()], [1])
+        self.assertRaises(redmutex.AlreadyDone, next, steps())
+
+    def test_waiter_takes_over_from_a_cancelled_task(self) -> None:
+        @self.aio_lock
+        async def work(n: int) -> int:
+            if n == 0:
+                asyncio.current_task().cancel()
+            return await asyncio.sleep(0, n)
+
+        async def main() -> list[object]:
+            return await asyncio.gather(*map(work, range(4)), return_exceptions=True)
+
+        self.assertEqual([*map(type, asyncio.run(main()))], [asyncio.CancelledError, int, *[redmutex.AlreadyDone] * 2])
+
+    def test_block_that_released_early_does_not_finish_the_next_one(self) -> None:
+        def next_block() -> Iterator[redmutex.Lock]:
+            with self.lock as lock:
+                yield lock
+
+        with contextlib.closing(next_block()) as block:
+            with self.lock:
+                self.lock.release()
+                lock = next(block)
+            self.assertTrue(lock.held)
+
+
+class InMemory(Cases, unittest.TestCase):
+    def open(self, stack: contextlib.ExitStack) -> None:
+        self.locks = stack.enter_context(redmutex.testing.broker(slots={"gpu": 2}))
+
+    def test_outage_at_the_release_is_only_logged(self) -> None:
+        with self.assertLogs("redmutex") as log, self.lock:
+            self.locks.set_available(False)
+        self.assertIn("the work may be repeated", log.output[0])
+
+    def test_refusals(self) -> None:
+        for options in ({"hold": 1}, {"shared": True}, {"take": "all"}, {"once": 0}, {"once": True}):
+            self.assertRaises(redmutex.Invalid, redmutex.lock, "a", **{"once": 1, **options})
+        self.assertRaises(redmutex.Invalid, redmutex.lock_all, "a", "b", once=1)
+        self.assertRaises(redmutex.Invalid, redmutex.acquire, "a", once=1)
+        self.assertRaises(redmutex.Invalid, asyncio.run, self.aio_lock.acquire())
+        self.assertRaises(redmutex.Unsupported, redmutex.lock("gpu", once=1).__enter__)
+        with self.lock:
+            self.assertRaises(redmutex.Deadlock, redmutex.lock("a", once=1).__enter__)
+
+
+class WithDaemon(Cases, unittest.TestCase):
+    def open(self, stack: contextlib.ExitStack) -> None:
+        os.environ["REDMUTEX_SOCKET"] = stack.enter_context(world.Daemon("[mutex *]\nurl = local:\n")).path
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
