@@ -55,6 +55,32 @@ class Log(Base):
         self.assertRaises(KeyError, asyncio.run, main())
         self.assertEqual(self.logged(), ["lock 'a' was lost: replaced", "lock 'b' was lost: broken"])
 
+    def test_owned_raises_nothing_and_leaves_a_loss_to_the_log(self) -> None:
+        lock = redmutex.lock("a", ttl=600)
+        self.assertFalse(lock.owned())
+        self.assertTrue(lock.acquire().owned() and lock.reacquire() and lock.owned())
+        self.assertFalse(asyncio.run(asyncio.to_thread(lock.owned)))
+        self.locks.lose("a")
+        self.assertFalse(lock.owned())
+        del lock
+        self.assertEqual(self.logged(), ["lock 'a' was lost: replaced"])
+
+    def test_task_does_not_own_the_lock_that_it_failed_to_get(self) -> None:
+        lock = redmutex.aio.lock("a")
+
+        async def attempt() -> bool:
+            await lock.acquire(blocking=False)
+            return await lock.owned()
+
+        async def main() -> None:
+            self.assertTrue(await attempt() and await lock.reacquire())
+            self.assertFalse(await asyncio.create_task(attempt()))
+            self.locks.lose("a")
+            self.assertFalse(await lock.owned())
+            await lock.reacquire()
+
+        self.assertRaises(redmutex.LockLost, asyncio.run, main())
+
     def test_second_loss_of_a_group_is_logged(self) -> None:
         with self.assertRaisesRegex(redmutex.LockLost, "'b'"), redmutex.lock_all("a", "b"):
             self.locks.lose("a")

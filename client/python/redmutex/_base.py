@@ -183,6 +183,14 @@ class BaseGuard(Generic[T]):
         me = Caller()
         return any(grant.caller.is_same(me) for grant in self._grants)
 
+    def _states_for_owned(self) -> Sequence[LockState]:
+        """The locks that release() would release, unless another thread acquired them."""
+        try:
+            grant = self._current()
+        except UnlockFail:
+            return ()
+        return grant.states if grant.caller.thread is threading.current_thread() else ()
+
     async def _locked(self) -> bool:
         for request in self._requests:
             if await verbs.exists(self._client._channel(), request.name):

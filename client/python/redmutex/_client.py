@@ -53,6 +53,15 @@ class Blocks(Held):
         """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
         return run_blocking(held.extend(self._states, ttl))
 
+    def owned(self) -> bool:
+        """Return whether the lock is still held, as far as the daemon has reported. This does not ask the store."""
+        return run_blocking(held.is_owned(self._states))
+
+    def reacquire(self) -> bool:
+        """Like `extend()` without an argument, but return True, as redis-py does."""
+        self.extend()
+        return True
+
     def release(self, rest: bool = True) -> None:
         """Release the lock and wait for the daemon to confirm it.
 
@@ -147,6 +156,15 @@ class Guard(BaseGuard[T]):
     def extend(self, ttl: Optional[Seconds] = None) -> float:
         """Call `Lock.extend()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
         return run_blocking(held.extend(self._current().states, ttl))
+
+    def owned(self) -> bool:
+        """Return whether this thread has acquired the lock through this object, and `Lock.owned()` is true."""
+        return run_blocking(held.is_owned(self._states_for_owned()))
+
+    def reacquire(self) -> bool:
+        """Like `extend()` without an argument, but return True, as redis-py does."""
+        self.extend()
+        return True
 
     def locked(self) -> bool:
         """Return whether the lock (or any lock in the group) is held on any host."""

@@ -164,6 +164,15 @@ class Blocks(Held):
         """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
         return await held.extend(self._states, ttl)
 
+    async def owned(self) -> bool:
+        """Return whether the lock is still held, as far as the daemon has reported. This does not ask the store."""
+        return await held.is_owned(self._states)
+
+    async def reacquire(self) -> bool:
+        """Like `extend()` without an argument, but return True, as redis-py does."""
+        await self.extend()
+        return True
+
     async def release(self, rest: bool = True) -> None:
         """Release the lock and wait for the daemon to confirm it."""
         await held.release(self._states, rest)
@@ -239,6 +248,15 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
     async def extend(self, ttl: Optional[Seconds] = None) -> float:
         """Call `Lock.extend()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
         return await held.extend(self._current().states, ttl)
+
+    async def owned(self) -> bool:
+        """Return whether this thread has acquired the lock through this object, and `Lock.owned()` is true."""
+        return await held.is_owned(self._states_for_owned())
+
+    async def reacquire(self) -> bool:
+        """Like `extend()` without an argument, but return True, as redis-py does."""
+        await self.extend()
+        return True
 
     async def locked(self) -> bool:
         """Return whether the lock (or any lock in the group) is held on any host."""

@@ -37,6 +37,15 @@ async def check(locks: Sequence[LockState]) -> float:
     return left(locks)
 
 
+async def is_owned(locks: Sequence[LockState]) -> bool:
+    """Unlike check(), this leaves a loss unreported, so that it still reaches the log."""
+    for lock in locks:
+        lock.connection.catch_up()
+        if lock.left() <= 0 and lock.gone is None:
+            await lock.connection.refresh(lock)
+    return bool(locks) and left(locks) > 0
+
+
 async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
     leases = []
     for lock in locks:
