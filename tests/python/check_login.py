@@ -6,6 +6,7 @@ import asyncio
 import concurrent.futures
 import os
 import pathlib
+import pickle
 import signal
 import sys
 import threading
@@ -56,6 +57,15 @@ class Login(unittest.TestCase):
 
     def answer(self, wait_ms: int, line: str = "error connect Redis is down") -> None:
         (self.directory / f"answer{wait_ms}").write_text(f"{line}\n")
+
+    def test_outage_is_both_unavailable_and_connect_failed(self) -> None:
+        self.answer(0)
+        with self.assertRaises(redmutex.Unavailable) as caught:
+            self.client.ping()
+        error = pickle.loads(pickle.dumps(caught.exception))
+        self.assertIs(type(error), type(caught.exception))
+        self.assertIsInstance(error, redmutex.ConnectFailed)
+        self.assertEqual((repr(error), error.code), ("ConnectFailed('Redis is down')", "connect"))
 
     def test_threads_share_one_attempt(self) -> None:
         calls = [self.pool.submit(self.client.acquire, "a", wait=0.5) for _ in range(8)]

@@ -111,6 +111,22 @@ class ConnectFailed(Error, code="connect", exit_status=69):
     """Cannot connect to the daemon."""
 
 
+class LoginFailed(ConnectFailed, Unavailable):
+    """The first login with a URL failed."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _restore_login_failed, self.args, self.__dict__
+
+
+def _restore_login_failed(*args: Any) -> LoginFailed:
+    return LoginFailed(*args)
+
+
+# Programs know this error as ConnectFailed, and may compare its name.
+LoginFailed.__name__ = ConnectFailed.__name__
+LoginFailed.__qualname__ = ConnectFailed.__qualname__
+
+
 class Closed(Error, code="closed", exit_status=69):
     """The connection to the daemon is closed."""
 

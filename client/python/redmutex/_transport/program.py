@@ -10,7 +10,7 @@ import socket
 import sys
 from typing import Iterable, Iterator, Mapping, Optional
 
-from .._errors import ConnectFailed, Denied, Invalid
+from .._errors import ConnectFailed, Denied, Invalid, LoginFailed
 from .._log import logger
 
 assert sys.platform == "linux"
@@ -160,7 +160,7 @@ def start_url_daemon(url: str, wait: Optional[float]) -> str:
             return text
         if word == "error":
             code, _, message = text.replace("; hint: ", "\nhint: ", 1).partition(" ")
-            raise (Invalid if code == "invalid" else ConnectFailed)(message)
+            raise {"invalid": Invalid, "connect": LoginFailed}.get(code, ConnectFailed)(message)
         if word == "warning":
             logger().warning("%s", text)
     if status == os.EX_USAGE:
