@@ -151,6 +151,18 @@ class Listeners(Base):
         self.assertTrue(0.04 < acquired.waited + released.held < WAIT_S and 0 < busy.waited <= released.held)
         self.assertIsInstance(failed.error, redmutex.Unavailable)
 
+    def test_block_that_raises_has_failed(self) -> None:
+        for error, failed in ((KeyError(), True), (SystemExit(3), True), (SystemExit(0), False)):
+            with self.assertRaises(type(error)), redmutex.lock("a"):
+                raise error
+            event = self.events[-1]
+            self.assertEqual((event.type, event.failed, event.error, len(event)), ("released", failed, None, 6))
+
+    def test_deadlock_is_not_busy(self) -> None:
+        with redmutex.lock("a"):
+            self.assertRaises(redmutex.Deadlock, redmutex.acquire, "a")
+        self.assertEqual(self.seen(), "acquired a, failed a, released a")
+
     def test_loss_is_announced_once_and_without_a_call(self) -> None:
         lock = redmutex.acquire("a")
         self.locks.lose("a", "broken")

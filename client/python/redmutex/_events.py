@@ -24,6 +24,17 @@ class Event(NamedTuple):
     reason: Optional[str] = None  #: for "lost", as in `LockLost`
     error: Optional[BaseException] = None  #: for "busy", "failed" and "lost"
 
+    @property
+    def failed(self) -> bool:
+        """For "released" and "lost": whether the lock's block had raised an exception."""
+        return isinstance(self, FailedEvent)
+
+
+class FailedEvent(Event):
+    """A field would make the tuple longer, and break the programs that unpack it."""
+
+    __slots__ = ()
+
 
 Listener = Callable[[Event], object]
 L = TypeVar("L", bound=Listener)

@@ -129,7 +129,10 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     lock.begin_release()
     reconnect = not lock.ends_with_socket()
     channel = lock.channel.for_caller() if reconnect else lock.channel
-    request = Request("RELEASE", [lock.name, lock.token], lock.release_options(rest))
+    options = lock.release_options(rest)
+    if lock.has_failed:
+        options["failed"] = "yes"  # only here, where the refusal of an older daemon is sure to be read
+    request = Request("RELEASE", [lock.name, lock.token], options)
     is_confirmed = False
     try:
         await channel.send(request, reconnect=reconnect)

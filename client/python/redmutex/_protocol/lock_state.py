@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Callable, Optional
 from .._callers import Block, Caller
 from .._clock import MS_NS, NEVER_NS, now_ns
 from .._errors import Error, Forked, LockLost, UnlockFail
-from .._events import Event, emit
+from .._events import Event, FailedEvent, emit
 from .._log import logger
 from .._options import LockOptions
 from .._wire import Reply
@@ -43,6 +43,7 @@ class LockState:
     detail = ""  # the store's last error, or what else the daemon has said about a loss
     is_end_reported = False  # by an exception, a callback or the log
     is_done = False  # it has `once`, and its block has ended normally
+    has_failed = False  # its block has raised an exception
     is_releasing = False
     is_release_unanswered = False  # a daemon exited without answering its RELEASE, and may have carried it out
     is_resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
@@ -98,6 +99,8 @@ class LockState:
     def set_outcome(self, error: object) -> None:
         """Its block has ended with this exception, or with None."""
         self.is_done = self.options.once is not None and error is None
+        is_clean_exit = isinstance(error, GeneratorExit) or (isinstance(error, SystemExit) and error.code in (None, 0))
+        self.has_failed = error is not None and (self.options.once is not None or not is_clean_exit)
 
     def release_options(self, rest: bool) -> dict[str, str]:
         if not rest:
@@ -302,4 +305,5 @@ class LockState:
         held = (now_ns() - self.granted_ns) / 1e9
         loss = copy.copy(self.loss)
         if not self._has_ended_as_intended():
-            emit(Event("lost" if loss else "released", self.name, waited, held, loss.reason if loss else None, loss))
+            kind = FailedEvent if self.has_failed else Event
+            emit(kind("lost" if loss else "released", self.name, waited, held, loss.reason if loss else None, loss))
