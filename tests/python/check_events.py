@@ -193,5 +193,14 @@ class Listeners(Base):
         self.assertEqual([record.exc_info[0] for record in self.log.buffer], [ZeroDivisionError] * 2)
 
 
+class WithDaemon(unittest.TestCase):
+    @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
+    def test_release_that_finds_a_loss_has_the_reason_of_the_daemon(self) -> None:
+        with world.Redis() as redis, world.Daemon(f"[mutex a]\nurl = {redis.url}\nkey = a\n") as daemon:
+            with self.assertRaisesRegex(redmutex.LockLost, "lost: replaced"):
+                with redmutex.Client(daemon.path) as client, client.lock("a"):
+                    redis.ask("FLUSHDB")
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -142,8 +142,8 @@ class Invalid(Error, ValueError, code="invalid", exit_status=64):
 class LockLost(UnlockFail, exit_status=76):
     """A lock was lost while it was held.
 
-    `name` is the lock's name. `reason` is "expired", "replaced", "released", "unavailable", "broken", "shutdown" or
-    "disconnected". `detail` is what the daemon saw, such as the store's error, or is empty.
+    `name` is the lock's name. `reason` is "expired", "replaced", "released", "unavailable", "broken", "shutdown",
+    "disconnected" or "unknown". `detail` is what the daemon saw, such as the store's error, or is empty.
     """
 
     def __init__(self, name: str, reason: str, detail: str = "") -> None:

@@ -56,7 +56,7 @@ async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
         except UnlockFail as error:
             lock.raise_if_gone()
             lock.mark_reported()
-            raise lock.new_loss("expired") from error
+            raise lock.new_loss(lock.loss_reason()) from error
     return min(leases)
 
 
@@ -140,7 +140,7 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     except UnlockFail:
         # The lock was not lost if its lease ended while the daemon hung, or if an earlier attempt released it.
         if is_overdue or not (lock.is_release_unanswered or (was_held and lock.until_ns < now_ns())):
-            raise lock.lose_at_release("expired" if lock.n_ended == session.n_ended else "disconnected") from None
+            raise lock.lose_at_release(lock.loss_reason()) from None
     except (Closed, ConnectFailed, TimedOut) as error:
         if is_overdue:
             lock.connection.give_up(lock, rest)

@@ -40,6 +40,7 @@ class LockState:
     interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
     gone: Optional[Error] = None  # why the lock is no longer held
     announced: Optional[list[Event]] = None  # its event "acquired", until one thread takes it to announce the end
+    reason = ""  # from EVENT LOST
     detail = ""  # the store's last error, or what else the daemon has said about a loss
     is_end_reported = False  # by an exception, a callback or the log
     is_done = False  # it has `once`, and its block has ended normally
@@ -155,6 +156,7 @@ class LockState:
 
     def on_lost(self, reason: str) -> LockLost:
         self.is_resumable = False
+        self.reason = reason
         return self.new_loss(reason)
 
     def on_release_refused(self) -> None:
@@ -232,6 +234,14 @@ class LockState:
 
     def new_loss(self, reason: str) -> LockLost:
         return LockLost(self.name, reason, self.detail)
+
+    def loss_reason(self) -> str:
+        """Why the daemon no longer has the lock. Daemons before 0.8.0 do not always say."""
+        if self.reason:
+            return self.reason
+        if self.n_ended != self.connection.session.n_ended:
+            return "disconnected"
+        return "expired" if self.until_ns <= now_ns() else "unknown"
 
     def lose_at_release(self, reason: str) -> LockLost:
         """Record a loss that came to light during the release."""
