@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: MIT
 """The adapter for the Python package, which runs the commands of transcripts: see README.md in this directory."""
 
+import contextlib
 import os
 import sys
 import threading
@@ -34,7 +35,7 @@ def flag(text):
 
 
 def features():
-    return "ok proof"
+    return "ok proof once"
 
 
 def reconnect():
@@ -80,6 +81,13 @@ def acquire(
     return f"ok {lock.token} fence={lock.fence or 0}{slots}"
 
 
+def once(name, time, wait="0", fail="no"):
+    with contextlib.suppress(ArithmeticError), client.lock(name, once=seconds(time), wait=seconds(wait)):
+        if flag(fail):
+            raise ArithmeticError
+    return "ok"
+
+
 def release(name, token):
     if token in locks:
         locks.pop(token).release()
@@ -118,7 +126,7 @@ def ping():
     return "ok"
 
 
-FUNCTIONS = (features, reconnect, inside, acquire, release, extend, exists, wait, holder, list_, check, ping)
+FUNCTIONS = (features, reconnect, inside, acquire, once, release, extend, exists, wait, holder, list_, check, ping)
 COMMANDS = {function.__name__.rstrip("_"): function for function in FUNCTIONS}
 
 for line in sys.stdin:
