@@ -1148,9 +1148,11 @@ class Examples(Base):
     def test_metrics(self):
         (block,) = [block for block in self.blocks("doc/python.md") if "prometheus" in block]
         program = block + "with redmutex.lock('a'): redmutex.lock('a').acquire(False)\n"
-        program += "import prometheus_client; print(prometheus_client.generate_latest().decode())"
-        printed = self.run_program("-c", program, python=world.python_with("prometheus_client"))
-        for line in ('lock_events_total{type="busy"} 1', "lock_wait_seconds_count 2", "lock_hold_seconds_count 1"):
+        program += "print(metrics().decode())"
+        with unittest.mock.patch.dict(os.environ, PROMETHEUS_MULTIPROC_DIR=self.daemon.directory):
+            for _ in range(2):
+                printed = self.run_program("-c", program, python=world.python_with("prometheus_client"))
+        for line in ('lock_events_total{type="busy"} 2', "lock_wait_seconds_count 4", "lock_hold_seconds_count 2"):
             self.assertIn(line, printed)
 
     def test_page_on_testing(self):
