@@ -68,6 +68,10 @@ class Url(unittest.TestCase):
             self.assertEqual((lock.slot, client.info("gpu-a").slots, client.info("a").url), (1, 3, "memory://"))
         self.assertRaisesRegex(redmutex.Invalid, "slots.a", redmutex.Client(url="memory://?slots.a=x").ping)
 
+    def test_wrong_type_of_name_or_loop_is_explained(self) -> None:
+        self.assertRaisesRegex(redmutex.Invalid, "expected a str, not bytes", redmutex.lock, b"a")
+        self.assertRaisesRegex(RuntimeError, "trio", redmutex.aio.Client(url="memory://").ping().send, None)
+
     def test_missing_features_are_refused_by_name(self) -> None:
         with redmutex.Client(url="memory://") as client:
             for option, value in dict(priority=1, newest=True, keep=1, take=2, owner=os.getpid()).items():

@@ -89,7 +89,9 @@ _WORD = re.compile(r"[!-~]{1,128}")
 
 
 def checked_name(name: str, what: str = "lock name") -> str:
-    if not isinstance(name, str) or not _NAME.fullmatch(name) or len(name.encode()) > NAME_MAX:
+    if not isinstance(name, str):
+        raise Invalid(f"invalid {what} {name!r}: expected a str, not {type(name).__name__}")
+    if not _NAME.fullmatch(name) or len(name.encode()) > NAME_MAX:
         raise Invalid(f"invalid {what} {name!r}: expected 1 to {NAME_MAX} bytes of UTF-8 without control characters")
     return name
 

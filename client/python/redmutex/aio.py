@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Named locks from redmutexd for asyncio, on any event loop.
+"""Named locks from redmutexd for asyncio.
 
     import redmutex.aio
 

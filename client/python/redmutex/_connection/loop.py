@@ -39,7 +39,10 @@ class LoopConnection(Connection):
 
     @staticmethod
     def current_loop() -> object:
-        return asyncio.get_running_loop()
+        loop = asyncio._get_running_loop()
+        if loop is None:
+            raise RuntimeError("redmutex.aio requires a running asyncio event loop; trio is not supported")
+        return loop
 
     async def share(self, key: object, attempt: Attempt) -> Optional[Failure]:
         if self.end_of_loop is None:
