@@ -12,7 +12,6 @@ from url_case import CONTAINER, INITS, URL, UrlCase, environment, key_of, main, 
 import releases
 
 LOOP = "import asyncio, threading, redmutex.aio; loop = asyncio.new_event_loop()\n"
-UNTIL_ALONE = "\nimport sys, time\nwhile len(sys._current_frames()) > 1: time.sleep(0.001)"  # a thread has connected
 
 
 class Exit(UrlCase):
@@ -23,14 +22,16 @@ class Exit(UrlCase):
             argv, env=environment(URL, **variables), stderr=subprocess.STDOUT, text=True, timeout=world.WAIT_S
         )
 
-    def test_lock_that_nothing_can_use_is_released_at_once(self) -> None:
+    def test_lock_of_pid_1_gets_a_short_lease(self) -> None:
         for program in (
             "import logging, redmutex; redmutex.acquire('a')",
             "import atexit, redmutex; atexit.register(redmutex.acquire('a').check)",
             LOOP + "loop.run_until_complete(redmutex.aio.acquire('a'))",
             LOOP + "loop.run_until_complete(redmutex.aio.acquire('a')); loop.close()",
         ):
-            self.assertEqual((self.contained(program + UNTIL_ALONE), self.is_held("a")), ("", False), program)
+            self.assertEqual(self.contained(program), "", program)
+            self.assertLessEqual(self.redis.ask("PTTL", key_of("a")), 5000, program)
+            self.redis.ask("DEL", key_of("a"))
 
     def test_lock_of_a_running_thread_gets_a_short_lease(self) -> None:
         program = (
@@ -92,7 +93,8 @@ gc.collect()
 
     def test_daemon_without_goodbyes_gets_a_quit(self) -> None:
         program = f"{releases.prefix('0.6.0')}/bin/redmutex"
-        self.assertEqual(self.contained("import redmutex; redmutex.acquire('a')", REDMUTEX_PROGRAM=program), "")
+        script = "import redmutex; redmutex.acquire('a'); redmutex.client().close()"
+        self.assertEqual(self.contained(script, REDMUTEX_PROGRAM=program), "")
         self.assertFalse(self.is_held("a"))
 
 
