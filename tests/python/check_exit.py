@@ -46,14 +46,27 @@ redmutex.acquire("b")
         for name in "ab":
             self.assertLessEqual(self.redis.ask("PTTL", key_of(name)), 5000)
 
-    def test_later_exit_handler_sees_the_short_lease(self) -> None:
+    def test_later_exit_handler_has_the_full_lease(self) -> None:
         program = """
 import atexit
-atexit.register(lambda: print(0 < lock.check() <= 5, lock.release()))
+atexit.register(lambda: print(lock.check() > 5, lock.release()))
 import redmutex
 lock = redmutex.acquire("a")
 """
         self.assertEqual((self.contained(program), self.is_held("a")), ("True None\n", False))
+
+    def test_later_exit_handler_can_wait_for_a_waiter(self) -> None:
+        program = """
+import atexit, threading
+atexit.register(lambda: (lock.release(), thread.join()))
+import redmutex
+lock = redmutex.acquire("a")
+thread = threading.Thread(target=redmutex.lock("a")(print), args=["done"], daemon=True)
+thread.start()
+while not redmutex.info("a").waiters:
+    pass
+"""
+        self.assertEqual(self.contained(program), "done\n")
 
     def test_lock_lasts_while_the_interpreter_finalizes(self) -> None:
         program = """

@@ -84,10 +84,6 @@ class Connection(ABC):
         """Like wait(), but this always blocks the thread."""
         return await self.wait(done, timeout, call)
 
-    def idle_thread(self) -> Optional[int]:
-        """The ident of the connection's own thread, unless that has a callback to run."""
-        return None
-
     @abstractmethod
     async def sleep(self, seconds: float) -> None:
         """Pause the calling thread or task."""

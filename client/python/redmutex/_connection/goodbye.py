@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import atexit
 import os
-import sys
-import threading
 from collections import deque
 from typing import Any, Callable, Coroutine, Mapping
 
@@ -99,32 +97,47 @@ async def close(connection: Connection, reason: str) -> None:
 
 # ---- the exit
 
-# Handlers run in reverse order, so these run after ours. That of `logging` only flushes its files.
-_n_later_handlers = atexit._ncallbacks() - ("logging" in sys.modules) if hasattr(atexit, "_ncallbacks") else 1
+
+def own_connections() -> list[Connection]:
+    return [connection for connection in all_connections() if connection.process.pid == os.getpid()]
 
 
-def may_program_continue(connections: list[Connection]) -> bool:
-    """Whether any of the program's code can still run, and rely on a lock."""
-    ours = {threading.get_ident(), *(connection.idle_thread() for connection in connections)}
-    return _n_later_handlers > 0 or "greenlet" in sys.modules or not ours.issuperset(sys._current_frames())
-
-
-@atexit.register
-def at_exit() -> None:
-    connections = [connection for connection in all_connections() if connection.process.pid == os.getpid()]
-    for connection in connections:
+def log_losses() -> None:
+    for connection in own_connections():
         if connection.session.locks:
             connection.read_events()
-    parting = [*filter(is_expected, connections)]
+    for lock in unreported.copy():
+        lock.log_loss()
+
+
+def say_last_goodbyes() -> None:
+    parting = [*filter(is_expected, own_connections())]
     deadline = monotonic() + WAIT_MAX
-    # Python flushes files and runs finalizers after this, so locks should last until their connection closes.
-    # Only pid 1 releases them here, because the daemon never outlives it.
-    release = bool(parting) and os.getpid() == 1 and not may_program_continue(connections)
     # The waiters go first, or they would get the locks of the other connections.
     for connection in parting:
         if connection.withdraw_waiters():
             run_blocking(ask(connection, connection.wait_at_exit, "PING", {}, REPLY_TIMEOUT))
+    # Python flushes files and runs finalizers after this, so locks must last until their connection closes.
     for connection in parting:
-        run_blocking(say_goodbye(connection, connection.wait_at_exit, "the program is exiting", deadline, release))
-    for lock in unreported.copy():
-        lock.log_loss()
+        run_blocking(say_goodbye(connection, connection.wait_at_exit, "the program is exiting", deadline, False))
+
+
+class ExitHandler:
+    """Says goodbye after all other exit handlers, because CPython drops them only when the last one has returned.
+
+    An interpreter that never drops it says no goodbye, and the locks end as they do after a crash.
+    """
+
+    is_exiting = False  # multiprocessing also drops the handlers in a new worker, without calling them
+
+    def __call__(self) -> None:
+        self.is_exiting = True
+        log_losses()  # a later handler may close the log
+
+    def __del__(self) -> None:
+        if self.is_exiting:
+            say_last_goodbyes()
+            log_losses()
+
+
+atexit.register(ExitHandler())

@@ -211,10 +211,6 @@ class ThreadConnection(Connection):
             self.watcher = start_thread(self.run_watcher)
         self.watcher_needed.ring()
 
-    def idle_thread(self) -> Optional[int]:
-        watcher = self.watcher
-        return watcher.ident if watcher and not self.callbacks else None
-
     def needs_reader(self) -> bool:
         return bool(self.watched or self.session.abandoned)
 
