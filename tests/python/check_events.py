@@ -9,6 +9,7 @@ import os
 import pickle
 import subprocess
 import sys
+import threading
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
@@ -91,6 +92,20 @@ class Log(Base):
         redmutex.acquire("a")
         self.locks.lose("a")
         self.assertEqual(self.logged(), ["lock 'a' was lost: replaced"])
+
+    def test_handler_may_wait_for_a_thread_that_uses_the_client(self) -> None:
+        def emit(record: logging.LogRecord) -> None:
+            thread = threading.Thread(target=redmutex.ping, daemon=True)
+            thread.start()
+            thread.join(WAIT_S)
+            stuck.append(thread.is_alive())
+
+        stuck: list[bool] = []
+        self.log.emit = emit
+        for lose in (self.locks.lose, redmutex.break_):
+            redmutex.acquire("a")
+            lose("a")
+        self.assertEqual(stuck, [False, False])
 
     def test_delivered_or_intended_loss_is_not_logged(self) -> None:
         async def main() -> None:

@@ -78,6 +78,7 @@ class Broker:
                 mutex.end(holder, reason, cools_down=False)
         for connection in all_connections(self._process):
             connection.call_from_any_thread(connection.tick)  # so that the holder's very next check() fails
+            connection.run_deferred()
 
     def set_available(self, available: bool) -> None:
         """Begin or end an outage of the store. Calls then raise `Unavailable`, but held locks stay held."""

@@ -15,7 +15,6 @@ from typing import Any, Callable, ClassVar, Coroutine, Iterator, NamedTuple, Opt
 from .._address import Url
 from .._clock import now_ns
 from .._errors import Closed, Error, TimedOut
-from .._log import logger
 from .._protocol.lock_state import RELEASED, LockState
 from .._protocol.session import Call, Session
 from .._transport import READ_SIZE, RETRY, Output, Transport
@@ -154,6 +153,19 @@ class Connection(ABC):
                 self._tick()
                 raise
 
+    def is_reentered(self) -> bool:
+        """Whether this thread is in the middle of using the connection, as it may be when a finalizer runs."""
+        return bool(self.mutex._is_owned())  # type: ignore[attr-defined]
+
+    def run_deferred(self) -> None:
+        """Log what is pending, if that is safe now. A handler may use the client, or wait for a thread that does."""
+        while self.session.deferred and not self.is_reentered():
+            try:
+                log = self.session.deferred.popleft()
+            except IndexError:  # another thread was faster
+                return
+            log()
+
     def tick_until_idle(self) -> None:
         """Called with the mutex held."""
         while self.needs_tick() and self.tick():
@@ -274,7 +286,7 @@ class Connection(ABC):
             self.store_query = None
             self.failure = "" if query.error else query.reply.decoded("failure") or ""
             if self.failure not in ("", previous):
-                logger().warning("still waiting for lock %r: %s", name, self.failure)
+                self.session.warn_later("still waiting for lock %r: %s", name, self.failure)
 
         with self.mutex:
             if self.session.ended is None and self.store_query is None:  # one query serves a crowd of waiters

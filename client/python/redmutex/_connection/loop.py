@@ -93,6 +93,7 @@ class LoopConnection(Connection):
         more = super().tick()
         if self.session.locks or self.session.out:
             self.tick_by(self.loop.time() + self.next_tick())
+        self.run_deferred()
         return more
 
     def tick_by(self, due: float) -> None:
@@ -169,6 +170,7 @@ class LoopConnection(Connection):
             # A block that never yields has missed the events about its lock.
             with self.mutex:
                 self.tick_until_idle()
+            self.run_deferred()
 
     def _close_transport(self) -> None:
         if self.timer is not None and not self.deadlines:

@@ -61,6 +61,7 @@ class Outcome:
     """The result of an attempt to connect. It has no failure if its thread was interrupted."""
 
     def __init__(self) -> None:
+        self.thread = threading.get_ident()
         self.pending = threading.Lock()
         self.failure: Optional[Failure] = None
 
@@ -76,6 +77,7 @@ class ThreadConnection(Connection):
     def __init__(self, process: ProcessState) -> None:
         super().__init__(process)
         self.attempts: dict[object, Outcome] = {}
+        self.waiting: dict[Bell, int] = {}  # the ident of each waiter's thread
         self.leader: Optional[Bell] = None
         self.polled: Optional[Transport] = None  # the leader is polling it, and closes it if it has ended
         self.watched: set[str] = set()  # the tokens of the locks with callbacks
@@ -105,7 +107,7 @@ class ThreadConnection(Connection):
         deadline = None if timeout is None else monotonic() + timeout
         bell = Bell()
         try:
-            self.session.waiters[bell] = bell.ring
+            self.begin_wait(bell)
             if call is not None:
                 call.wake = functools.partial(self.wake_caller, bell)
             return self.lead_or_follow(bell, done, deadline)
@@ -116,6 +118,16 @@ class ThreadConnection(Connection):
                 self.resign(bell)
                 raise
 
+    def begin_wait(self, bell: Bell) -> None:
+        self.waiting[bell] = threading.get_ident()
+        self.session.waiters[bell] = bell.ring
+
+    def is_reentered(self) -> bool:
+        me = threading.get_ident()
+        if self.attempts and any(outcome.thread == me for outcome in self.attempts.copy().values()):
+            return True
+        return me in self.waiting.values() or super().is_reentered()
+
     def lead_or_follow(self, bell: Bell, done: Callable[[], object], deadline: Optional[float]) -> bool:
         while not done():
             left = None if deadline is None else deadline - monotonic()
@@ -124,6 +136,10 @@ class ThreadConnection(Connection):
             if self.leader in (None, bell) and self.take_lead(bell):
                 if not done():  # the previous leader may have read the reply
                     self.lead(bell, self.next_tick(left))
+                if self.session.deferred:
+                    self.resign(bell)
+                    self.run_deferred()
+                    self.begin_wait(bell)
             else:
                 bell.wait(left)
         return True
@@ -163,6 +179,7 @@ class ThreadConnection(Connection):
     def resign(self, bell: Bell) -> None:
         """End a wait, and let another thread read."""
         with self.mutex:
+            self.waiting.pop(bell, None)
             self._end_wait(bell)
             if self.leader is bell:
                 self.stop_polling()
@@ -175,6 +192,7 @@ class ThreadConnection(Connection):
         with self.mutex:
             if self.leader is None:
                 self.tick_until_idle()
+        self.run_deferred()
 
     def _update(self, lock: LockState) -> None:
         self.read_events()

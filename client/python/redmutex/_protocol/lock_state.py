@@ -266,6 +266,11 @@ class LockState:
             if not self._has_ended_as_intended():
                 logger().warning("%s", self.loss)
 
+    def _on_dropped(self) -> None:
+        """The program has dropped a lost lock, so no exception can report the loss."""
+        self.connection.session.deferred.append(self.log_loss)
+        self.connection.run_deferred()
+
     def take_error(self) -> Error:
         """The exception for a caller that uses the lock although it is no longer held."""
         self.is_end_reported = self.gone is not None
@@ -288,7 +293,7 @@ class LockState:
                 self.connection.call_back(self.options.on_lost, self.handle)
             else:
                 unreported.add(self)
-                weakref.finalize(self.handle, self.log_loss).atexit = False  # no exception can report it after that
+                weakref.finalize(self.handle, self._on_dropped).atexit = False
         if self.announced and not self.is_releasing:
             self.connection.call_back(self.announce_end)
         if self.options.has_callbacks:
