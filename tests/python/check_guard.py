@@ -215,6 +215,17 @@ class ReleaseAfterFailure(Base):
             pool.submit(lambda: lock.release()).result(WAIT_S)
         self.assertFalse(lock.locked())
 
+    def test_jobs_of_an_executor_differ_although_they_share_a_wrapper(self):
+        def wrapper(function, *args):
+            return function(*args)
+
+        lock = redmutex.lock("a", wait=0)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            for _ in range(20):
+                lock.acquire()
+                self.assertFalse(pool.submit(wrapper, lock.acquire, False).result(WAIT_S))
+                pool.submit(wrapper, lock.release).result(WAIT_S)
+
     def test_failures_of_finished_threads_are_forgotten(self):
         lock = redmutex.lock("a")
         with lock:

@@ -52,6 +52,11 @@ def is_in(module: Optional[str], packages: tuple[str, ...]) -> bool:
 
 def current_job() -> object:
     """Identifies the function call that this thread was started for, or that its pool gave it."""
+    for frame in running_frames():
+        # Later jobs reuse the id() of a frame, and wrappers such as asgiref's give all jobs the same code.
+        if frame.f_code.co_name == "run" and frame.f_globals.get("__name__") == "concurrent.futures.thread":
+            if future := getattr(frame.f_locals.get("self"), "future", None):
+                return weakref.ref(future)
     outermost = [frame for frame in running_frames() if not is_in(frame.f_globals.get("__name__"), POOLS)][-1]
     return id(outermost), outermost.f_code
 
