@@ -52,6 +52,9 @@ const MAX_REPLY_BYTES = 4096;
 const READ_BYTES = 65536;
 const BACKLOG_RETRY_MS = 50;
 
+/** @type {WeakMap<Error, Line>} For a refused ACQUIRE, what INFO would say, if the daemon has sent that along. */
+const busyReports = new WeakMap();
+
 class Connection {
     #socket;
     #input = "";
@@ -64,6 +67,8 @@ class Connection {
     #requests = new Map();
     /** @type {RedmutexError | undefined} Why the connection has ended. */
     #error;
+    /** @type {Line | undefined} The previous line, if it was EVENT BUSY. */
+    #busyReport;
     /** @type {Map<string, Listener>} By token. */
     locks = new Map();
     /** True after a failure, a loss or a hold: the daemon finishes the cleanup or the history after it has replied. */
@@ -246,6 +251,8 @@ class Connection {
         const [first = "", kind = ""] = words;
         const rest = words.slice(2);
         const request = this.#requests.get(first);
+        const busyReport = this.#busyReport;
+        this.#busyReport = first === "EVENT" && kind === "BUSY" ? parseLine(rest) : undefined;
         this.hasReplied ||= first.startsWith("@");
         if (first === "EVENT" && kind === "LOST") {
             const [, token = "", reason = "unknown"] = rest;
@@ -275,10 +282,14 @@ class Connection {
                 request.resolve(parseLine(rest));
             } else {
                 this.hasLeftWork = true;
-                request.reject(parseError(rest));
+                const error = parseError(rest);
+                if (busyReport) {
+                    busyReports.set(error, busyReport);
+                }
+                request.reject(error);
             }
         }
     }
 }
 
-module.exports = { Connection };
+module.exports = { Connection, busyReports };

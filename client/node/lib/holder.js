@@ -6,6 +6,7 @@ const { Backlog } = require("./backlog.js");
 const { isMainThread } = require("./builtins.js").workerThreads;
 const { Call } = require("./call.js");
 const { now } = require("./clock.js");
+const { busyReports } = require("./connection.js");
 const { addHeldLock, watchForDeadlock } = require("./deadlock.js");
 const { channel } = require("./events.js");
 const { sayGoodbye } = require("./goodbye.js");
@@ -139,8 +140,8 @@ class Holder {
      */
     async #busyError(name, refusal, signal) {
         const line = formatRequest("INFO", [name]);
-        const reply = await this.session.call(() => line, (answer) => answer, { signal, patience: 0 })
-            .catch(() => undefined);
+        const reply = busyReports.get(refusal) ??
+            await this.session.call(() => line, (answer) => answer, { signal, patience: 0 }).catch(() => undefined);
         const description = reply && !refusal.message.includes(NO_LOCK) ? describeBusy(toInfo(name, reply)) : undefined;
         return new RedmutexError("already_locked", description ?? `cannot lock '${name}': ${refusal.message}`);
     }

@@ -126,3 +126,16 @@ test("a loss that has been delivered gives no warning later", () => withClock(as
     await until(() => warnings.includes(LOST));
     assert.deepEqual(warnings, [LOST]);
 }));
+
+test("EVENT BUSY saves the INFO after the next refusal, and only after that one", async () => {
+    const daemon = await scriptedDaemon();
+    const first = daemon.client.acquire("a", { wait: 0 });
+    const refuse = await daemon.expect(/^ACQUIRE/);
+    await daemon.send("EVENT BUSY a locked=true holder=elsewhere host=web1 user=alice\n");
+    refuse("ERR already_locked busy");
+    await assert.rejects(first, { code: "already_locked", message: "lock 'a' is held by alice on web1" });
+    const second = daemon.client.acquire("a", { wait: 0 });
+    (await daemon.expect(/^ACQUIRE/))("ERR already_locked busy");
+    (await daemon.expect(/^INFO a$/))("OK locked=true holder=elsewhere host=web2");
+    await assert.rejects(second, { message: "lock 'a' is held on web2" });
+});
