@@ -15,12 +15,13 @@ const { warn } = require("./warning.js");
 /** @import { Lock as PublicLock, LockOptions } from "../index.js" */
 /** @import { Answer, Connection } from "./connection.js" */
 /** @import { Session } from "./session.js" */
+/** @typedef {{ rest?: "no", unused?: "yes" }} ReleaseFlags */
 
 const GRACE_MS = 1000; // how long the daemon has to confirm a lease that ended before the client could ask
 const RETRY_MS = 100;
 const MAX_NOTICE_MS = 5000; // EVENT EXPIRING comes this long before a lease ends, or a third of the lease if less
 const SILENCE_MS = 100; // how long the daemon has to answer while the lease lasts
-const OPTIONAL = ["rest", "lost", "failed", "done"]; // the options that RELEASE can do without
+const OPTIONAL = ["rest", "unused", "lost", "failed", "done"]; // the options that RELEASE can do without
 const UNANSWERED = Symbol("unanswered");
 const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
 
@@ -208,15 +209,15 @@ class HeldLock {
 
     /**
      * Does not reject because of a loss.
-     * @param {{ rest?: "no" }} [options]
+     * @param {ReleaseFlags} [options]
      */
     release(options) {
         return (this.#released ??= this.#release(options));
     }
 
-    /** Releases a lock whose work has never started, without a cooldown. */
+    /** Releases a lock whose work has never started, without a cooldown or an entry in the history. */
     undo() {
-        return this.release({ rest: "no" });
+        return this.release({ rest: "no", unused: "yes" });
     }
 
     signal() {
@@ -394,7 +395,7 @@ class HeldLock {
         });
     }
 
-    /** @param {{ rest?: "no" }} [options] */
+    /** @param {ReleaseFlags} [options] */
     async #release(options) {
         const withinLease = now() < this.#deadline;
         const connection = this.#connection;
@@ -425,13 +426,14 @@ class HeldLock {
 
     /**
      * Repeats RELEASE until a daemon has accepted it, also after release() has returned. Resolves to an error, if any.
-     * @param {{ rest?: "no" } | undefined} options
+     * @param {ReleaseFlags | undefined} options
      * @param {boolean} withinLease
      */
     async #sendRelease(options, withinLease) {
         const patience = this.#survivesDisconnect ? Infinity : 0;
         const line = this.#format("RELEASE", {
             rest: options?.rest,
+            unused: options?.unused,
             lost: this.#loss && "yes",
             failed: this.#hasFailed ? "yes" : undefined,
             done: this.#outcome?.isDone && !this.#loss ? "yes" : undefined,

@@ -302,7 +302,7 @@ test("a grant that crosses the abort is released without a cooldown", async () =
     await assert.rejects(waiting, { name: "AbortError" });
     await daemon.expect(/^CANCEL 1$/);
     grant(`OK ${TOKEN} ttl=600000`);
-    (await daemon.expect(/^RELEASE a A+= rest=no$/))("OK");
+    (await daemon.expect(/^RELEASE a A+= rest=no unused=yes$/))("OK");
 });
 
 test("close() cancels the waits, and aborts and releases the locks", async () => {
@@ -440,7 +440,7 @@ test("lockAll() sorts by bytes as the other clients do, and limits the total wai
     sleep(350_000);
     grant(`OK ${TOKEN} ttl=3600000`);
     (await daemon.expect(/^ACQUIRE %F0\S+ .*wait=5\d{5} /))("ERR unavailable no answer");
-    (await daemon.expect(/^RELEASE %EF%BC%A1 \S+ rest=no$/))("OK");
+    (await daemon.expect(/^RELEASE %EF%BC%A1 \S+ rest=no unused=yes$/))("OK");
     await assert.rejects(locked, { code: "unavailable" });
 }));
 

@@ -30,7 +30,7 @@ const VERBS = {
     LIST: [0, 1, "hosts"],
     PING: [0, 0, ""],
     QUIT: [0, 0, ""],
-    RELEASE: [2, 2, "rest=no lost=yes failed=yes done=yes"],
+    RELEASE: [2, 2, "rest=no unused=yes lost=yes failed=yes done=yes"],
     WAIT: [1, 1, "wait parent"],
 };
 
