@@ -56,6 +56,8 @@ EXTRA_DIST += \
 	$(srcdir)/tests/*/*.sh \
 	$(srcdir)/tests/*/*.txt \
 	tests/conformance/transcripts \
+	tests/conftest.py \
 	tests/data \
 	tests/packages/other_system \
+	tests/run \
 	tests/support/driver

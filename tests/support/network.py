@@ -18,7 +18,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 import world
 
@@ -26,6 +26,7 @@ SERVERS = "10.77.0.1"  # the address of all servers
 TUNSETIFF, IFF_TUN_NO_PI = 0x400454CA, 0x1001
 PR_SET_TIMERSLACK = 29
 STORES = ("one", "sentinel", "cluster", "quorum")
+UNSHARE = ["unshare", "--net", *(["--map-root-user"] if os.getuid() != 0 else [])]
 ports = itertools.count(7000)
 
 
@@ -39,18 +40,23 @@ def require() -> None:
         raise RuntimeError("refusing to run outside the test's own network namespace")
 
 
+def why_unavailable() -> Optional[str]:
+    probe = [*UNSHARE, "sh", "-c", "ip tuntap add mode tun && command -v nsenter"]
+    if not world.REDIS or subprocess.run(probe, capture_output=True).returncode != 0:
+        return "this needs redis-server, ip, nsenter, network namespaces and /dev/net/tun"
+    return None
+
+
 def enter() -> None:
     """Runs this program again in a network namespace of its own, or exits as skipped. To be called first."""
     if is_inside():
         ip("link set lo up", f"address add {SERVERS}/32 dev lo")
         return
-    unshare = ["unshare", "--net", *(["--map-root-user"] if os.getuid() != 0 else [])]
-    probe = [*unshare, "sh", "-c", "ip tuntap add mode tun && command -v nsenter"]
-    if not world.REDIS or subprocess.run(probe, capture_output=True).returncode != 0:
-        print("SKIP: this needs redis-server, ip, nsenter, network namespaces and /dev/net/tun")
+    if reason := why_unavailable():
+        print(f"SKIP: {reason}")
         sys.exit(world.SKIPPED)
     os.environ["OUTER_NETWORK"] = os.readlink("/proc/self/ns/net")
-    os.execvp("unshare", [*unshare, sys.executable, os.path.abspath(sys.argv[0]), *sys.argv[1:]])
+    os.execvp("unshare", [*UNSHARE, sys.executable, os.path.abspath(sys.argv[0]), *sys.argv[1:]])
 
 
 def ip(*commands: str, before: Sequence[str] = ()) -> None:

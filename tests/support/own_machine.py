@@ -3,14 +3,17 @@
 /run/user, homes, network and processes.
 
 Without that, it would meet the daemon of whoever runs the test. All processes end with the test.
+tests/run enters the namespaces for each file that imports this module. Other programs call enter().
 """
 
+import functools
 import glob
 import os
 import shutil
 import signal
 import subprocess
 import sys
+from typing import Optional
 
 import releases
 import world
@@ -18,7 +21,11 @@ import world
 HOMES = "/mnt/home"
 PROGRAMS = "/mnt/build"  # the build directory, where other users can reach it
 # Root can play further users.
-ALICE, MALLORY = 1000, 1001
+ALICE = 1000
+MALLORY = 1001
+UNSHARE = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+if os.getuid() != 0:
+    UNSHARE.append("--map-root-user")
 
 # Arguments: the build directory, the directories that /tmp and /mnt must not hide, --, the command.
 ENTER = """
@@ -60,26 +67,30 @@ def require() -> None:
         raise RuntimeError("refusing to run outside the test's own namespaces")
 
 
+def why_unavailable() -> Optional[str]:
+    if not shutil.which("ip"):
+        return "iproute2 is not installed"
+    if subprocess.run([*UNSHARE, "ip", "link", "set", "lo", "up"], stderr=subprocess.DEVNULL).returncode != 0:
+        return "namespaces are not allowed here"
+    return None
+
+
 def enter():
-    """Runs this program again in namespaces of its own, or exits as skipped. To be called first."""
-    if is_inside():
+    """Runs this program again as process 1 of new namespaces, or exits as skipped. To be called first."""
+    if is_inside() and os.getpid() == 1:
         make_homes()
         return
-    if not shutil.which("ip"):
-        print("SKIP: iproute2 is not installed")
+    if reason := why_unavailable():
+        print(f"SKIP: {reason}")
         sys.exit(world.SKIPPED)
-    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    if os.getuid() != 0:
-        unshare.append("--map-root-user")
-    if subprocess.run([*unshare, "ip", "link", "set", "lo", "up"], stderr=subprocess.DEVNULL).returncode != 0:
-        print("SKIP: namespaces are not allowed here")
-        sys.exit(world.SKIPPED)
-    os.environ["OWN_MACHINE_UID"] = str(os.getuid())
-    places = [world.BUILD, world.SRCDIR, world.BUILD, *releases.prefixes(), "--"]
+    if not is_inside():  # inside, every user appears as root
+        os.environ["OWN_MACHINE_UID"] = str(os.getuid())
+    places = [world.BUILD, world.SRCDIR, world.BUILD, sys.prefix, *releases.prefixes(), "--"]
     again = [sys.executable, os.path.abspath(sys.argv[0]), *sys.argv[1:]]
-    os.execvp("unshare", [*unshare, "sh", "-c", ENTER, "-", *places, *again])
+    os.execvp("unshare", [*UNSHARE, "sh", "-c", ENTER, "-", *places, *again])
 
 
+@functools.cache
 def make_homes():
     require()
     with open("/mnt/passwd", "w", encoding="utf-8") as passwd:
