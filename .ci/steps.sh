@@ -394,7 +394,7 @@ test_single()
 package_test()
 {
 	cd "$ci/gcc"
-	srcdir=$src /usr/bin/python3 "$src/tests/packages/check_$1.py"
+	/usr/bin/python3 "$src/tests/run" "$src/tests/packages/check_$1.py"
 }
 
 test_packages()
@@ -437,7 +437,7 @@ test_publishing()
 situations()
 {
 	cd "$ci/gcc"
-	SITUATIONS=all srcdir=$src "$src/tests/client/check_situations.py"
+	SITUATIONS=all "$src/tests/run" "$src/tests/client/check_situations.py"
 }
 
 test_node_tools()
@@ -449,7 +449,7 @@ test_node_tools()
 test_gvisor()
 {
 	cd "$ci/gcc"
-	srcdir=$src "$src/tests/url/check_gvisor.py"
+	"$src/tests/run" "$src/tests/url/check_gvisor.py"
 }
 
 check_words()

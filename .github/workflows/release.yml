@@ -44,8 +44,7 @@ jobs:
           npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
           scripts/package npm
       - name: Install and test the packages
-        working-directory: build
-        run: srcdir=.. ../tests/packages/check_packages.py
+        run: tests/run tests/packages/check_packages.py
       - name: Collect the files
         run: |
           mkdir dist

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """What the command shows of other hosts, and which leases its locks get. Each daemon stands for a host."""
 
@@ -6,12 +5,9 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import unittest
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-sys.path.insert(0, os.path.join(sys.path[0], "..", "serve"))
 import network
 import world
 from check_host_queue import Client
@@ -174,8 +170,3 @@ class OneServer(Hosts):
         ):
             result = self.command(0, "run", *options, name, "--", *show, f"lock:{name}")
             self.assertAlmostEqual(int(result.stdout), ttl_s, delta=15, msg=name)
-
-
-if __name__ == "__main__":
-    network.enter()
-    unittest.main()

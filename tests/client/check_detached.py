@@ -1,13 +1,10 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Which library calls are inside the lock of a job: its own work is, and its detached processes are not."""
 
 import os
 import signal
 import sys
-import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import releases
 import world
@@ -223,8 +220,3 @@ class SystemService(Deployment):
     def test_a_call_without_a_time_limit_and_the_command_fail_at_once(self) -> None:
         self.deploy("touch migrating; $R run db ./app", "Deadlock")
         self.check("$R run db -- $R acquire -w 1h --detach db 2>/dev/null; echo $?", "64\n")
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

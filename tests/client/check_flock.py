@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Compares `redmutex run` with flock(1): both have to show the same output and exit statuses.
 
@@ -10,19 +9,12 @@ redmutex(1) documents.
 import os
 import re
 import shutil
-import signal
 import subprocess
-import sys
+import unittest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import terminal  # noqa: E402
-from terminal import Terminal  # noqa: E402
-from world import until  # noqa: E402
-
-if shutil.which("flock") is None:
-    print("flock(1) is not installed")
-    sys.exit(77)
+import terminal
+from terminal import Terminal
+from world import until
 
 PROMPT = "READY> "
 LOCKS = (f"flock {terminal.directory}/file", "redmutex run m --")
@@ -218,29 +210,44 @@ def run(lock, text):
     return (128 - status if status < 0 else status), process.stdout
 
 
-terminal.start_daemon("[defaults]\nurl = local:\n[mutex m]\nkey = m\n")
-os.environ["D"] = terminal.directory
-os.environ["PS1"] = PROMPT
-os.environ["DETACHED"] = "echo $$ >$D/detached; exec sleep 9"
-for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
-    signal.signal(number, signal.SIG_DFL)
-for shell in ("bash", "dash"):
-    if shutil.which(shell) is None:
-        continue
-    for what, steps in TYPED.items():
-        if what in DIFFERENT:
-            typed(shell, LOCKS[1], steps)
-        else:
-            compare(shell, what, steps)
-        print(f"{shell}: {what}", flush=True)
-situations = dict(RUN)
-# In a plain chroot, the root is no mount point, and only --mount-proc fails.
-if os.geteuid() == 0 and subprocess.run(["unshare", "-pf", "--mount-proc", "true"], check=False).returncode == 0:
-    situations.update(PRIVILEGED)
-else:
-    print("SKIP: situations with sudo and namespaces: needs root, and unshare --mount-proc", flush=True)
-for what, (text, status) in situations.items():
-    here, there = (run(lock, text) for lock in LOCKS)
-    assert here == there or what in DIFFERENT, f"{what}: flock: {here}, redmutex: {there}"
-    assert status is None or there[0] == status, f"{what}: {there}"
-    print(what, flush=True)
+def setUpModule() -> None:
+    if shutil.which("flock") is None:
+        raise unittest.SkipTest("flock(1) is not installed")
+    terminal.start_daemon("[defaults]\nurl = local:\n[mutex m]\nkey = m\n")
+    os.environ["D"] = terminal.directory
+    os.environ["PS1"] = PROMPT
+    os.environ["DETACHED"] = "echo $$ >$D/detached; exec sleep 9"
+
+
+class LikeFlock(unittest.TestCase):
+    def compare_typed(self, shell: str) -> None:
+        for what, steps in TYPED.items():
+            if what in DIFFERENT:
+                typed(shell, LOCKS[1], steps)
+            else:
+                compare(shell, what, steps)
+
+    def compare_scripts(self, situations: dict) -> None:
+        for what, (text, status) in situations.items():
+            with self.subTest(what):
+                with_flock, with_redmutex = (run(lock, text) for lock in LOCKS)
+                if what not in DIFFERENT:
+                    self.assertEqual(with_redmutex, with_flock)
+                if status is not None:
+                    self.assertEqual(with_redmutex[0], status)
+
+    def test_at_the_prompt_of_bash(self) -> None:
+        self.compare_typed("bash")
+
+    @unittest.skipUnless(shutil.which("dash"), "dash is not installed")
+    def test_at_the_prompt_of_dash(self) -> None:
+        self.compare_typed("dash")
+
+    def test_in_scripts(self) -> None:
+        self.compare_scripts(RUN)
+
+    def test_with_sudo_and_namespaces(self) -> None:
+        # In a plain chroot, the root is no mount point, and only --mount-proc fails.
+        if os.geteuid() != 0 or subprocess.call(["unshare", "-pf", "--mount-proc", "true"]) != 0:
+            self.skipTest("needs root, and unshare --mount-proc")
+        self.compare_scripts(PRIVILEGED)

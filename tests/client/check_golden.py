@@ -1,9 +1,8 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The help, the errors and the screens of redmutex(1), compared with the transcripts in golden/.
 
 A line that starts with "$ " is a shell command. Its output follows, and then its exit status in brackets
-unless that is 0. To accept a change, run this test with --update, and review the diff.
+unless that is 0. To accept a change, run this test with REDMUTEX_RECORD=1, and review the diff.
 """
 
 import contextlib
@@ -16,18 +15,15 @@ import shlex
 import socket
 import struct
 import subprocess
-import sys
 import termios
 import threading
 import unittest
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
+from world import BUILD, WAIT_S, Daemon, until
 
 GOLDEN = Path(__file__).resolve().parent / "golden"
-UPDATE = "--update" in sys.argv
+UPDATE = bool(os.environ.get("REDMUTEX_RECORD"))
 SECTIONS = """
 [defaults]
 url = local:
@@ -174,7 +170,9 @@ class Golden(unittest.TestCase):
             path.write_text(actual, encoding="utf-8")
         expected = path.read_text(encoding="utf-8")
         diff = difflib.unified_diff(expected.splitlines(True), actual.splitlines(True), str(path), "actual")
-        self.assertTrue(actual == expected, "run this test with --update if this is intended:\n" + "".join(diff))
+        self.assertTrue(
+            actual == expected, "run this test with REDMUTEX_RECORD=1 if this is intended:\n" + "".join(diff)
+        )
 
     def transcript(self, commands: list[str]) -> str:
         return "\n".join(f"$ {command}\n{self.shell(command)}" for command in commands)
@@ -224,7 +222,3 @@ class Golden(unittest.TestCase):
         for pid, shown in zip(pids, ("21490", "21533")):
             text = re.sub(rf"\bpid {pid}\b", f"pid {shown}", text).replace(f"  {pid:<7}  ", f"  {shown:<7}  ")
         self.compare("screens.txt", re.sub(r"\d\d:\d\d:\d\d", "11:54:40", text))
-
-
-if __name__ == "__main__":
-    unittest.main(argv=[word for word in sys.argv if word != "--update"])

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """A machine full of jobs: who holds a mutex, who waits for it, and in which order they get it."""
 
@@ -12,7 +11,6 @@ import sys
 import unittest
 from typing import Any, Optional
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, end_all, end_daemons
@@ -326,8 +324,3 @@ print([(one.place, one.priority, round(one.away, -3)) for one in redmutex.queue(
             env={**env, "PYTHONPATH": f"{SRCDIR}/client/python"},
         )
         self.assertEqual(out, "[(1, 7, 1000.0), (2, 0, 1000.0)]\n")
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,17 +1,12 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """A command with thousands of processes is killed before its lease ends."""
 
-import os
 import resource
 import subprocess
-import sys
 import unittest
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from world import BUILD, SKIPPED, WAIT_S, Daemon  # noqa: E402
+from world import BUILD, WAIT_S, Daemon
 
 PROCESSES = 4000
 REDMUTEX = f"{BUILD}/client/redmutex"
@@ -25,6 +20,11 @@ while [ $((i += 1)) -le {PROCESSES} ]; do read -r line <&9 & done
 : >complete
 wait
 """
+
+
+def setUpModule() -> None:
+    if 0 <= resource.getrlimit(resource.RLIMIT_NPROC)[0] < 2 * PROCESSES:
+        raise unittest.SkipTest(f"RLIMIT_NPROC is below {2 * PROCESSES}")
 
 
 class LargeTree(unittest.TestCase):
@@ -47,10 +47,3 @@ class LargeTree(unittest.TestCase):
         if not (directory / "complete").exists():
             self.skipTest(f"this machine did not start {PROCESSES} processes within the lease")
         self.assertFalse((directory / "overlap").exists())
-
-
-if __name__ == "__main__":
-    if 0 <= resource.getrlimit(resource.RLIMIT_NPROC)[0] < 2 * PROCESSES:
-        print(f"RLIMIT_NPROC is below {2 * PROCESSES}")
-        sys.exit(SKIPPED)
-    unittest.main(verbosity=2)

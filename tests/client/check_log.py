@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """redmutex log, and what `run` contributes to the history."""
 
@@ -13,7 +12,6 @@ import unittest
 from pathlib import Path
 from typing import Any, Dict, List
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import terminal
 import world
 from versions import NO_NODE, has_node
@@ -191,7 +189,3 @@ class Log(unittest.TestCase):
         self.addCleanup(waiter.end)
         waiter.resize(24, 200)
         waiter.see(r"waiting for a .* by cat in .*, usually 40s")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Any text as a name, from the command to the key in Redis, and over upgrades and crashes."""
 
@@ -8,16 +7,12 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
 
-sys.path.insert(0, os.path.join(world.SRCDIR, "client", "python"))
-
-import redmutex  # noqa: E402
+import redmutex
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
 OLD = os.environ.get("REDMUTEX_0_3")
@@ -43,6 +38,11 @@ command_timeout_ms = 10000
 name = Karten für *
 slots = 2
 """
+
+
+def setUpModule() -> None:
+    if world.REDIS is None:
+        raise unittest.SkipTest("redis-server is not installed")
 
 
 class Names(unittest.TestCase):
@@ -159,10 +159,3 @@ class Names(unittest.TestCase):
         self.assertIn("the daemon is older than 0.4.0", self.redmutex("info", "a b", status=64))
         with redmutex.Client(self.daemon.path) as client, self.assertRaisesRegex(redmutex.Error, "older than"):
             client.info("a b")
-
-
-if __name__ == "__main__":
-    if world.REDIS is None:
-        print("redis-server is not installed")
-        sys.exit(world.SKIPPED)
-    unittest.main(verbosity=2)

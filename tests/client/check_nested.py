@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Commands that take a lock inside the same lock, outside and inside sandboxes, and the recipes of doc/jobs.md."""
 
@@ -8,11 +7,9 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 
@@ -375,8 +372,3 @@ class Recipes(Base):
         if not works(f"{BWRAP} true"):
             return plain
         return plain + [(*levels[:i], "sandbox", *levels[i:]) for levels in plain for i in range(len(levels))]
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Jobs that take several slots, the limits of kept places, and cancelling."""
 
@@ -6,13 +5,9 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import tempfile
-import unittest
 from typing import Any
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 from check_jobs import REDMUTEX, Jobs, needs_root
 from connection import Connection
@@ -397,8 +392,3 @@ class Cancel(Queue):
         for uid in (MALLORY, ALICE, 0):
             self.says("cancel", "build", "2", uid=uid)
         self.assertEqual([waiter["uid"] for waiter in self.queue()], [ALICE])
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Locks and waiters when their daemon restarts, crashes or stops, also in sandboxes (promise 8).
 
@@ -15,7 +14,6 @@ import subprocess
 import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import releases
 import world
@@ -507,8 +505,3 @@ class Sandboxes(Case):
             end_daemons(how)
             self.assertFalse(self.is_free("build"))
         job.release()
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,9 +1,8 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Plays the cells of situations.py with real processes at a terminal, and their twins with flock(1).
 
-    check_situations.py             each pair of event, work and holder once; with SITUATIONS=all, all cells
-    check_situations.py WORD ...    the cells whose names have all these words
+By default, it plays each pair of event, work and holder once. SITUATIONS=all plays all cells, and SITUATIONS='WORD ...'
+the cells whose names have all these words.
 
 Each cell that has passed is printed with its outcome. Failures come last, where a reader of a log looks.
 """
@@ -15,16 +14,14 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import termios
 import time
 import traceback
+import unittest
 from pathlib import Path
 from typing import Dict, Iterator, List, Optional, TextIO, Tuple
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from connection import Connection
@@ -401,29 +398,34 @@ def is_playable(names: Names) -> bool:
     return names[2] not in FLOCKS or shutil.which("flock") is not None
 
 
-def main() -> int:
-    own_machine.enter()
+def setUpModule() -> None:
     os.environ.update(
         PATH=f"{own_machine.PROGRAMS}/client:/usr/bin:/bin",
         BECOME=f"setpriv --reuid={own_machine.MALLORY}",
         MAKEFLAGS="",
         LEASE="",
     )
+
+
+class Situations(unittest.TestCase):
     cells = [cell for cell in itertools.product(EVENTS, WORKS, HOLDERS) if exists(EVENTS[cell[0]], HOLDERS[cell[2]])]
-    check_differences(cells)
-    if len(sys.argv) == 1 and os.environ.get("SITUATIONS") != "all":
-        cells = list(each_pair_once(cells))
-    cells += filter(None, [twin_of(names) for names in cells])
-    cells = [names for names in cells if all(word in " / ".join(names) for word in sys.argv[1:])]
-    playable = sorted(filter(is_playable, cells), key=lambda names: names[1])
-    if len(playable) < len(cells):
-        print(f"SKIP: {len(cells) - len(playable)} cells need root, Redis or flock(1)")
-    world.limit(300 + len(playable))
-    with tempfile.TemporaryFile("a+") as failures:
-        total, failed = len(playable), play_all(playable, failures)
-        failures.seek(0)
-        print(f"{failures.read()}{total - failed} of {total} cells have passed")
-    return 1 if failed or not total else 0
 
+    def test_differences_to_flock_are_documented(self) -> None:
+        check_differences(self.cells)
 
-sys.exit(main())
+    def test_cells(self) -> None:
+        words = os.environ.get("SITUATIONS", "").split()
+        cells = list(self.cells if words else each_pair_once(self.cells))
+        cells += filter(None, [twin_of(names) for names in cells])
+        if words != ["all"]:
+            cells = [names for names in cells if all(word in " / ".join(names) for word in words)]
+        playable = sorted(filter(is_playable, cells), key=lambda names: names[1])
+        self.assertTrue(playable, "no cell matches")
+        if len(playable) < len(cells):
+            with self.subTest("other cells"):
+                self.skipTest(f"{len(cells) - len(playable)} cells need root, Redis or flock(1)")
+        world.limit(300 + len(playable))
+        with tempfile.TemporaryFile("a+") as failures:
+            n_failed = play_all(playable, failures)
+            failures.seek(0)
+            self.assertEqual(n_failed, 0, failures.read())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Every screen says where a lock is kept, and why its store fails."""
 
@@ -8,12 +7,9 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import unittest
 from typing import Any
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import terminal
 import world
@@ -248,7 +244,3 @@ class Configuration(Case):
         daemon.process = world.spawn([*inside, "-c", "/usr/local/etc/redmutexd.ini"], daemon.log)
         daemon.until_it_logs(unread)
         self.assertEqual(self.json("status")["warnings"], [unread])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

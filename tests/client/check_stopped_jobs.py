@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """When `run` stops a job and when it does not, and what the user, the history, the log and the metrics learn."""
 
@@ -6,12 +5,10 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import unittest
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
@@ -229,7 +226,3 @@ class Outage(Base):
         self.set_failing(True)
         world.until("the end of the lease", lambda: self.ask("info", "m").get("held_ms", 9999) > 6500)
         self.finish(job)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """redmutex --user: one daemon for each user of a machine, in any environment."""
 
@@ -11,10 +10,8 @@ import signal
 import socket
 import subprocess
 import sys
-import unittest
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
@@ -583,8 +580,3 @@ class Places(User):
         ask = f"import socket; s = socket.socket(socket.AF_UNIX); s.connect('\\0redmutexd-{ALICE}'); print(s.recv(99))"
         out, _ = self.run_command(PYTHON, "-c", ask, uid=MALLORY)
         self.assertIn("ERR denied this daemon belongs to another user", out)
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """redmutex --user: one configuration, whichever environment starts the daemon."""
 
@@ -10,10 +9,8 @@ import socket
 import stat
 import subprocess
 import sys
-import unittest
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from own_machine import ALICE, HOMES, PROGRAMS, daemons, end_daemons
@@ -303,8 +300,3 @@ class Background(User):
     def test_unset_variable_is_an_error(self):
         message = self.run_command(REDMUTEXD, "-c", self.path, "--background", status=1)[1]
         self.assertIn("the variable in '${DIR}/run/sock' is not set", message)
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

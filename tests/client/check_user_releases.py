@@ -1,16 +1,11 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """redmutex --user while an earlier release is running, has run, or comes back."""
 
 import os
 import signal
 import socket
-import sys
-import unittest
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import own_machine
 import releases
 from own_machine import daemons, end_daemons
 from user_case import CRON, LOGIN, PRIVATE_TMP, REDMUTEX, REDMUTEXD, UID, User
@@ -199,8 +194,3 @@ class Release050(User):
         self.user("acquire", "--detach", "gpu")
         end_daemons()
         self.run_command(f"{prefix}/bin/redmutex", "--user", "run", "-n", "gpu", "--", "true", status=1)
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """redmutex --user from sandboxes, and with a home that is full or lacks flock(2)."""
 
@@ -9,10 +8,8 @@ import shutil
 import signal
 import subprocess
 import sys
-import unittest
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from journald import Journald
@@ -293,8 +290,3 @@ int flock(int fd, int operation)
     return syscall(SYS_flock, fd, operation);
 }}
 """
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """What redmutex(1) says and does without a terminal while it waits: for a lock, for another nested call,
 for what its command has left, or for a daemon that hangs.
@@ -10,15 +9,13 @@ import shlex
 import signal
 import socket
 import subprocess
-import sys
 import time
+import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from connection import Connection  # noqa: E402
-from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
+from connection import Connection
+from world import BUILD, WAIT_S, Daemon, until
 
 SECTIONS = "[defaults]\nurl = local:\nkey = {name}\n[mutex m]\n[mutex n]\n[mutex two]\nslots = 2\n"
 HOLDER = r"held for \w+ by \S+ \(cat, pid \d+\)"
@@ -262,8 +259,12 @@ CASES = (
     a_daemon_that_hangs_is_given_up_and_releases_later,
     a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended,
 )
-daemons = [Daemon(SECTIONS) for _ in CASES]
-with ThreadPoolExecutor(len(CASES)) as pool:
-    for case, played in [(case, pool.submit(case, daemon)) for case, daemon in zip(CASES, daemons)]:
-        played.result()
-        print(case.__name__, flush=True)
+
+
+class Waiting(unittest.TestCase):
+    def test_all_cases(self) -> None:
+        daemons = [Daemon(SECTIONS) for _ in CASES]
+        with ThreadPoolExecutor(len(CASES)) as pool:
+            for case, played in [(case, pool.submit(case, daemon)) for case, daemon in zip(CASES, daemons)]:
+                with self.subTest(case.__name__):
+                    played.result()

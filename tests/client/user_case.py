@@ -4,10 +4,8 @@
 import os
 import shutil
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 from own_machine import HOMES, PROGRAMS, end_all, remove, require
 from world import WAIT_S, until
 

@@ -1,17 +1,14 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """This release has the options, exports, signatures, base classes and types of each earlier one."""
 
 import os
 import re
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 from typing import Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import interface
 import releases
 import world
@@ -92,7 +89,3 @@ class Interfaces(unittest.TestCase):
                 module = old.name.removesuffix(".d.ts")
                 Path(work, f"{old.parent.name}-{module}.mts").write_text("\n".join(type_assertions(old)), "utf-8")
             subprocess.run([*tsc, *os.listdir(work)], cwd=work, check=True)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,14 +1,11 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Nested commands of release 0.4.0 and of this one, under the same lock."""
 
 import itertools
 import os
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
 
@@ -79,7 +76,3 @@ class OldJobs(unittest.TestCase):
             for name in deploy build free; do $SECOND run --nested $name true; echo $?; done"""
         for outer in self.programs:
             self.assertEqual(self.job(script, outer, "new", "new"), ["70", "70", "0"])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

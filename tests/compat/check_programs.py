@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Programs that were written against a release print the same with this one. See CONTRIBUTING.md."""
 
@@ -7,12 +6,10 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import unittest
 from pathlib import Path
 from typing import Callable, NamedTuple, Optional
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import releases
 import world
@@ -225,7 +222,3 @@ def setUpModule() -> None:
 
 
 globals().update({cases.__name__: cases for cases in map(cases_of, sorted(DATA.glob("programs-*")))})
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Runs what the files in examples/containers run: their commands, users, variables, volumes and health checks.
 
@@ -16,10 +15,10 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import warnings
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from world import WAIT_S, until
@@ -29,8 +28,7 @@ try:
 except ImportError:
     if sys.executable != "/usr/bin/python3" and os.path.exists("/usr/bin/python3"):
         os.execv("/usr/bin/python3", ["/usr/bin/python3", *sys.argv])
-    print("SKIP: python3-yaml is not installed")
-    sys.exit(world.SKIPPED)
+    raise unittest.SkipTest("python3-yaml is not installed") from None
 
 EXAMPLES = Path(world.SRCDIR, "examples/containers")
 PASSWORD = "example"
@@ -142,6 +140,14 @@ def stop(container: subprocess.Popen[bytes]) -> None:
     assert container.wait(WAIT_S) == 0
 
 
+def setUpModule() -> None:
+    if os.getuid() != 0 or not (shutil.which("redis-server") and shutil.which("ip")):
+        raise unittest.SkipTest("this needs root, redis-server and ip")
+    Path("/mnt/hosts").write_text("127.0.0.1 localhost redis\n")
+    own_machine.mount("--bind", "/mnt/hosts", "/etc/hosts")
+    warnings.simplefilter("ignore", ResourceWarning)  # end_all() reaps the containers
+
+
 class Examples(unittest.TestCase):
     def setUp(self) -> None:
         own_machine.require()
@@ -229,13 +235,3 @@ class Examples(unittest.TestCase):
         self.assertEqual(waiting.wait(WAIT_S), 0)
         daemon.until_healthy(daemon_pod["containers"][0]["readinessProbe"]["exec"]["command"])
         self.assert_take_turns([from_kubernetes(pod, pod["containers"][0], volume)] * 2)
-
-
-if __name__ == "__main__":
-    if os.getuid() != 0 or not (shutil.which("redis-server") and shutil.which("ip")):
-        print("SKIP: this needs root, redis-server and ip")
-        sys.exit(world.SKIPPED)
-    own_machine.enter()
-    Path("/mnt/hosts").write_text("127.0.0.1 localhost redis\n")
-    subprocess.run(["mount", "--bind", "/mnt/hosts", "/etc/hosts"], check=True)
-    unittest.main(verbosity=2, warnings="ignore")

@@ -1,15 +1,12 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Machines with a disk that is mounted late, and with an apt that is interrupted."""
 
 import itertools
 import os
 import subprocess
-import sys
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import WAIT_S, until
 
@@ -106,7 +103,3 @@ class Interrupted(unittest.TestCase):
         write = "printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d"
         said = self.play("INT", f"{write}; install 'a cmd /a'; cat /usr/sbin/policy-rc.d")
         self.assertEqual(said, "#!/bin/sh\nexit 101\n")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,28 +1,28 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""The file of scripts/static, which is the argument, in a root that has only /proc and /dev. Needs root."""
+"""The file of scripts/static, in a root that has only /proc and /dev. Needs root."""
 
 import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(TESTS / "support"))
+import own_machine
 import world
 from certificates import TlsRedis, make_certificate, make_signed
 from mocks import NameServer
 from world import WAIT_S, until
 
+TESTS = Path(__file__).resolve().parent.parent
+FILE = f"{world.BUILD}/client/redmutex"  # single.sh mounts the file there
 STRANGER = 7007  # not in /etc/passwd, like a user of LDAP
 
 
 class Single(unittest.TestCase):
     def setUp(self) -> None:
+        own_machine.require()
         self.root = Path(tempfile.mkdtemp(dir="/mnt"))
         self.root.chmod(0o755)
         self.env = {"REDIS_URL": "redis://redis:6379"}  # as in the Containerfile
@@ -165,11 +165,3 @@ class Single(unittest.TestCase):
         self.assertIn("redmutex daemon", self.ask("--help")[1])
         self.assertIn("Usage: redmutexd", self.ask("help", "daemon")[1])
         self.assertRegex(self.ask("--version")[1], "without libsystemd\nTLS: OpenSSL 3")
-
-
-FILE = sys.argv[1]
-if os.getpid() != 1:
-    enter = 'mount -t tmpfs none /mnt && ip link set lo up && exec "$@"'
-    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    os.execvp("unshare", [*unshare, "sh", "-c", enter, "-", sys.executable, *sys.argv])
-unittest.main(argv=sys.argv[:1])

@@ -107,10 +107,11 @@ test_empty()
 	local root=$work/root file=("$files"/redmutex-*-linux-"$(uname -m)")
 
 	needs ip openssl redis-server
-	"$top/tests/machines/check_single.py" "${file[0]}"
+	isolated with_file "${file[0]}" "$PWD" "$top/tests/run" "$top/tests/machines/check_single.py"
 	# shellcheck disable=SC2016 # it is the inner shell's
-	isolated with_file "${file[0]}" "$PWD" sh -c 'ip link set lo up && exec "$0"' "$top/tests/serve/check_tls.py"
-	srcdir=$top isolated with_file "${file[0]}" "$PWD" "$top/tests/url/check_names.py"
+	isolated with_file "${file[0]}" "$PWD" sh -c 'ip link set lo up && exec "$@"' - \
+		"$top/tests/run" "$top/tests/serve/check_tls.py"
+	isolated with_file "${file[0]}" "$PWD" "$top/tests/run" "$top/tests/url/check_names.py"
 
 	mkdir -p "$root/etc"
 	install -d -m 1777 "$root"/{tmp,var/tmp}

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The recipes for bundlers in doc/install.md, with the real tools. Each application runs from its output alone.
 
@@ -8,13 +7,8 @@ Run it like check_packages.py.
 from __future__ import annotations
 
 import http.client
-import os
 import subprocess
-import sys
-import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import own_machine
 import tools
 import world
 from project import PACKAGES, Project, documented
@@ -38,6 +32,10 @@ require("webpack")(options, (error, stats) => {
 """
 ESBUILD = f"{MODULES}/.bin/esbuild main.mjs --bundle --log-level=warning"
 NEXT_PORT = 3000
+
+
+def setUpModule() -> None:
+    world.limit(900)
 
 
 class Node(Project):
@@ -132,9 +130,3 @@ class Python(Project):
         self.output_of("mv main.py site/__main__.py && mv site/bin . && python -m zipapp site && rm -r site")
         self.assertIn("REDMUTEX_PROGRAM", self.error_of("python site.pyz", REDMUTEX_SOCKET="user"))
         self.assert_locks_work("REDMUTEX_PROGRAM=bin/redmutex python site.pyz")
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    world.limit(900)
-    unittest.main(verbosity=2)

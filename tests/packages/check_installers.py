@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Each installer in the table of doc/install.md installs the whole product from source, and a lock then works.
 
@@ -7,12 +6,6 @@ Each installation builds the program, so `.ci/run all` runs this test, and `make
 
 from __future__ import annotations
 
-import os
-import sys
-import unittest
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import own_machine
 import tools
 import world
 from project import PATH, Project, commit_source, documented
@@ -24,6 +17,10 @@ MODULES = tools.from_npm("node-installers", "npm@12", "@yarnpkg/cli-dist@4", "pn
 
 def from_table(words: str, url: str = "") -> str:
     return documented(words).replace("URL", url or commit_source())
+
+
+def setUpModule() -> None:
+    world.limit(1800)
 
 
 class Installers(Project):
@@ -110,9 +107,3 @@ class Installers(Project):
                 self.assertEqual(error.count("apt-get install"), 1, error)
                 self.assertIn("apt-get install libevent-dev libhiredis-dev libinih-dev libssl-dev\n", error)
                 self.assertNotIn("Traceback", error)
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    world.limit(1800)
-    unittest.main(verbosity=2)

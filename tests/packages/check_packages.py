@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Installs the wheel and the npm package in an empty directory, without a network, and takes locks with them.
 
-Run it in a build directory, after `scripts/package wheel` and `npm` with PACKAGE_DIR=./package. .ci/run does that.
+Run it after `scripts/package wheel` and `npm` with PACKAGE_DIR=build/package. .ci/run does that.
 It tests the machines that the npm package was built for.
 """
 
@@ -16,23 +15,20 @@ import signal
 import subprocess
 import sys
 import tarfile
-import tempfile
 import unittest
 import zipfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import project
 import world
 
-own_machine.enter()
 
 WHEELS = f"{project.PACKAGES}/wheel"
 [TARBALL] = glob.glob(f"{project.PACKAGES}/npm/redmutex-*.tgz")
 ELF_MACHINES = {"x86_64": 62, "aarch64": 183}
 with tarfile.open(TARBALL) as archive:
     MACHINES = [machine for machine in ELF_MACHINES if f"package/bin/redmutex-linux-{machine}" in archive.getnames()]
-WORK = tempfile.mkdtemp()
+WORK = "/tmp/application"
 ENVIRONMENT = {**project.ENVIRONMENT, "REDMUTEX_SOCKET": "user"}
 PYTHON = f"{WORK}/venv/bin/python"
 PIP_INSTALL = [PYTHON, "-m", "pip", "install", "--quiet", "--no-index", "--find-links", WHEELS]
@@ -75,6 +71,7 @@ def start(argv):
 
 
 def setUpModule():
+    os.mkdir(WORK)
     run([sys.executable, "-m", "venv", "venv"])
     run([*PIP_INSTALL, "redmutex"])
     with open(f"{WORK}/package.json", "w", encoding="utf-8") as file:
@@ -217,6 +214,7 @@ class Containerfile(project.Project):
 
 
 @unittest.skipUnless(shutil.which("qemu-aarch64"), "qemu-aarch64 is not installed")
+@unittest.skipUnless("aarch64" in MACHINES, "the packages were not built for aarch64")
 class Emulated(unittest.TestCase):
     def test_the_program_of_the_aarch64_wheel_takes_a_lock_under_qemu(self):
         run([*PIP_INSTALL, "--only-binary=:all:", "--platform=manylinux2014_aarch64", "-t", "emulated", "redmutex"])
@@ -226,6 +224,3 @@ class Emulated(unittest.TestCase):
             daemon.until_it_listens()
             run([*program, "acquire", "--detach", "build"], REDMUTEX_SOCKET=daemon.path)
             run(HOLDERS["Python"], status=9, REDMUTEX_SOCKET=daemon.path)
-
-
-unittest.main(verbosity=2, defaultTest=["Packages", "Containerfile", *(["Emulated"] if "aarch64" in MACHINES else [])])

@@ -1,17 +1,13 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """How the Python and Node.js packages find their program, and what they report if it can't run."""
 
 from __future__ import annotations
 
-import os
 import platform
 import shutil
 import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import own_machine
 import world
 from project import PATH, Project
 from versions import NO_NODE, has_node
@@ -126,8 +122,3 @@ class Node(Python):
     package = ("client/node", "node_modules/redmutex")
     program = f"node_modules/redmutex/bin/redmutex-linux-{platform.machine()}"
     main = "node main.mjs"
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Checks the workflows and the packages as far as possible without publishing. Run it like check_packages.py."""
 
@@ -6,16 +5,16 @@ from __future__ import annotations
 
 import json
 import os
-import sys
-import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import own_machine
 import tools
 import world
 from project import PACKAGES, Project, commit_source
 
 TOOLS = tools.from_conda("publishing", "actionlint", "twine") / "bin"
+
+
+def setUpModule() -> None:
+    world.limit(300)
 
 
 class Publishing(Project):
@@ -38,9 +37,3 @@ class Publishing(Project):
         for export in manifest["exports"].values():
             paths += export.values() if isinstance(export, dict) else [export]
         self.assertEqual(set(map(os.path.normpath, paths)) - {file["path"] for file in report["files"]}, set())
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    world.limit(300)
-    unittest.main(verbosity=2)

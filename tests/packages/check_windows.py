@@ -1,15 +1,10 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Runs check_other_system.py with Python and Node.js for Windows, under Wine. Run it like check_packages.py."""
 
 from __future__ import annotations
 
 import os
-import sys
-import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import own_machine
 import tools
 import world
 from project import PACKAGES, Project, commit_source
@@ -17,6 +12,10 @@ from project import PACKAGES, Project, commit_source
 tools.require("wine")
 # Python 3.12 calls CopyFile2(), which the Wine of Debian 12 lacks.
 WINDOWS = tools.from_conda("windows", "--platform=win-64", "python=3.11", "nodejs=20")
+
+
+def setUpModule() -> None:
+    world.limit(1200)
 
 
 class Windows(Project):
@@ -34,9 +33,3 @@ class Windows(Project):
 
     def test_the_pure_wheel_and_the_npm_package_install(self) -> None:
         self.check_installation(*PACKAGES.glob("wheel/*-any.whl"), *PACKAGES.glob("npm/*.tgz"))
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    world.limit(1200)
-    unittest.main(verbosity=2)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""An application's directory, in which a test installs and uses the packages. It needs own_machine.enter()."""
+"""An application's directory, in which a test installs and uses the packages."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Installs the tools that users deploy with, from conda-forge and npm, and keeps them in the cache directory.
 
-These functions need the network the first time, so call them before own_machine.enter().
+These functions need the network the first time, so call them on import, before tests/run enters the namespaces.
 """
 
 from __future__ import annotations
@@ -10,18 +10,16 @@ import fcntl
 import os
 import shutil
 import subprocess
-import sys
+import unittest
 from pathlib import Path
 
 USER_CACHE = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
 CACHE = Path(os.environ.get("REDMUTEX_CACHE") or f"{USER_CACHE}/redmutexd").resolve() / "tools"
-SKIPPED = 77
 
 
 def require(program: str) -> None:
     if not shutil.which(program):
-        print(f"SKIP: {program} is not installed")
-        sys.exit(SKIPPED)
+        raise unittest.SkipTest(f"{program} is not installed")
 
 
 def install(name: str, *command: str) -> Path:

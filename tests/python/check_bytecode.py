@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """An exception from a signal handler must reach the `try` or `with` statement around a loop.
 
@@ -46,7 +45,3 @@ class Loops(unittest.TestCase):
         jumps = list(jumps_of_protected_loops())
         self.assertTrue(jumps)
         self.assertFalse([place for place, code, offset in jumps if not is_protected(code, offset)])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """A thread that takes its own lock again gets Deadlock, unless another thread may still release the lock."""
 
@@ -13,15 +12,13 @@ import unittest
 import unittest.mock
 import weakref
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S, until
 
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
-
 import redmutex
 import redmutex.aio
+
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 
 
 def setUpModule():
@@ -227,7 +224,3 @@ class Warnings(unittest.TestCase):
         with unittest.mock.patch("logging.Logger.warning") as warning:
             self.assertFalse(redmutex.lock("a").acquire(timeout=0.2))
         warning.assert_not_called()
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The messages of the Python package's exceptions."""
 
@@ -10,17 +9,15 @@ import sys
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S
-
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
 from redmutex import _wire
 from redmutex._operations.acquire import describe_busy
+
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 
 
 def setUpModule():
@@ -125,7 +122,3 @@ class FailingStore(unittest.TestCase):
                 client.info("a")  # by now, the client's own query has been answered
         self.assertEqual(len(logs.output), 1)
         self.assertRegex(logs.output[0], "still waiting for lock 'a': .*/nonexistent/redis")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """A Python program takes a lock that an enclosing `redmutex run` holds."""
 
@@ -8,8 +7,6 @@ import subprocess
 import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import own_machine
 import world
 from own_machine import HOMES, PROGRAMS, end_daemons
 from world import SRCDIR, WAIT_S
@@ -135,8 +132,3 @@ class Service(Base):
 
     def test_wait_without_a_timeout_is_a_deadlock(self):
         self.assertIn("redmutex.Deadlock: a: ", self.under_run(*PYTHON, "import redmutex; redmutex.wait('a')"))
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

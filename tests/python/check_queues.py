@@ -1,19 +1,14 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Taking several slots at once, and inspecting and changing queues, from Python."""
 
 import asyncio
 import concurrent.futures
 import os
-import sys
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
-from world import SRCDIR, WAIT_S, until
-
-sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
+from world import WAIT_S, until
 
 import redmutex
 import redmutex.aio
@@ -136,7 +131,3 @@ class Crowds(unittest.TestCase):
             for waiter in patient:
                 waiter.result(WAIT_S)
             self.assertEqual(client._pool.current().backlog, {})
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Code that comes from redis-py or django-redis, as doc/coming-from.md describes it."""
 
@@ -10,18 +9,15 @@ import subprocess
 import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from world import SRCDIR, WAIT_S
-
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
 import redmutex.testing
 
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 # Runs each half of an example inside the other, where it must not get the lock.
 SIDE_BY_SIDE = """
 import sys, redis, redmutex
@@ -78,6 +74,10 @@ def run_recipe(function: str, program: str, url: str, python: str = sys.executab
     env = {"PYTHONPATH": PACKAGE, "PATH": f"{world.BUILD}/client", "REDMUTEX_URL": url}
     argv = [python, "-c", f"import redmutex\nrecipe = {recipe!r}\n{program}"]
     return subprocess.check_output(argv, env=env, text=True, timeout=WAIT_S).split()
+
+
+def setUpModule() -> None:
+    own_machine.require()  # a client may start a user daemon
 
 
 @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
@@ -149,8 +149,3 @@ class LockObject(unittest.TestCase):
             self.assertIs(redmutex.lock("a").acquire(blocking=False, blocking_timeout=3600), False)
             self.assertRaises(redmutex.AlreadyLocked, redmutex.lock("a", blocking_timeout=0.01).acquire)
             self.assertRaises(redmutex.Invalid, redmutex.lock, "a", wait=1, blocking_timeout=2)
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Python's locks survive a restart or a crash of the daemon, and its waiters keep their order."""
 
@@ -16,17 +15,14 @@ import time
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
 from world import SRCDIR, WAIT_S, until
 
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
-
 import redmutex
 import redmutex.aio
 
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 SECTIONS = """
 [defaults]
 url = {url}
@@ -293,7 +289,3 @@ class OlderDaemon(Base):
             self.start_older()
             self.assertTrue(lock.lost.wait(WAIT_S))
             self.assertTrue(waiter.result(WAIT_S).held)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Locks that move between callers, and daemons that stop or hang while locks are held.
 
@@ -30,16 +29,13 @@ import time
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S, until
-
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
 
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 SECTIONS = """
 [mutex *]
 url = local:
@@ -484,7 +480,3 @@ else:
         env = dict(os.environ, PYTHONPATH=PACKAGE)
         subprocess.run([python, "-X", "dev", "-W", "error", "-c", program], env=env, check=True, timeout=WAIT_S)
         until("the release", lambda: not self.other.exists("a"))
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The Python package in special situations: forks, the end of the program, gevent, a busy daemon."""
 
@@ -18,17 +17,14 @@ import typing
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S
-
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
 import redmutex.testing
 
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 # Python calls hooks before a fork in reverse order, and hooks after it in the order of registration.
 COUNTS_THREADS = """
 import os, warnings
@@ -333,7 +329,3 @@ print(served, lost.wait(60))
                     await asyncio.sleep(0)
 
         asyncio.run(asyncio.wait_for(main(), WAIT_S))
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """REDMUTEX_SOCKET=user in Python: the first program starts the user daemon, and all use the same one."""
 
@@ -10,7 +9,6 @@ import subprocess
 import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 from own_machine import HOMES, MALLORY, PROGRAMS, daemons, end_daemons
 from world import SRCDIR, WAIT_S
@@ -238,8 +236,3 @@ with redmutex.lock_all("gpu", "free"):
                 os.seteuid(0)
             self.assertRegex(self.run_program(SYNC), "Denied: .*mallory")
         self.assertEqual(daemons(), [])
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

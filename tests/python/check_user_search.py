@@ -1,15 +1,12 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The command, Python and Node.js find the same user daemon in each situation."""
 
 import os
 import shutil
 import subprocess
-import sys
 import unittest
 from collections.abc import Sequence
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
@@ -89,8 +86,3 @@ class Search(unittest.TestCase):
         os.mkdir(f"/tmp/redmutexd-{ALICE}")
         os.chown(f"/tmp/redmutexd-{ALICE}", MALLORY, MALLORY)
         self.assert_all_find_the_daemon()
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Python finds the same user daemon as the command, and gives the same advice when it cannot."""
 
@@ -8,7 +7,6 @@ import subprocess
 import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import releases
 import world
@@ -110,8 +108,3 @@ else:
             write_configuration(f"{HOME}/.config", section)
             program = "print(redmutex.acquire('a').left <= 60, redmutex.acquire('b', owner=1).left > 3000)"
             self.assertEqual(self.output(python(program)), "True True\n")
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

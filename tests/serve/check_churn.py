@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Random clients come and go while the daemon is reloaded and upgraded, and its store stalls.
 
@@ -10,12 +9,10 @@ import random
 import resource
 import signal
 import socket
-import sys
 import time
 import unittest
 from typing import List
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from connection import Connection
 
@@ -144,7 +141,3 @@ class Churn(unittest.TestCase):
                 client.close()
         self.bystander.close()
         self.assertEqual(self.daemon.stop(), 0, self.daemon.log_text()[-2000:])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Clients in their own namespaces, as in containers. unshare(1) makes the namespaces."""
 
@@ -9,13 +8,10 @@ import subprocess
 import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S, until
 
-sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
-
-import redmutex  # noqa: E402
+import redmutex
 
 CONTAINER = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount", "--mount-proc"]
 SECTIONS = "[mutex *]\nurl = local:\nkey = containers:{name}\n"
@@ -27,6 +23,11 @@ def possible():
         shutil.which("unshare") is not None
         and subprocess.run([*CONTAINER, "true"], stderr=subprocess.DEVNULL).returncode == 0
     )
+
+
+def setUpModule() -> None:
+    if not possible():
+        raise unittest.SkipTest("no namespaces can be made here")
 
 
 class Containers(unittest.TestCase):
@@ -166,10 +167,3 @@ class Containers(unittest.TestCase):
 
     def test_file_that_is_mounted_has_not(self):
         self.assertEqual(self.restarted_below("file"), "1\n")
-
-
-if __name__ == "__main__":
-    if not possible():
-        print("no namespaces can be made here")
-        sys.exit(world.SKIPPED)
-    unittest.main(verbosity=2)

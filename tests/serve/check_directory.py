@@ -1,17 +1,19 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Groups that the system learns after the daemon has started, as from a company's directory."""
 
 import os
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from connection import Connection
 
 UID, GID = 20001, 20002
+
+
+def setUpModule() -> None:
+    if os.getuid() != 0 or subprocess.run(["unshare", "--mount", "true"]).returncode != 0:
+        raise unittest.SkipTest("only root can give the daemon other groups")
 
 
 class Directory(unittest.TestCase):
@@ -34,10 +36,3 @@ class Directory(unittest.TestCase):
                 self.assertIn("ERR denied", self.answer_for_member(daemon.path))
                 print(f"late:x:{GID}:" + ",".join(f"member{i}" for i in range(8000)), file=file)
             world.until("the group", lambda: self.answer_for_member(daemon.path) == "OK false")
-
-
-if __name__ == "__main__":
-    if os.getuid() != 0 or subprocess.run(["unshare", "--mount", "true"]).returncode != 0:
-        print("only root can give the daemon other groups")
-        sys.exit(world.SKIPPED)
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Hosts in network namespaces that are far from their store, or die."""
 
@@ -6,10 +5,8 @@ import os
 import re
 import select
 import signal
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import network
 import world
 from check_host_queue import Client
@@ -172,8 +169,3 @@ class HostTimeout(Fleet):
         for holder, waiter in pairs:
             waiter.granted()
             self.assertRegex(holder.socket.recv(4096), rb"EVENT LOST job \S+ unavailable")
-
-
-if __name__ == "__main__":
-    network.enter()
-    unittest.main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The daemon keeps serving when its mapped state file is truncated or its file system is full."""
 
@@ -7,11 +6,9 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from connection import Connection
 
@@ -130,7 +127,3 @@ class FullBtrfs(Case):
 
             daemon.start()
             self.assertEqual(ask(daemon, "EXISTS while-full"), "OK true")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

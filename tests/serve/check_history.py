@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The history of finished locks: what is recorded, who sees it, and what it survives."""
 
@@ -6,13 +5,11 @@ import os
 import random
 import signal
 import socket
-import sys
 import unittest
 from pathlib import Path
 from typing import Dict, List, Optional
 from urllib.parse import unquote
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
 from connection import Connection
@@ -319,7 +316,3 @@ class History(unittest.TestCase):
         self.assertRegex(self.client.ask("LOG"), "^ERR unsupported .*history = no")
         self.restart()
         self.assertFalse(self.file.exists())
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

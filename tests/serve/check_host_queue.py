@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The queue of hosts (promise 7), with real daemons on one Redis. Each daemon stands for a host."""
 
@@ -7,13 +6,10 @@ import os
 import re
 import select
 import signal
-import sys
 import time
 import unittest
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-sys.path.insert(0, os.path.join(sys.path[0], "..", "torture"))
 import stores
 import world
 from connection import Connection
@@ -21,6 +17,11 @@ from world import WAIT_S, until
 
 QUEUE = "{job}:host-queue"
 TURN_S = 0.1
+
+
+def setUpModule() -> None:
+    if not world.REDIS:
+        raise unittest.SkipTest("redis-server is not installed")
 
 
 class Client(Connection):
@@ -372,9 +373,3 @@ class Mishaps(Hosts):
                 for host in hosts:
                     host.end()
                 self.redis.ask("FLUSHALL")
-
-
-if __name__ == "__main__":
-    if not world.REDIS:
-        sys.exit(world.SKIPPED)
-    unittest.main(verbosity=2)

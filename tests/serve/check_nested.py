@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Child locks over the protocol, with real stores, and across upgrades, stops and crashes (promise 11)."""
 
@@ -7,10 +6,8 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
 from connection import Connection
@@ -236,7 +233,3 @@ class Survival(Base):
             daemon.signal(signal.SIGUSR2)
             world.until("the downgrade", lambda: "version=0.3" in client.ask("HELLO"))
             self.assertEqual(client.ask(f"RELEASE m {parent}"), "OK")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

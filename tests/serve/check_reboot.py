@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The default state file of the service, on a machine with its own /run and /var/lib."""
 
@@ -6,10 +5,8 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from connection import Connection
@@ -17,6 +14,13 @@ from connection import Connection
 SOCKET = "/run/redmutexd/redmutexd.sock"
 BESIDE_SOCKET = f"{SOCKET}.held"
 DISK = "/var/lib/redmutexd"
+
+
+def setUpModule() -> None:
+    if not world.REDIS:
+        raise unittest.SkipTest("no redis-server")
+    for path in ("/run", "/var/lib"):
+        own_machine.mount("-t", "tmpfs", "-o", "mode=755", "none", path)
 
 
 class Reboot(unittest.TestCase):
@@ -82,13 +86,3 @@ class Reboot(unittest.TestCase):
         os.mkdir(DISK)
         world.Daemon("[mutex job]\nurl = local:\n")
         self.assertEqual(os.listdir(DISK), [])
-
-
-if __name__ == "__main__":
-    if not world.REDIS:
-        print("SKIP: no redis-server")
-        sys.exit(world.SKIPPED)
-    own_machine.enter()
-    for path in ("/run", "/var/lib"):
-        own_machine.mount("-t", "tmpfs", "-o", "mode=755", "none", path)
-    unittest.main()

@@ -1,16 +1,13 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The daemon with real servers that speak TLS. tests/machines/single.sh runs this with the static binary, too."""
 
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from certificates import TlsRedis, make_certificate, make_signed
 
@@ -24,6 +21,11 @@ def sections(url: str, keys: str = "") -> str:
 
 def command(daemon: world.Daemon, *words: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run([COMMAND, "-s", daemon.path, *words], capture_output=True, text=True, timeout=world.WAIT_S)
+
+
+def setUpModule() -> None:
+    if not world.REDIS or not has_tls():
+        raise unittest.SkipTest("this needs redis-server, and a daemon with TLS")
 
 
 class Tls(unittest.TestCase):
@@ -137,10 +139,3 @@ def has_tls() -> bool:
     with world.Daemon(sections("rediss://127.0.0.1"), start=False) as daemon:
         result = subprocess.run([world.DAEMON, "-t", "-c", daemon.ini], capture_output=True, text=True)
     return "built without TLS" not in result.stderr
-
-
-if __name__ == "__main__":
-    if not world.REDIS or not has_tls():
-        print("SKIP: this needs redis-server, and a daemon with TLS")
-        sys.exit(world.SKIPPED)
-    unittest.main()

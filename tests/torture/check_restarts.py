@@ -1,29 +1,29 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Restarts and kills the daemon under mixed holders, who check with flock(2) that they never overlap.
 
 No job may be stopped, no waiter may fail, and no lock may be granted twice. For a long run:
 
-    cd build && ../tests/torture/check_restarts.py --restarts 200 --kills 200 --holders 50
+    RESTARTS=200 KILLS=200 HOLDERS=50 pytest tests/torture/check_restarts.py
+
+SEED repeats the random choices of an earlier run.
 """
 
-import argparse
 import collections
 import fcntl
 import os
 import random
 import signal
-import sys
 import threading
 import time
+import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "support"))
-os.environ.setdefault("srcdir", os.path.join(HERE, "..", ".."))
+import holders
+import world
 
-import holders  # noqa: E402
-import world  # noqa: E402
-
+N_RESTARTS = int(os.environ.get("RESTARTS", 15))
+N_KILLS = int(os.environ.get("KILLS", 15))
+N_HOLDERS = int(os.environ.get("HOLDERS", 24))
+SEED = int(os.environ.get("SEED", random.randrange(1 << 30)))
 SECTIONS = """
 [mutex local-slots]
 url = local:
@@ -90,13 +90,13 @@ class Worker(threading.Thread):
             self.holder.end()
 
 
-def torture(daemon, arguments):
-    chance, done = random.Random(arguments.seed), threading.Event()
-    workers = [Worker(number, daemon, arguments.seed, done) for number in range(arguments.holders)]
+def torture(daemon):
+    chance, done = random.Random(SEED), threading.Event()
+    workers = [Worker(number, daemon, SEED, done) for number in range(N_HOLDERS)]
     for worker in workers:
         worker.start()
     world.until("a lock for each holder", lambda: done.is_set() or all(worker.n_locks for worker in workers))
-    signals = [signal.SIGUSR1] * arguments.restarts + [signal.SIGKILL] * arguments.kills
+    signals = [signal.SIGUSR1] * N_RESTARTS + [signal.SIGKILL] * N_KILLS
     chance.shuffle(signals)
     for number in signals:
         # Short lives end the daemon while clients are still resuming.
@@ -111,26 +111,15 @@ def torture(daemon, arguments):
     return workers
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--restarts", type=int, default=15)
-    parser.add_argument("--kills", type=int, default=15)
-    parser.add_argument("--holders", type=int, default=24)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
-    arguments = parser.parse_args()
-    if not world.REDIS:
-        print("SKIP: redis-server is not installed")
-        return world.SKIPPED
-    world.limit(300 + 3 * (arguments.restarts + arguments.kills))
-    with world.Redis() as redis, world.Daemon(SECTIONS.format(url=redis.url)) as daemon:
-        workers = torture(daemon, arguments)
-    errors = [worker.error or f"{worker.holder} hangs" for worker in workers if worker.error or worker.is_alive()]
-    n_locks = collections.Counter()
-    for worker in workers:
-        n_locks[worker.holder.kind] += worker.n_locks
-    print(*errors, f"{vars(arguments)}: {len(errors)} errors, locks: {dict(n_locks)}", sep="\n")
-    return 1 if errors else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+@unittest.skipUnless(world.REDIS, "redis-server is not installed")
+class Restarts(unittest.TestCase):
+    def test_holders_neither_fail_nor_overlap(self):
+        world.limit(300 + 3 * (N_RESTARTS + N_KILLS))
+        with world.Redis() as redis, world.Daemon(SECTIONS.format(url=redis.url)) as daemon:
+            workers = torture(daemon)
+        errors = [worker.error or f"{worker.holder} hangs" for worker in workers if worker.error or worker.is_alive()]
+        n_locks = collections.Counter()
+        for worker in workers:
+            n_locks[worker.holder.kind] += worker.n_locks
+        print(f"SEED={SEED}, locks: {dict(n_locks)}")
+        self.assertFalse(errors)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The rules of the torture test find broken promises, and a short torture test breaks none."""
 
@@ -6,21 +5,17 @@ import json
 import os
 import random
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
 
-sys.path.insert(0, os.path.join(world.SRCDIR, "tests", "torture"))
-
-import at_rest  # noqa: E402
-import operations  # noqa: E402
-import rules  # noqa: E402
-from history import SECOND, Grant, History, Look, Loss, Refusal  # noqa: E402
-from timeline import Timeline  # noqa: E402
+import at_rest
+import operations
+import rules
+from history import SECOND, Grant, History, Look, Loss, Refusal
+from timeline import Timeline
 
 SECONDS = os.environ.get("TORTURE_SECONDS", "8")
 world.limit(600 + 3 * int(SECONDS))
@@ -297,7 +292,3 @@ class Torture(unittest.TestCase):
         done = subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         print(done.stdout)
         self.assertEqual(done.returncode, 0, done.stdout)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

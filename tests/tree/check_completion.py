@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Completion in bash, zsh and fish, tested in these shells. A shell that is not installed is skipped."""
 
@@ -7,12 +6,10 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
+import unittest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import terminal  # noqa: E402
-from terminal import SRCDIR, Terminal  # noqa: E402
+import terminal
+from terminal import SRCDIR, Terminal
 
 FILES = os.path.join(SRCDIR, "client", "completion")
 # Typed text, and what the shell has to offer for its last word.
@@ -174,39 +171,57 @@ def check(zsh, typed, offered):
         check_zsh(zsh, typed, offered)
 
 
-terminal.start_daemon(
-    "[defaults]\nurl = local:\n[mutex backup]\nkey = b\n[mutex orders:eu]\nkey = e\n"
-    "[mutex other]\nkey = o\n[mutex family-*]\nkey = {name}\n"
-)
-zsh = start_zsh() if shutil.which("zsh") else None
-check_install_dirs()
-check_help(zsh)
-check_values(zsh)
-check_processes(zsh)
-check_inner(zsh)
-for typed, offered in CASES:
-    check(zsh, typed, offered)
+class Completion(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        terminal.start_daemon(
+            "[defaults]\nurl = local:\n[mutex backup]\nkey = b\n[mutex orders:eu]\nkey = e\n"
+            "[mutex other]\nkey = o\n[mutex family-*]\nkey = {name}\n"
+        )
+        cls.zsh = start_zsh() if shutil.which("zsh") else None
 
-# Another user has chosen a name that bash would run as a command.
-terminal.redmutex("acquire", "--detach", "family-$(echo${IFS}ran)")
-assert ask_bash("redmutex info fam") == {r"family-\$\(echo\$\{IFS\}ran\)"}
-terminal.redmutex("break", "family-$(echo${IFS}ran)")
+    def test_install_directories(self):
+        check_install_dirs()
 
-# A name with spaces is one word.
-terminal.redmutex("acquire", "--detach", "family-Build and test")
-assert ask_bash(r"redmutex info family-Build\ a") == {r"family-Build\ and\ test"}
-assert ask_bash("redmutex info 'family-B") == {"family-Build and test"}
-if shutil.which("fish"):
-    assert set(ask_fish("redmutex info family-B")) == {"family-Build and test"}
-if zsh:
-    check_zsh(zsh, "redmutex info family-B", {"family-Build and test"})
+    def test_help(self):
+        check_help(self.zsh)
 
-# Now only -s and --socket lead to the daemon.
-path = os.environ["REDMUTEX_SOCKET"]
-os.environ["REDMUTEX_SOCKET"] = "/nowhere"
-zsh = start_zsh(sourced=True) if shutil.which("zsh") else None
-check(zsh, f"redmutex info --socket {path} ba", {"backup"})
-check(zsh, f"redmutex run -s --socket={path} ba", {"backup"})
-check(zsh, f"redmutex -s {path} info ba", {"backup"})
-check(zsh, f"redmutex --socket={path} run -n ba", {"backup"})
-print("bash", *(shell for shell in ("fish", "zsh") if shutil.which(shell)))
+    def test_values(self):
+        check_values(self.zsh)
+
+    def test_processes(self):
+        check_processes(self.zsh)
+
+    def test_inner_command(self):
+        check_inner(self.zsh)
+
+    def test_cases(self):
+        for typed, offered in CASES:
+            check(self.zsh, typed, offered)
+
+    def acquire(self, name):
+        terminal.redmutex("acquire", "--detach", name)
+        self.addCleanup(terminal.redmutex, "break", name)
+
+    def test_bash_does_not_run_a_name_that_another_user_has_chosen(self):
+        self.acquire("family-$(echo${IFS}ran)")
+        assert ask_bash("redmutex info fam") == {r"family-\$\(echo\$\{IFS\}ran\)"}
+
+    def test_name_with_spaces_is_one_word(self):
+        self.acquire("family-Build and test")
+        assert ask_bash(r"redmutex info family-Build\ a") == {r"family-Build\ and\ test"}
+        assert ask_bash("redmutex info 'family-B") == {"family-Build and test"}
+        if shutil.which("fish"):
+            assert set(ask_fish("redmutex info family-B")) == {"family-Build and test"}
+        if self.zsh:
+            check_zsh(self.zsh, "redmutex info family-B", {"family-Build and test"})
+
+    def test_socket_option_leads_to_the_daemon(self):
+        path = os.environ["REDMUTEX_SOCKET"]
+        self.addCleanup(os.environ.update, REDMUTEX_SOCKET=path)
+        os.environ["REDMUTEX_SOCKET"] = "/nowhere"
+        zsh = start_zsh(sourced=True) if shutil.which("zsh") else None
+        check(zsh, f"redmutex info --socket {path} ba", {"backup"})
+        check(zsh, f"redmutex run -s --socket={path} ba", {"backup"})
+        check(zsh, f"redmutex -s {path} info ba", {"backup"})
+        check(zsh, f"redmutex --socket={path} run -n ba", {"backup"})

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Runs each query of etc/redmutexd-dashboard.json and etc/redmutexd-alerts.yml in a real Prometheus.
 
@@ -14,17 +13,14 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import threading
+import unittest
 import urllib.error
 import urllib.parse
 import urllib.request
 
-sys.path.insert(0, os.path.join(os.environ.get("srcdir", "."), "tests/support"))
-sys.path.insert(0, os.path.join(os.environ.get("srcdir", "."), "client", "python"))
-
 import redmutex
-from world import SKIPPED, SRCDIR, Daemon, Process, Redis, free_port, spawn, until
+from world import SRCDIR, Daemon, Process, Redis, free_port, spawn, until
 
 PROMETHEUS = os.environ.get("PROMETHEUS") or shutil.which("prometheus")
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
@@ -165,39 +161,33 @@ def check_outages(prometheus: Prometheus, redis: Redis, client: redmutex.Client)
     until("the alerts about a server that hangs", lambda: expected <= prometheus.alerts())
 
 
-def main():
-    if PROMETHEUS is None:
-        print("there is no Prometheus")
-        return SKIPPED
-    promtool("check", "rules", ALERTS)
-    listen = f"127.0.0.1:{free_port()}"
-    redis, others = Redis(), " ".join(Redis().url for _ in range(2))
-    with Daemon(SECTIONS.format(url=redis.url, others=others), f"metrics_listen = {listen}") as daemon:
-        with redmutex.Client(daemon.path) as client, redmutex.Client(daemon.path) as other:
-            held = work(client)
-            waiter = threading.Thread(target=lambda: other.acquire("one").release())
-            waiter.start()
-            with urllib.request.urlopen(f"http://{listen}/metrics", timeout=30) as answer:
-                promtool("check", "metrics", text=answer.read())
-            with Prometheus(listen) as prometheus:
-                missing = []
+@unittest.skipUnless(PROMETHEUS, "there is no Prometheus")
+class Monitoring(unittest.TestCase):
+    def test_rules_are_valid(self):
+        promtool("check", "rules", ALERTS)
 
-                def all_answer():
-                    missing[:] = [(where, query) for where, query in queries() if not prometheus.ask(query)]
-                    return not missing
+    def test_queries_have_results_and_alerts_fire(self):
+        listen = f"127.0.0.1:{free_port()}"
+        redis, others = Redis(), " ".join(Redis().url for _ in range(2))
+        with Daemon(SECTIONS.format(url=redis.url, others=others), f"metrics_listen = {listen}") as daemon:
+            with redmutex.Client(daemon.path) as client, redmutex.Client(daemon.path) as other:
+                held = work(client)
+                waiter = threading.Thread(target=lambda: other.acquire("one").release())
+                waiter.start()
+                with urllib.request.urlopen(f"http://{listen}/metrics", timeout=30) as answer:
+                    promtool("check", "metrics", text=answer.read())
+                with Prometheus(listen) as prometheus:
+                    missing = []
 
-                try:
-                    until("an answer to each query", all_answer)
-                except AssertionError:
-                    for where, query in missing:
-                        print(f"{where}: nothing comes of {query}")
-                    return 1
-                for lock in held:
-                    lock.release()
-                waiter.join()
-                check_outages(prometheus, redis, client)
-    print(f"{len(list(queries()))} queries")
-    return 0
+                    def all_answer():
+                        missing[:] = [(where, query) for where, query in queries() if not prometheus.ask(query)]
+                        return not missing
 
-
-sys.exit(main())
+                    try:
+                        until("an answer to each query", all_answer)
+                    except AssertionError:
+                        self.fail(f"these queries have no result: {missing}")
+                    for lock in held:
+                        lock.release()
+                    waiter.join()
+                    check_outages(prometheus, redis, client)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The tests' helpers leave the real machine alone. Here, an outer set of namespaces plays that machine."""
 
@@ -8,10 +7,9 @@ import sys
 import unittest
 from pathlib import Path
 
-SUPPORT = Path(__file__).resolve().parents[1] / "support"
-sys.path.insert(0, str(SUPPORT))
 import own_machine
 
+SUPPORT = Path(__file__).resolve().parents[1] / "support"
 CLEAN_UP = """
 own_machine.enter()
 os.makedirs("/tmp/rest/directory")
@@ -22,7 +20,7 @@ assert not os.path.exists("/tmp/rest")
 
 
 class Helpers(unittest.TestCase):
-    def run_in_clone(self, clone: str, code: str) -> "subprocess.CompletedProcess[str]":
+    def run_in_clone(self, clone: str, code: str, **variables: str) -> "subprocess.CompletedProcess[str]":
         own_machine.require()
         self.addCleanup(own_machine.remove, clone)
         os.makedirs(f"{clone}/build")
@@ -34,7 +32,7 @@ class Helpers(unittest.TestCase):
         done = subprocess.run(
             [sys.executable, program],
             cwd=f"{clone}/build",
-            env={"PATH": os.environ["PATH"], "srcdir": clone, "PYTHONDONTWRITEBYTECODE": "1"},
+            env={"PATH": os.environ["PATH"], "srcdir": clone, "PYTHONDONTWRITEBYTECODE": "1", **variables},
             capture_output=True,
             text=True,
         )
@@ -44,7 +42,7 @@ class Helpers(unittest.TestCase):
     def test_clone_survives_the_clean_up(self) -> None:
         for clone in ("/tmp/redmutexd-clone", "/tmp/repositories/a clone", "/mnt/c/redmutexd-clone"):
             with self.subTest(clone):
-                done = self.run_in_clone(clone, CLEAN_UP)
+                done = self.run_in_clone(clone, CLEAN_UP, OWN_MACHINE_UID=os.environ["OWN_MACHINE_UID"])
                 self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_helpers_refuse_to_work_outside(self) -> None:
@@ -58,8 +56,3 @@ class Helpers(unittest.TestCase):
         for number, call in enumerate(calls):
             with self.subTest(call):
                 self.assertIn("refusing to run outside", self.run_in_clone(f"/tmp/outside{number}", call).stderr)
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Nested jobs, and what works through another URL daemon than the one that has granted a lock."""
 
@@ -6,7 +5,7 @@ import json
 import subprocess
 import sys
 
-from url_case import URL, WAIT_MS, UrlCase, daemons, environment, for_clients, main, world
+from url_case import URL, WAIT_MS, UrlCase, daemons, environment, for_clients, world
 import releases
 
 # The same locks through other daemons.
@@ -157,7 +156,3 @@ class Commands(AcrossCase):
                     print("hint" in str(error))"""
         output = subprocess.check_output([sys.executable, "-c", program], env=environment(URL), text=True)
         self.assertEqual(output.split(), ["True", "True"])
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Locks in a database that also holds the application's data, and the locks of other libraries."""
 
@@ -8,7 +7,7 @@ import json
 import pickle
 from typing import Any
 
-from url_case import URL, WAIT_MS, UrlCase, for_clients, main, world
+from url_case import URL, WAIT_MS, UrlCase, for_clients, world
 
 BARE_URL = f"{URL}?key={{name}}"
 UUID = "8743c9c0-0795-4907-87fd-6c719a6b4586"
@@ -127,7 +126,3 @@ class Acquire(UrlCase):
             self.assertEqual(holder.ask(f"lock {name} {wait_ms}"), "error 1")
             self.assertIn(f"holds a {kind}", holder.errors())
         self.assertNotIn("cookie", holder.errors())
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """A container that ends leaves no lock behind, or its program says so."""
 
@@ -10,7 +9,7 @@ import subprocess
 import time
 from typing import Iterator
 
-from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, main, world
+from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, world
 
 from mocks import Proxy  # url_case has added its directory to the path
 
@@ -298,7 +297,3 @@ class Daemon(GoodbyeCase):
         with self.outage():
             peer.stream.close()
             world.until("the end of the daemon", lambda: not daemons())
-
-
-if __name__ == "__main__":
-    main()

@@ -1,12 +1,11 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""The main cases of each client under gVisor. It is too slow for `make check`; run it in the build directory."""
+"""The main cases of each client under gVisor. It is too slow for `make check`."""
 
 import shlex
 import shutil
 import subprocess
 
-from url_case import AS_ANY_USER, HOLDERS, PASSWORD, PORT, URL, WAIT_MS, UrlCase, environment, for_clients, main, world
+from url_case import AS_ANY_USER, HOLDERS, PASSWORD, PORT, URL, WAIT_MS, UrlCase, environment, for_clients, world
 from versions import all_permissions
 
 CLIENTS = ["command", "c", "python", "node"]
@@ -71,7 +70,3 @@ class GVisorJobs(GVisorCase):
             redmutex run a -- sh -c 'REDMUTEX_URL={URL}/1 redmutex ping >/dev/null; test -S $REDMUTEX_SOCKET'; echo $?
         """
         self.assertEqual(self.sandboxed(script), ["3", "76", "1", "0"])
-
-
-if __name__ == "__main__":
-    main()

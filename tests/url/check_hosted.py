@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """What hosted services do: they fail over, leave fields out of INFO, and refuse logins for a while."""
 
@@ -6,7 +5,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from url_case import PORT, URL, WAIT_MS, UrlCase, key_of, main, world
+from url_case import PORT, URL, WAIT_MS, UrlCase, key_of, world
 
 from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
 
@@ -128,7 +127,3 @@ class Login(UrlCase):
             world.until("three logins", lambda: proxy.n_refused >= 3)
             proxy.error = ""
             holder.expect("ok")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The limits of the URL daemon. Root is exempt from most of them, so the client is another user."""
 
-from url_case import URL, WAIT_MS, Peer, UrlCase, main
+from url_case import URL, WAIT_MS, Peer, UrlCase
 
 PATIENT_URL = f"{URL}?command_timeout_ms={WAIT_MS}"
 HOLD = "renew=yes hold=86400000"
@@ -37,7 +36,3 @@ class Limits(UrlCase):
         peer = self.peer("max_locks_per_user=1000")
         peer.acquire_many(range(5000), HOLD, release=True)
         self.assertRegex(peer.ask("ACQUIRE n0"), "^ERR already_locked")
-
-
-if __name__ == "__main__":
-    main()

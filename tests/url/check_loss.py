@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """When Redis forgets or breaks a lock, its holder hears of it first. tests/core/check_loss.c has the exact times."""
 
@@ -13,7 +12,7 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from url_case import PORT, URL, UrlCase, environment, for_clients, key_of, main, world
+from url_case import PORT, URL, UrlCase, environment, for_clients, key_of, world
 from versions import need_channel_rules
 from connection import Connection
 import releases
@@ -355,7 +354,3 @@ class Cost(LossCase):
         await_subscriber(self.redis)
         holder.ask(f"RELEASE a {token}")
         self.assertEqual(daemon.log_text(), log)
-
-
-if __name__ == "__main__":
-    main()

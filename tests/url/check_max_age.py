@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """redmutex check --max-age: the alert for a job that has not succeeded."""
 
@@ -7,7 +6,7 @@ from __future__ import annotations
 import signal
 import time
 
-from url_case import CONTAINER, PORT, URL, key_of, main, world
+from url_case import CONTAINER, PORT, URL, key_of, world
 from check_log import ACL, ACL_URL, READER, Client, LogCase
 import releases
 
@@ -147,7 +146,3 @@ class Local(LogCase):
     def test_lock_in_redis_needs_the_shared_history(self) -> None:
         self.run_job("remote", "true")
         self.assertIn("shared_history = yes", self.check(UNKNOWN, "remote"))
-
-
-if __name__ == "__main__":
-    main()

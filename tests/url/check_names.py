@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Host names. tests/machines/single.sh runs this with the static binary, too, whose resolver is not the system's."""
 
@@ -6,7 +5,7 @@ import os
 import socket
 from pathlib import Path
 
-from url_case import PORT, UrlCase, main, world
+from url_case import PORT, UrlCase, world
 
 from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
 
@@ -60,7 +59,3 @@ class Failures(UrlCase):
             for errors in (self.failure(url.replace(" ", "\n ")), self.command("ping", url=url, status=69).stderr):
                 self.assertRegex(errors, f"x:{PORT}: WRONGPASS.*\nhint: .*password_file$")
         self.assertRegex(self.failure(f"redis://c.{LONG_NAME}"), "cannot resolve the host .*': Name")
-
-
-if __name__ == "__main__":
-    main()

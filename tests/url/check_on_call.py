@@ -1,11 +1,10 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The log of the URL daemon, and what the commands for monitoring say with a URL."""
 
 import tempfile
 from pathlib import Path
 
-from url_case import CONTAINER, PASSWORD, URL, UrlCase, key_of, main, world
+from url_case import CONTAINER, PASSWORD, URL, UrlCase, key_of, world
 from versions import need_channel_rules
 
 
@@ -82,7 +81,3 @@ class Monitoring(UrlCase):
     def test_top_and_status_say_what_they_count(self) -> None:
         for subcommand in "top", "status":
             self.assertIn("0 waiting through this daemon", self.command(subcommand).stdout)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The clients under seccomp filters, as pid 1, and after a cleanup of /tmp."""
 
@@ -6,7 +5,7 @@ import os
 import signal
 import subprocess
 
-from url_case import CONTAINER, PYTHON, TOOLS, URL, UrlCase, daemons, environment, for_clients, main, world
+from url_case import CONTAINER, PYTHON, TOOLS, URL, UrlCase, daemons, environment, for_clients, world
 
 LOCAL = "[mutex *]\nurl = local:\n"
 
@@ -114,7 +113,3 @@ class CleanedTmp(UrlCase):
         holder.exit()
         self.assertEqual(holder.errors(), "")
         self.assertFalse(self.is_held("a"))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """A URL in real servers and worker pools, and beside the locks of redis-py and node-redlock."""
 
@@ -10,7 +9,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from url_case import URL, WAIT_MS, Holder, UrlCase, daemons, environment, main, world
+from url_case import URL, WAIT_MS, Holder, UrlCase, daemons, environment, world
 from versions import NO_NODE, has_node
 
 N_CALLS = 40
@@ -192,7 +191,3 @@ class OtherLibraries(UrlCase):
             self.skipTest("node-redlock is not installed; tests/store/check_redlock.sh does that")
         argv = ["node", f"{world.SRCDIR}/tests/store/redlock_peer.js", "a", self.redis.path]
         self.assert_exclude_each_other(Holder(argv, environment(None, NODE_PATH=modules)))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The parameters and the password of a URL, and the directory of the sockets. All clients share this code."""
 
@@ -9,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from url_case import PASSWORD, PORT, URL, UrlCase, daemons, environment, key_of, main, own_machine, world
+from url_case import PASSWORD, PORT, URL, UrlCase, daemons, environment, key_of, own_machine, world
 from versions import has_node
 
 SERVER = f"redis://app@127.0.0.1:{PORT}"
@@ -254,7 +253,3 @@ class Directory(UrlCase):
         read_only = ["unshare", "--mount", "sh", "-ec", script, "-"]
         self.assertIn("TMPDIR", self.command("ping", before=read_only, status=69).stderr)
         self.command("ping", before=read_only, TMPDIR="/run/user")
-
-
-if __name__ == "__main__":
-    main()
