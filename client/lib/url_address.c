@@ -140,12 +140,11 @@ static uint64_t hash_server(uint64_t hash, const char *url)
 	return server < query ? hash_bytes(hash, server, (size_t)(query - server)) : hash;
 }
 
-bool rm_url_daemon_prefix(const struct url_daemon_request *request,
-			  char prefix[URL_DAEMON_PATH_SIZE])
+bool rm_url_daemon_prefix(uint64_t scope, const char *url, char prefix[URL_DAEMON_PATH_SIZE])
 {
 	const char *const parents[] = {"/tmp", "/dev/shm", secure_getenv("XDG_RUNTIME_DIR"),
 				       secure_getenv("TMPDIR")};
-	const uint64_t hash = hash_server(request->scope, request->target.url);
+	const uint64_t hash = hash_server(scope, url);
 	char directory[DIRECTORY_SIZE];
 
 	for (size_t i = 0; i < sizeof(parents) / sizeof(*parents); i++) {

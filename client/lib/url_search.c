@@ -27,11 +27,20 @@ enum {
 	REPLY_MS = 10000, /* a daemon that is silent for longer is stopped, or hangs */
 };
 
+/*
+ * The daemons of these releases serve their own jobs only if the request names their release. Later
+ * daemons accept any release from a job, so this list never grows.
+ */
+static const char *const strict_releases[] = {"0.6.0", "0.7.0"};
+
 struct rm_search {
 	struct url_daemon_request request;
 	struct url_daemon_reply reply; /* URL_DAEMON_OTHER, or a notice: the search continues */
 	char prefix[URL_DAEMON_PATH_SIZE];
-	int fd; /* the connection to the daemon that was asked last; -1: none */
+	int fd;			  /* the connection to the daemon that was asked last; -1: none */
+	struct sockaddr_un asked; /* the address of that daemon */
+	size_t n_releases_left;	  /* the strict_releases that it has not been asked with yet */
+	uint64_t scope;
 	int64_t give_up_us;
 	bool has_asked_job, has_started;
 	int next, first_free; /* numbers of control sockets; -1: none was free so far */
@@ -77,15 +86,43 @@ static bool connect_to_own(int fd, const struct sockaddr_un *address)
 	return user_socket_is_own(peer.uid);
 }
 
-/* Sends the request to a control socket. Return: false with errno set. */
-static bool ask(struct rm_search *search, const struct sockaddr_un *address)
+/* Sends the request to search->asked. Return: false with errno set. */
+static bool send_request(struct rm_search *search, const char *release, uint64_t scope)
 {
+	struct url_target *target = &search->request.target;
+
+	strncpy(target->release, release, sizeof(target->release) - 1);
+	search->request.scope = scope;
 	search->fd = control_socket();
 	search->give_up_us = rm_time_after(REPLY_MS);
-	if (search->fd >= 0 && connect_to_own(search->fd, address) &&
+	if (search->fd >= 0 && connect_to_own(search->fd, &search->asked) &&
 	    send(search->fd, &search->request, sizeof(search->request), MSG_NOSIGNAL) > 0)
 		return true;
 	rm_close_fd(&search->fd);
+	return false;
+}
+
+/* Sends the request to a control socket. Return: false with errno set. */
+static bool ask(struct rm_search *search, const struct sockaddr_un *address)
+{
+	search->asked = *address;
+	if (!send_request(search, PACKAGE_VERSION, search->scope))
+		return false;
+	if (search->request.held[0] != '\0')
+		search->n_releases_left = sizeof(strict_releases) / sizeof(*strict_releases);
+	return true;
+}
+
+/*
+ * Asks the daemon that has just declined again, with the next of the strict_releases. The scope is
+ * wrong on purpose, so that the daemon agrees only if this process belongs to one of its jobs.
+ */
+static bool ask_as_older_release(struct rm_search *search)
+{
+	while (search->n_releases_left > 0)
+		if (send_request(search, strict_releases[--search->n_releases_left],
+				 ~search->scope))
+			return true;
 	return false;
 }
 
@@ -110,6 +147,8 @@ static bool read_reply(struct rm_search *search, bool block)
 		return false;
 	if (recv(search->fd, reply, sizeof(*reply), 0) != sizeof(*reply))
 		*reply = (struct url_daemon_reply){.verdict = URL_DAEMON_OTHER};
+	if (input.revents == 0) /* don't wait for a silent daemon again */
+		search->n_releases_left = 0;
 	reply->text[sizeof(reply->text) - 1] = reply->warnings[sizeof(reply->warnings) - 1] = '\0';
 	if (reply->verdict == URL_DAEMON_OTHER && search->has_started)
 		fail(search, URL_DAEMON_FAILED, "cannot start redmutexd: it %s",
@@ -202,9 +241,10 @@ static bool ask_job(struct rm_search *search)
 /* Sends the request to the next daemon, which may be a new one, or fails. */
 static void ask_next(struct rm_search *search)
 {
-	if (ask_job(search))
+	if (ask_as_older_release(search) || ask_job(search))
 		return;
-	if (search->prefix[0] == '\0' && !rm_url_daemon_prefix(&search->request, search->prefix)) {
+	if (search->prefix[0] == '\0' &&
+	    !rm_url_daemon_prefix(search->scope, search->request.target.url, search->prefix)) {
 		fail(search, URL_DAEMON_FAILED,
 		     "cannot create a socket: neither /tmp nor /dev/shm is writable" PROTO_TEXT_HINT
 		     "mount a tmpfs on one of them, or set TMPDIR to a short, writable path");
@@ -278,10 +318,9 @@ struct rm_search *rm_search_new(const char *url)
 		return NULL;
 	search->fd = search->first_free = -1;
 	search->reply.verdict = URL_DAEMON_OTHER;
-	search->request.scope = rm_url_daemon_scope();
+	search->scope = rm_url_daemon_scope();
 	copy_held(search->request.held, sizeof(search->request.held));
 	target = &search->request.target;
-	strcpy(target->release, PACKAGE_VERSION);
 	copy_path("SSL_CERT_FILE", target->cert_file, sizeof(target->cert_file));
 	copy_path("SSL_CERT_DIR", target->cert_dir, sizeof(target->cert_dir));
 	if (strlen(url) < sizeof(target->url))

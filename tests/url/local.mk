@@ -16,6 +16,7 @@ url_scripts = \
 	tests/url/check_max_age.py \
 	tests/url/check_names.py \
 	tests/url/check_once.py \
+	tests/url/check_releases.py \
 	tests/url/check_sandboxes.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \
