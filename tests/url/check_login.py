@@ -40,6 +40,12 @@ class FirstLogin(UrlCase):
         configure_resolver(dead.line, alive.line, "options timeout:5")
         self.command("run", "-w", "60", "a", "--", "true", url=f"redis://cache.test:{PORT}")
 
+    def test_each_client_gives_up_once_a_slow_look_up_has_failed(self) -> None:
+        configure_resolver(NameServer({}, delay_s=None).line, "options timeout:3 attempts:1")
+        for holder in [self.waiter(f"redis://cache.test:{PORT}", 10 * WAIT_MS, client) for client in CLIENTS]:
+            holder.expect("error 69")
+            self.assertIn("name server", holder.errors())
+
     def test_closed_port_and_unknown_name_are_waited_for_only_on_request(self) -> None:
         configure_resolver(NameServer({"cache.test": ["127.0.0.1"]}).line)
         by_url = self.waiter(f"{CLOSED_URL}?connect_timeout_ms={WAIT_MS}", 0)

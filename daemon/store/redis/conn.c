@@ -455,10 +455,9 @@ static void conn_time_out(struct conn *conn)
 		[CONN_OPEN] = "connected, but no reply",
 	};
 
-	if (conn->state == CONN_RESOLVING)
-		store_env_note_delay(conn->env);
 	conn_fail(conn, "%s within %lld ms%s", missing[conn->state], (long long)conn->timeout_ms,
-		  conn_scheme_hint(conn));
+		  conn->state == CONN_RESOLVING ? ": no reply from the name server"
+						: conn_scheme_hint(conn));
 }
 
 static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)

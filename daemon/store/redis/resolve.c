@@ -36,6 +36,7 @@ enum {
 	/* How long an answer that has come between two attempts to connect waits for the next one.
 	 */
 	KEEP_S = 3,
+	SLOW_S = 1, /* a running look-up is noted as a delay at this interval */
 };
 
 /* A look-up, shared by the loop and the thread. The last of them to finish frees it. */
@@ -57,6 +58,10 @@ struct lookup {
 /* The running look-ups. They are abandoned when the last resolver is deinitialised. */
 static LIST_HEAD(, lookup) lookups = LIST_HEAD_INITIALIZER(lookups);
 static unsigned n_lookups, n_resolvers;
+
+/* The hosts whose last look-up has failed; owned. Their next look-up is no reason to wait. */
+static char *failed_hosts[LOOKUPS_MAX];
+static unsigned n_failed_hosts; /* so far; the array wraps around */
 
 /* ------------------------------------------------------------------ addresses */
 
@@ -147,6 +152,48 @@ static void *lookup_run(void *arg)
 	return NULL;
 }
 
+/* ------------------------------------------------------------------ failures */
+
+/* Return: the host's element of failed_hosts; NULL: none. */
+static char **failure_find(const char *host)
+{
+	for (size_t i = 0; i < LOOKUPS_MAX; i++)
+		if (failed_hosts[i] && strcmp(failed_hosts[i], host) == 0)
+			return &failed_hosts[i];
+	return NULL;
+}
+
+/* @host: NULL: none */
+static void failure_set(char **element, const char *host)
+{
+	free(*element);
+	*element = host ? xstrdup(host) : NULL;
+}
+
+static void failure_update(const struct lookup *lookup)
+{
+	char **element = failure_find(lookup->host);
+
+	if (lookup->found->n > 0 && element)
+		failure_set(element, NULL);
+	else if (lookup->found->n == 0 && !element)
+		failure_set(&failed_hosts[n_failed_hosts++ % LOOKUPS_MAX], lookup->host);
+}
+
+static void failure_describe(const struct lookup *lookup, char *text, size_t size)
+{
+	if (lookup->error == EAI_AGAIN)
+		message_format(text, size,
+			       "cannot resolve the host '%s': the name server has failed or does "
+			       "not reply",
+			       lookup->host);
+	else
+		message_format(text, size, "cannot resolve the host '%s': %s" HOSTS_NOTE,
+			       lookup->host,
+			       lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
+							   : gai_strerror(lookup->error));
+}
+
 /* ------------------------------------------------------------------ look-ups */
 
 /* Removes a look-up from the loop and the list. The caller has to drop the loop's reference. */
@@ -164,18 +211,21 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 	char error[256];
 
 	(void)fd;
-	(void)what;
 	store_env_tick(lookup->env);
+	if (!(what & EV_READ) && !lookup->is_kept) { /* it is still running */
+		if (!failure_find(lookup->host))
+			store_env_note_delay(lookup->env);
+		return;
+	}
+	event_del(&lookup->event);
+	failure_update(lookup);
 	if (LIST_EMPTY(&lookup->resolvers) && lookup->found->n > 0 && !lookup->is_kept) {
 		lookup->is_kept = true;
 		evtimer_assign(&lookup->event, lookup->env->base, lookup_cb, lookup);
 		evtimer_add(&lookup->event, &(struct timeval){.tv_sec = KEEP_S});
 		return;
 	}
-	message_format(error, sizeof(error), "cannot resolve the host '%s': %s" HOSTS_NOTE,
-		       lookup->host,
-		       lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
-						   : gai_strerror(lookup->error));
+	failure_describe(lookup, error, sizeof(error));
 	lookup_end(lookup);
 	while ((resolver = LIST_FIRST(&lookup->resolvers))) {
 		resolver_cancel(resolver);
@@ -225,8 +275,9 @@ static struct lookup *lookup_new(const struct store_env *env, const char *host)
 	LIST_INIT(&lookup->resolvers);
 	LIST_INSERT_HEAD(&lookups, lookup, entry);
 	n_lookups++;
-	event_assign(&lookup->event, env->base, lookup->done_fd, EV_READ, lookup_cb, lookup);
-	event_add(&lookup->event, NULL);
+	event_assign(&lookup->event, env->base, lookup->done_fd, EV_READ | EV_PERSIST, lookup_cb,
+		     lookup);
+	event_add(&lookup->event, &(struct timeval){.tv_sec = SLOW_S});
 	return lookup;
 }
 
@@ -249,6 +300,8 @@ void resolver_deinit(struct resolver *resolver)
 		lookup_end(lookup);
 		lookup_unref(lookup);
 	}
+	for (size_t i = 0; i < LOOKUPS_MAX; i++)
+		failure_set(&failed_hosts[i], NULL);
 }
 
 void resolver_cancel(struct resolver *resolver)
