@@ -39,6 +39,7 @@ daemon_redmutexd_SOURCES = \
 	daemon/url/outer_job.c \
 	daemon/url/socket_files.c \
 	daemon/url/url_daemon.c \
+	daemon/url/zombies.c \
 	daemon/user/config_choice.c \
 	daemon/user/old_clients.c \
 	daemon/user/outdated.c \

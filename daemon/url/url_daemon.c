@@ -30,6 +30,7 @@
 #include "url/doorbell.h"
 #include "url/first_login.h"
 #include "url/outer_job.h"
+#include "url/zombies.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -102,7 +103,8 @@ static void exit_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	server_tick(daemon->server);
-	if (!is_needed(daemon))
+	/* If the daemon stays, plan_exit() starts this timer again. */
+	if (!is_needed(daemon) && (daemon->is_terminating || !zombies_prevent_exit()))
 		stop(daemon);
 }
 

@@ -244,6 +244,20 @@ class Daemon(UrlCase):
         self.assertEqual(len(glob.glob("/tmp/redmutex-url-*/*")), 2)
         self.command("extend", "a", token, url=f"{URL}/1")
 
+    def test_eight_newest_idle_daemons_stay_if_pid_1_does_not_reap(self) -> None:
+        """This process is pid 1."""
+        for database in range(10):
+            self.command("ping", url=f"{URL}/{database}")
+        first, _, *newest = sorted(daemons())
+        os.kill(first, signal.SIGTERM)
+        self.command("ping", url=f"{URL}/1")  # so the second daemon is the last one to become idle
+        world.until("the end of the two oldest daemons", lambda: sorted(daemons()) == newest)
+        self.command("run", "a", "--", "true", url=f"{URL}/9")
+        self.assertEqual(sorted(daemons()), newest)
+        for pid in newest:
+            os.kill(pid, signal.SIGTERM)
+        world.until("the end of all daemons", lambda: not daemons())
+
     def test_waiter_gets_its_lock_after_a_gateway_has_forgotten_the_connection(self) -> None:
         with contextlib.closing(Gateway()) as gateway:
             holder = self.holder(URL.replace(str(PORT), str(PORT + 1)), client="c")
