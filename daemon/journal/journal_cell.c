@@ -231,6 +231,11 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.told_slot = (uint8_t)(2 * lock->slot_no + lock->expiring_sent),
 		.note_len = lock->note ? (uint32_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
 	};
+	/* In the extra, an id costs a second cell. Releases up to 0.7.0 need a job's id there. */
+	if (lock->owner->kind == HOLDER_CONNECTION && !lock->job) {
+		grant->request_id = extra.request_id;
+		extra.request_id = 0;
+	}
 	memcpy(grant->boot, now->boot, sizeof(grant->boot));
 	memcpy(grant->token, lock->token, sizeof(grant->token));
 	if (lock->note)
@@ -393,12 +398,14 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	int64_t shift_us;
 
 	extra_read(grant, text, &extra);
+	if (grant_kind(grant) == HOLDER_CONNECTION && !extra.request_id)
+		extra.request_id = grant->request_id;
 	entry->same_boot = memcmp(grant->boot, now->boot, sizeof(grant->boot)) == 0;
 	entry->lease_known = time_shift(now, grant, entry->same_boot, &shift_us);
 	entry->lease = lease_make(grant->claim_from_us + shift_us, grant->claim_ttl_us);
 	entry->kind = grant_kind(grant);
 	entry->pid = grant->pid;
-	entry->born = grant->born;
+	entry->born = entry->kind == HOLDER_CONNECTION ? 0 : grant->born;
 	entry->extra_slots = extra.extra_slots;
 	entry->is_done = extra.is_done != 0;
 	entry->pid_namespace = extra.pid_namespace;

@@ -52,7 +52,10 @@ struct journal_grant {
 	int64_t granted_us;
 	int64_t hold_until_us; /* 0: there is no hold */
 	int64_t fence;
-	uint64_t born;
+	union {
+		uint64_t born;
+		int64_t request_id; /* HOLDER_CONNECTION, unless struct journal_extra has it */
+	};
 	int32_t pid, asker_pid;
 	uint32_t asker_uid;
 	uint8_t kind, renew;

@@ -65,6 +65,19 @@ class StateCase(Case):
         self.addCleanup(subprocess.run, ["umount", "-l", arguments[-1]], capture_output=True)
 
 
+class RequestIds(StateCase):
+    def test_id_survives_a_crash_and_needs_no_second_cell(self) -> None:
+        self.start()
+        peer = self.peer()
+        peer.acquire("first")
+        size = os.path.getsize(self.file)
+        tokens = {n: peer.ask(f"ACQUIRE n{n} id={n}").split()[1] for n in range(1, 1000)}
+        self.assertEqual(os.path.getsize(self.file), size)
+        self.restart(CRASH)
+        self.assertRegex(self.peer().ask("ACQUIRE n7 id=8 since=1"), "^ERR already_locked")
+        self.assertEqual(self.peer().ask("ACQUIRE n7 id=7 since=1").split()[:2], ["OK", tokens[7]])
+
+
 class RemovedState(StateCase):
     def remove_state(self) -> None:
         """Removes all of the state's directories in one step, as far as the daemon can see."""
