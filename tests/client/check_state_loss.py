@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Locks survive a restart although the state file or the proofs of life were disturbed (promise 8)."""
 
@@ -9,12 +8,9 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
-import unittest
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import releases
 import world
@@ -283,8 +279,3 @@ class UnreadProofs(StateCase):
             left.sendmsg([b"x"], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, descriptors)])
             self.assertRegex(self.peer().ask("HELLO resume=yes"), "^ERR unsupported")
         self.assertIn("will not survive a restart", self.daemon.log_text())
-
-
-if __name__ == "__main__":
-    own_machine.enter()
-    unittest.main(verbosity=2)

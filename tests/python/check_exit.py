@@ -1,13 +1,10 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The ways in which a Python program with a URL can end. tests/url/check_goodbye.py has those of all clients."""
 
-import os
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "url"))
-from url_case import CONTAINER, INITS, URL, UrlCase, environment, key_of, main, world
+from url_case import CONTAINER, INITS, URL, UrlCase, environment, key_of, world
 
 import releases
 
@@ -48,7 +45,6 @@ redmutex.acquire("b")
 
     def test_later_exit_handler_has_the_full_lease(self) -> None:
         program = """
-import atexit
 atexit.register(lambda: print(lock.check() > 5, lock.release()))
 import redmutex
 lock = redmutex.acquire("a")
@@ -109,7 +105,3 @@ gc.collect()
         script = "import redmutex; redmutex.acquire('a'); redmutex.client().close()"
         self.assertEqual(self.contained(script, REDMUTEX_PROGRAM=program), "")
         self.assertFalse(self.is_held("a"))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The first calls with a URL, while a stand-in for `redmutex url-socket` is slow to log in."""
 
@@ -14,12 +13,8 @@ import traceback
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
-from world import SRCDIR, WAIT_S, until
-
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
+from world import WAIT_S, until
 
 import redmutex
 import redmutex.aio
@@ -118,7 +113,3 @@ class Login(unittest.TestCase):
         self.assertRaises(KeyboardInterrupt, self.client.acquire, "a")
         with self.assertRaises(asyncio.TimeoutError):
             asyncio.run(asyncio.wait_for(redmutex.aio.Client(url=URL).acquire("a"), 0.05))
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

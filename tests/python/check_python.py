@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The Python package with a real daemon, which stores locks in memory or in a real Redis."""
 
@@ -16,11 +15,8 @@ import threading
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S, until
-
-sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
 
 import redmutex
 import redmutex.aio
@@ -1167,7 +1163,3 @@ def held_by_worker(name):
     """Called in forked workers. Return how many of them are in the block."""
     with redmutex.lock(name, wait=WAIT_S):
         return sum(1 for info in redmutex.list(name) if info.holder == "here")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Runs the examples in the documentation and in all manual pages.
 
@@ -11,7 +10,6 @@ cron, console, session, ini, make, c, py or acl. Other examples are for other pr
 below the comment "not run" of a manual.
 """
 
-import atexit
 import grp
 import os
 import pwd
@@ -21,17 +19,14 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
+import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
+from world import BUILD, SRCDIR
 
-own_machine.enter()  # examples use `redmutex --user`
 
-SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
-BUILD = os.getcwd()
 WAIT_S = 30
 PAGES = {
     "README.md": "console",
@@ -55,22 +50,10 @@ FOREIGN = ("text", "python", "js", "java", "yaml")
 NOT_RUN = ("sudo ", "scripts/")
 DEFAULT_INI = "[defaults]\nurl = local:\n[mutex *]\nrenew = no\n"
 
-tmp = tempfile.mkdtemp(prefix="rmx")
-children = []
+tmp = "/tmp/rmx-examples"
+redis_processes = []  # they end with the namespace
 servers = {}
 flags = {}
-
-
-def clean_up():
-    for child in reversed(children):
-        if child.poll() is None:
-            child.kill()
-            child.wait()
-    shutil.rmtree(tmp, ignore_errors=True)
-
-
-atexit.register(clean_up)
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
 
 # ---------------------------------------------------------------------- examples in pages
@@ -159,7 +142,7 @@ def redis_server(host):
     if host not in servers:
         path = os.path.join(tmp, f"{len(servers)}.redis")
         command = ["redis-server", "--port", "0", "--unixsocket", path, "--save", "", "--dir", tmp]
-        children.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
+        redis_processes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
         ping = ["redis-cli", "-s", path, "ping"]
         world.until(path, lambda: subprocess.run(ping, capture_output=True, check=False).returncode == 0, WAIT_S)
         servers[host] = path
@@ -225,7 +208,6 @@ class Machine:
         subprocess.run([DAEMON, "-t", "-c", self.path], check=True)
         self.log = open(os.path.join(tmp, "log"), "w", encoding="utf-8")
         self.process = subprocess.Popen([DAEMON, "-c", self.path], stderr=self.log)
-        children.append(self.process)
         world.until("the daemon", lambda: world.accepts(SOCKET), WAIT_S)
 
     def stop(self):
@@ -495,48 +477,46 @@ RUN = {
     "c": run_c,
 }
 
-for tool in ("redis-server", "redis-cli", "pkg-config", "flock"):
-    if not shutil.which(tool):
-        print(f"{tool} is not installed")
-        sys.exit(77)
 CC = os.environ.get("CC", "cc").split()
 CXX = os.environ.get("CXX", "c++").split()
 SOCKET = os.path.join(tmp, "d.sock")
 PASSWORD = "SECRET"
 DAEMON = os.path.join(BUILD, "daemon", "redmutexd")
 
-furnish()
-machine = Machine()
-failed = 0
-for page, default in PAGES.items():
-    examples = examples_of(page, default)
-    count = 0
-    machine.configure(DEFAULT_INI)
-    for path in servers.values():
-        # Each page has a reader of its own, who does not find the rests of another page's locks.
-        subprocess.run(["redis-cli", "-s", path, "flushall"], check=True, stdout=subprocess.DEVNULL)
-    for example in examples:
-        if example.kind in FOREIGN or example.text.startswith(NOT_RUN):
-            continue
-        try:
-            assert example.kind in RUN, f"an example of no known kind: {example.text}"
+
+class Examples(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        own_machine.require()  # examples use `redmutex --user`
+        for tool in ("redis-server", "redis-cli", "pkg-config", "flock"):
+            if not shutil.which(tool):
+                raise unittest.SkipTest(f"{tool} is not installed")
+        os.mkdir(tmp)
+        furnish()
+        cls.machine = Machine()
+        cls.addClassCleanup(cls.machine.stop)
+
+    def check_page(self, page):
+        examples = examples_of(page, PAGES[page])
+        examples = [one for one in examples if one.kind not in FOREIGN and not one.text.startswith(NOT_RUN)]
+        self.assertTrue(examples, "the page has no example that could be run")
+        self.machine.configure(DEFAULT_INI)
+        for path in servers.values():
+            # Each page has a reader of its own, who does not find the rests of another page's locks.
+            subprocess.run(["redis-cli", "-s", path, "flushall"], check=True, stdout=subprocess.DEVNULL)
+        for example in examples:
+            with self.subTest(f"{example}: {example.kind}"):
+                self.assertIn(example.kind, RUN, example.text)
+                if example.kind == "acl":
+                    self.machine.stop()
+                RUN[example.kind](example, self.machine)
             if example.kind == "acl":
-                machine.stop()
-            RUN[example.kind](example, machine)
-            count += 1
-        except (AssertionError, KeyError, OSError, subprocess.SubprocessError) as error:
-            print(f"{example}: {example.kind}: {error}")
-            failed += 1
-        if example.kind == "acl":
-            machine.configure(DEFAULT_INI)
-    print(f"{page}: {count} examples")
-    if count == 0:
-        print(f"{page} has no example that could be run")
-        failed += 1
-try:
-    run_order(machine)
-except (AssertionError, OSError, subprocess.SubprocessError) as error:
-    print(f"examples/order.c: {error}")
-    failed += 1
-machine.stop()
-sys.exit(1 if failed else 0)
+                self.machine.configure(DEFAULT_INI)
+
+    def test_pages(self):
+        for page in PAGES:
+            with self.subTest(page):
+                self.check_page(page)
+
+    def test_program_for_orders(self):
+        run_order(self.machine)

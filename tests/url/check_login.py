@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """How long the first login may take. A call without a wait serves as the clock: it fails after the usual time."""
 
@@ -8,7 +7,7 @@ import os
 import shutil
 import subprocess
 
-from url_case import HOLDERS, PORT, TOOLS, WAIT_MS, Holder, UrlCase, daemons, main, world
+from url_case import HOLDERS, PORT, TOOLS, WAIT_MS, Holder, UrlCase, daemons, world
 
 from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
 
@@ -83,7 +82,3 @@ class FirstLogin(UrlCase):
         for holder in failing:
             holder.expect("error 69")
             self.assertIn("refused", holder.errors())
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """A URL daemon shares the scope of its clients, and outlasts them."""
 
@@ -14,7 +13,7 @@ import sys
 import threading
 
 from url_case import ANY_UID, AS_ANY_USER, CONTAINER, LIBRARIES, PORT, TOOLS, URL, WAIT_MS
-from url_case import UrlCase, daemons, for_clients, key_of, main, world
+from url_case import UrlCase, daemons, for_clients, key_of, world
 
 
 def processes_of(root: int) -> list[int]:
@@ -291,7 +290,3 @@ class Daemon(UrlCase):
                 self.assertNotIn(self.redis.directory, os.readlink(descriptor))
         with open(f"/proc/{daemon}/environ", "rb") as variables:
             self.assertNotIn(b"SECRET", variables.read())
-
-
-if __name__ == "__main__":
-    main()
