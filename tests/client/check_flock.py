@@ -163,7 +163,8 @@ def lines_seen(text, typed_texts, lock):
         text = text.replace(typed_text, "", 1)
     text = re.sub(r"\^[CZ\\]", "", text).replace(lock, "LOCK").replace(PROMPT, "")
     text = re.sub(r"\[\d+\] \d+", "[N] PID", re.sub(r"[ \t]+", " ", text))
-    return sorted(line.strip() for line in text.split("\n") if line.strip() and " Done " not in line)
+    lines = [line.strip() for line in text.split("\n")]
+    return sorted(line for line in lines if line not in ("", "Terminated") and " Done " not in line)
 
 
 def shell_argv(shell):
