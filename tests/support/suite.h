@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -30,6 +31,17 @@ __attribute__((constructor)) static void suite_init(void)
 	if (suite_skips == MAP_FAILED)
 		abort();
 }
+
+/* Check can select only a whole case. CK_RUN_TEST selects one test, by leaving the others out. */
+static inline void suite_add_test(TCase *tcase, const TTest *test, int signal_number,
+				  int exit_status, int start, int end)
+{
+	const char *wanted = getenv("CK_RUN_TEST");
+
+	if (!wanted || strcmp(wanted, test->name) == 0)
+		_tcase_add_test(tcase, test, signal_number, exit_status, start, end);
+}
+#define _tcase_add_test suite_add_test /* for tcase_add_test() and its relatives */
 
 static inline void suite_note_skip(int *count, const char *name, const char *reason)
 {
@@ -82,7 +94,7 @@ static inline void suite_become_root(void)
  *
  * Check reads CK_RUN_CASE, CK_FORK and CK_VERBOSITY from the environment.
  *
- * Return: the exit status for main(); a failure if no test ran, as with a mistyped CK_RUN_CASE
+ * Return: the exit status for main(); a failure if no test ran, as with a mistyped CK_RUN_TEST
  */
 static inline int suite_run(Suite *suite)
 {
