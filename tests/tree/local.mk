@@ -14,6 +14,7 @@ tree_tests = \
 	tests/tree/check_pkg_config.sh \
 	tests/tree/check_release.sh \
 	tests/tree/check_rows.sh \
+	tests/tree/check_runners.py \
 	tests/tree/check_tables.py \
 	tests/tree/check_types.sh \
 	tests/client/check_flock.py \

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: MIT
+"""tests/run, pytest and scripts/repeat report what has happened, in a small copy of the tree."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import world
+
+SAMPLE = "tests/sample/check_sample.py"
+OUTCOMES = """
+class Broken(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls): raise OSError("no fixture")
+    def test_first(self): pass
+    def test_second(self): pass
+
+class Mixed(unittest.TestCase):
+    def test_exits(self): os._exit(0)
+    def test_fails(self): self.assertEqual(1, 2)
+    def test_passes(self): pass
+    def test_skips(self): self.skipTest("no tool")
+    def test_subtests(self):
+        with self.subTest(): self.skipTest("no tool")
+        with self.subTest(): self.fail()
+"""
+ISOLATED = """
+import own_machine
+
+class Isolated(unittest.TestCase):
+    def test_pid(self): self.assertEqual(os.getpid(), 1)
+"""
+FLAKY = """
+class Flaky(unittest.TestCase):
+    def test_passes(self): pass
+    def test_passes_once(self): os.mkdir("once")
+"""
+# Stands for scripts/test, which would build the tree.
+SCRIPT = """#!/bin/sh
+tests/run $CHECK_TESTS >log 2>&1 && exit
+echo "---- $CHECK_TESTS.log: FAIL"
+cat log
+echo "---- tests/check_c.log: FAIL"
+echo "../tests/check_c.c:7:F:group:in_c:0: Assertion failed"
+echo "---- a.test.log: FAIL"
+echo "not ok 3 - in Node.js"
+exit 1
+"""
+
+
+class Runners(unittest.TestCase):
+    def setUp(self) -> None:
+        self.top = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.top)
+        for directory in ("build", "scripts", "tests/sample", "tests/support"):
+            (self.top / directory).mkdir(parents=True)
+        support = [f"tests/support/{name}.py" for name in ("own_machine", "releases", "world")]
+        for name in (
+            "pyproject.toml",
+            "scripts/common.sh",
+            "scripts/repeat",
+            "tests/conftest.py",
+            "tests/run",
+            *support,
+        ):
+            shutil.copy(Path(world.SRCDIR, name), self.top / name)
+
+    def run_with(self, source: str, *argv: str, status: int) -> str:
+        (self.top / SAMPLE).write_text(f"import os, unittest\n{source}", "utf-8")
+        done = subprocess.run(argv, cwd=self.top, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)
+        if done.returncode == world.SKIPPED != status:
+            self.skipTest(done.stdout.strip())
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout
+
+    def pytest(self, source: str, *arguments: str, status: int) -> dict[str, str]:
+        output = self.run_with(source, world.python_with("pytest"), "-m", "pytest", "-v", *arguments, status=status)
+        return dict(re.findall(rf"^{SAMPLE}::\w+::test_(\w+) ([A-Z]+)", output, re.MULTILINE))
+
+    def test_exit_statuses(self) -> None:
+        for name, status in {"passes": 0, "fails": 1, "skips": 77, "subtests": 1, "first": 1, "mistyped": 1}.items():
+            with self.subTest(name):
+                self.run_with(OUTCOMES, "tests/run", SAMPLE, "-k", name, status=status)
+
+    def test_pytest_reports_each_outcome(self) -> None:
+        failed = dict.fromkeys(("first", "second", "exits", "fails", "subtests"), "FAILED")
+        self.assertEqual(self.pytest(OUTCOMES, status=1), {**failed, "passes": "PASSED", "skips": "SKIPPED"})
+
+    def test_pytest_runs_one_test(self) -> None:
+        self.assertEqual(self.pytest(OUTCOMES, f"{SAMPLE}::Mixed::test_passes", status=0), {"passes": "PASSED"})
+
+    def test_pytest_reports_errors_outside_of_tests(self) -> None:
+        self.pytest("import missing", status=2)
+        self.pytest(f"{FLAKY}\ndef tearDownModule(): raise OSError", status=1)
+
+    def test_importing_own_machine_enters_it(self) -> None:
+        self.run_with(ISOLATED, "tests/run", SAMPLE, status=0)
+        self.assertEqual(self.pytest(ISOLATED, status=0), {"pid": "PASSED"})
+
+    def test_repeat_counts_the_failures_of_each_test(self) -> None:
+        (self.top / "scripts/test").write_text(SCRIPT, "utf-8")
+        (self.top / "scripts/test").chmod(0o755)
+        output = self.run_with(FLAKY, "scripts/repeat", "-n", "3", "-l", "1", SAMPLE, status=1)
+        for test in (f"{SAMPLE} test_passes_once", "tests/check_c in_c", "a.test in Node.js"):
+            self.assertIn(f" 2 {test}", output)
+        self.assertNotIn("test_passes ", output)
+        self.assertEqual(sorted(log.name for log in self.top.glob("build/repeat.*/*")), ["2.log", "3.log"])
