@@ -274,9 +274,11 @@ static void acquire(struct client *client, int mutex)
 		    chance(world, 500))
 			request->request.options.hold_ms = 2 * traits->host_timeout_ms;
 	}
+	if (world->once && chance(world, 5000))
+		request->request.options.hold_ms = 0;
 	if (world->once && client->daemon->settings[mutex].n_slots == 1 && chance(world, 7000)) {
 		request->request.options.once_ms = random_of(world, 1, 10000);
-		request->request.options.hold_ms = 0;
+		request->request.options.hold_ms = min_us(request->request.options.hold_ms, 0);
 		request->request.options.shared = false;
 	}
 	if (chance(world, 1000))

@@ -426,10 +426,7 @@ static bool load_waiter(struct table_loader *load)
 	open_request(load, request, REQUEST_ACQUIRE, loader_number(load, "asked_us", TIME_MAX));
 	record_get_rows(load->record, waiter_rows, request);
 	request->options.shared = loader_flag(load, "shared");
-	request->options.hold_ms =
-		record_has(load->record, "hold_ms") || record_has(load->record, "shared")
-			? record_number(load->record, "hold_ms")
-			: -1;
+	request->options.hold_ms = record_number(load->record, "hold_ms");
 	request->enclosing_slots = (uint64_t)loader_number(load, "enclosing_high", UINT32_MAX)
 					   << 32 |
 				   (uint64_t)loader_number(load, "enclosing_low", UINT32_MAX);

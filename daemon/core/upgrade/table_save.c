@@ -314,7 +314,8 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 	record_put_number(w, "due_us", request->timer.due_us);
 	record_put_number(w, "made_out", request->mutex->first_slot.requester == request);
 	record_put_number(w, "shared", request->options.shared);
-	record_put_number(w, "hold_ms", request->options.hold_ms);
+	/* Write even a 0: before 0.8.0, a missing hold_ms was read as "hold_seconds applies". */
+	record_put_number_of(w, record_key("hold_ms"), request->options.hold_ms);
 	if (request->enclosing_slots) { /* a number has only 63 bits */
 		record_put_number(w, "enclosing_low", (uint32_t)request->enclosing_slots);
 		record_put_number(w, "enclosing_high", (uint32_t)(request->enclosing_slots >> 32));
