@@ -181,13 +181,14 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 
 /*
  * The options that a request can do without: a daemon that does not know one has no use for it.
- * Without stoppable=, for example, it has no host timeout either.
+ * Without stoppable=, for example, it has no host timeout either. lost= is not among them,
+ * because rm_lease_expire() sends a plain RELEASE too.
  */
 static uint64_t optional_options(const struct request *request)
 {
 	const uint64_t always = OPTION_BIT(OPTION_STOPPABLE) | OPTION_BIT(OPTION_SINCE) |
 				OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_REST) |
-				OPTION_BIT(OPTION_PID);
+				OPTION_BIT(OPTION_DONE) | OPTION_BIT(OPTION_PID);
 
 	return rm_nesting_is_needed(request) ? always : always | RM_NESTING_OPTIONS;
 }

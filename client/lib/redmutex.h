@@ -731,7 +731,8 @@ REDMUTEX_EXPORT int redmutex_release(redmutex_t *rm, const char *name, const cha
  * @rm: any connection to the daemon that granted the lock
  * @options: NULL for the defaults
  *
- * Return: the same as redmutex_release(), or REDMUTEX_EINVAL. Since: 0.2
+ * Return: the same as redmutex_release(), or REDMUTEX_EINVAL. With `done`, any error means that the
+ * work may be repeated; after REDMUTEX_EUNSUPPORTED, the lock is released. Since: 0.2
  */
 REDMUTEX_EXPORT int redmutex_release_with(redmutex_t *rm, const char *name, const char *token,
 					  const struct redmutex_release_options *options);

@@ -53,6 +53,10 @@ static void read_release(struct redmutex *rm, const struct rm_call *call,
 	    rm_lease_has_lasted(rm, call->token))
 		*result = (struct redmutex_result){.text = ""};
 	rm_lease_released(rm, call->token, result->error);
+	if (result->error == 0 && (call->refused & OPTION_BIT(OPTION_DONE))) {
+		result->error = REDMUTEX_EUNSUPPORTED;
+		result->text = "the running daemon is too old to record a success";
+	}
 }
 
 /* Fills in the result from a final reply. Return: false: the reply is malformed. */
@@ -171,7 +175,7 @@ static void explain_age(struct redmutex_result *result)
 			"the running daemon is too old for nested locks" PROTO_TEXT_HINT
 			"upgrade the system service with 'systemctl kill --kill-who=main "
 			"--signal=SIGUSR2 redmutexd'; with --user, retry when the daemon is idle";
-	} else if (option == OPTION_BIT(OPTION_ONCE) || option == OPTION_BIT(OPTION_DONE)) {
+	} else if (option == OPTION_BIT(OPTION_ONCE)) {
 		result->error = REDMUTEX_EUNSUPPORTED;
 		result->text = "the running daemon is too old for the option 'once'" PROTO_TEXT_HINT
 			       "upgrade it; see UPGRADE in redmutexd(8)";

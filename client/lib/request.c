@@ -318,6 +318,9 @@ static void fail(struct redmutex *rm, struct rm_call *call, int error, const cha
 		result.error = REDMUTEX_ESHUTTING_DOWN;
 	if (call->ask.verb == VERB_RELEASE && call->outcome == 0 && !rm->closing)
 		result.error = rm_lease_abandon(rm, call->token, error);
+	/* Closing the proof frees the lock, but does not tell the next daemon of the success. */
+	if (call->ask.is_done && result.error == 0)
+		result.error = error;
 	if (result.error != error)
 		result.text = "";
 	rm_call_finish(rm, call, &result);
