@@ -4,22 +4,39 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
 import signal
 from pathlib import Path
-from typing import Any
+from typing import Any, Iterator
 from unittest import mock
 
 from url_case import ANY_UID, AS_ANY_USER, CONTAINER, PORT, URL, Holder, UrlCase, environment, key_of, main, world
 from connection import Connection
+import own_machine
 import releases
+import url_case
 
 ONCE = ("run", "--once", "1h")
 # Runs until it reads its exit status. A signal makes it exit with 0.
-WORK = ("sh", "-c", 'trap "exit 0" TERM HUP; echo started; read status; exit "$status"')
+WORK = ("sh", "-c", 'trap "exit 0" TERM HUP INT QUIT; echo started; read status; echo ending; exit "$status"')
 LOST = 76
+PYTHON_JOB = """
+import contextlib, redmutex, sys
+with contextlib.suppress(redmutex.AlreadyDone), redmutex.lock("a", once=3600):
+    print("started", flush=True)
+    if status := int(input()):
+        sys.exit(status)
+"""
+NODE_JOB = """
+require("redmutex").lock("a", { once: 3_600_000 }, async () => {
+    console.log("started");
+    const status = Number(await require("events").once(process.stdin, "data"));
+    if (status) throw status;
+}).then(() => process.exit(), (error) => process.exit(error.code === "already_done" ? 0 : error));
+"""
 
 
 def host(url: str = URL, settings: str = "", daemon_settings: str = "") -> Any:
@@ -30,12 +47,34 @@ def old_program() -> Path:
     return next(Path(releases.prefix("0.7.0")).glob("*bin/redmutexd"))
 
 
+def old_host() -> Any:
+    with mock.patch.object(world, "DAEMON", old_program()):
+        return host()
+
+
+def crash(daemon: Any) -> None:
+    daemon.kill()
+    daemon.start()
+
+
+def upgrade(daemon: Any) -> None:
+    daemon.signal(signal.SIGUSR2)
+    daemon.until_it_logs("took over")
+
+
 class OnceCase(UrlCase):
+    @contextlib.contextmanager
+    def outage(self) -> Iterator[None]:
+        self.redis.ask("ACL", "SETUSER", "app", "off")
+        self.redis.ask("CLIENT", "KILL", "USER", "app")
+        yield
+        self.redis.ask("ACL", "SETUSER", "app", "on")
+
     def at(self, daemon: Any, *words: str, status: int = 0) -> Any:
         return self.command("-s", daemon.path, *words, url=None, status=status)
 
     def job(self, daemon: Any, *options: str) -> Holder:
-        argv = ["redmutex", "-s", daemon.path, *ONCE, *options, "a", "--", *WORK]
+        argv = ["env", "--default-signal", "redmutex", "-s", daemon.path, *ONCE, *options, "a", "--", *WORK]
         self.holders.append(Holder(argv, environment(None), start_new_session=True))
         return self.holders[-1]
 
@@ -44,11 +83,14 @@ class OnceCase(UrlCase):
         job.expect("started")
         return job
 
-    def waiting(self, daemon: Any) -> Holder:
-        job = self.job(daemon)
+    def waiting(self, daemon: Any, *options: str) -> Holder:
+        job = self.job(daemon, *options)
         with Connection(daemon.path) as connection:
             world.until("the waiter", lambda: " waiters=1" in connection.ok("INFO a"))
         return job
+
+    def await_waiting_hosts(self, count: int) -> None:
+        world.until("the queue", lambda: self.redis.ask("ZCARD", f"{{{key_of('a')}}}:host-queue") >= count)
 
     def assert_exits(self, job: Holder, status: int) -> None:
         self.assertEqual(job.process.wait(world.WAIT_S), status, job.errors())
@@ -80,6 +122,11 @@ class Success(OnceCase):
         url = " ".join(self.server(0).url for _ in range(3))
         self.assert_runs_once([host(url) for _ in range(4)])
 
+    def test_a_quorum_without_its_first_server(self) -> None:
+        servers = [self.server(0) for _ in range(3)]
+        servers[0].end()
+        self.assert_runs_once([host(" ".join(server.url for server in servers)) for _ in range(3)])
+
     def test_a_cluster(self) -> None:
         node = self.server(PORT + 1, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1")
         node.ask("CLUSTER", "ADDSLOTS", *range(16384))
@@ -88,6 +135,27 @@ class Success(OnceCase):
 
     def test_without_fences_and_announcements(self) -> None:
         self.assert_runs_once([host(settings="fence = no\nannounce = no\nhandoff = local") for _ in range(2)])
+
+    def test_a_job_that_outlasts_its_time(self) -> None:
+        job = self.running(host(), "--once", "1ms")
+        waiters = [self.waiting(host(), *options.split()) for options in ("", "--keep 1m -w 1h", "--newest")]
+        self.finish(job)
+        for waiter in waiters:
+            self.assert_skips(waiter)
+
+    def test_without_messages(self) -> None:
+        self.redis.ask("ACL", "SETUSER", "app", "-@pubsub")
+        self.assert_runs_once([host() for _ in range(3)])
+
+    def test_the_job_takes_other_locks_and_its_own(self) -> None:
+        inner = ("redmutex", "run", "gpu", "--", "redmutex", "run", "--nested", "a", "--", "echo", "ran")
+        runs = [self.command(*ONCE, "a", "--", *inner, url=f"{URL}?slots.gpu=2").stdout for _ in range(2)]
+        self.assertEqual(runs, ["ran\n", ""])
+
+    def test_a_retry_skips_the_steps_that_have_succeeded(self) -> None:
+        steps = ("sh", "-c", 'redmutex run --once 1h step echo ran && exit "$0"')
+        runs = [self.command(*ONCE, "a", *steps, str(status), status=status).stdout for status in (3, 0)]
+        self.assertEqual(runs, ["ran\n", ""])
 
     def test_containers_of_any_user(self) -> None:
         self.require_root()
@@ -104,14 +172,99 @@ class Success(OnceCase):
         self.at(daemon, "break", "a")
         self.running(daemon)
 
-    def test_a_local_lock_across_restarts_and_an_upgrade(self) -> None:
-        daemon = host("local:")
+    def test_marks_count_towards_the_limit(self) -> None:
+        self.require_root()
+        daemon = host(daemon_settings="max_locks_per_user = 1")
+        os.chmod(daemon.directory, 0o755)
+        os.chmod(daemon.path, 0o666)
+        with Connection(daemon.path, ANY_UID) as connection:
+            token = connection.ok("ACQUIRE a once=600000").split()[1]
+            connection.ok(f"RELEASE a {token} done=yes")
+            self.assertRegex(connection.ask("ACQUIRE b"), "^ERR limit")
+
+
+class Clients(OnceCase):
+    def container(self, argv: list[str]) -> Holder:
+        self.holders.append(Holder([*CONTAINER, *AS_ANY_USER, *argv], environment(URL)))
+        return self.holders[-1]
+
+    def test_each_takes_over_from_another_and_succeeds_for_all(self) -> None:
+        self.require_root()
+        if not url_case.has_node():
+            self.skipTest(url_case.NO_NODE)
+        clients = [["redmutex", *ONCE, "a", *WORK], [url_case.PYTHON, "-c", PYTHON_JOB], ["node", "-e", NODE_JOB]]
+        for i, client in enumerate(clients):
+            first = self.container(clients[i - 1])
+            first.expect("started")
+            second = self.container(client)
+            self.await_waiting_hosts(1)
+            self.finish(first, 3)
+            second.expect("started")
+            waiters = [self.container(argv) for argv in clients]
+            self.await_waiting_hosts(len(waiters))
+            self.finish(second)
+            for waiter in waiters:
+                self.assert_skips(waiter)
+            self.command("break", "a")
+
+
+class Restarts(OnceCase):
+    def test_a_job_and_its_waiters(self) -> None:
+        hosts = [host(), host()]
+        job = self.running(hosts[0])
+        waiters = [self.waiting(daemon) for daemon in hosts]
+        for daemon in hosts:
+            upgrade(daemon)
+            crash(daemon)
+        self.finish(job)
+        for waiter in waiters:
+            self.assert_skips(waiter)
+
+    def test_the_daemon_is_away_at_the_release(self) -> None:
+        daemon = host()
         job = self.running(daemon)
         daemon.kill()
+        job.send("0")
+        job.expect("ending")
         daemon.start()
+        self.assert_exits(job, 0)
+        self.assert_skips(self.job(host()))
+
+    def test_no_daemon_returns_for_the_release(self) -> None:
+        daemon = host()
+        job = self.running(daemon)
+        daemon.kill()
         self.finish(job)
-        daemon.signal(signal.SIGUSR2)
-        daemon.until_it_logs("took over")
+        self.assertIn("may be repeated", job.errors())
+        daemon.start()
+        self.running(daemon)
+
+    def test_a_mark_that_waits_for_redis(self) -> None:
+        for changes in ([upgrade], [crash], [crash, upgrade]):
+            daemon = host()
+            job = self.running(daemon)
+            with self.outage():
+                self.finish(job)
+                for change in changes:
+                    change(daemon)
+            self.assert_skips(self.job(host()))
+            self.redis.ask("DEL", key_of("a"))
+
+    def test_the_user_daemon_without_root(self) -> None:
+        self.require_root()
+        user = ["setpriv", "--reuid=alice", f"--regid={own_machine.ALICE}", "--clear-groups", "env", "-u", "HOME"]
+        for output in ("ran\n", ""):
+            self.assertEqual(self.command("--user", *ONCE, "a", "echo", "ran", url=None, before=user).stdout, output)
+            (pid,) = own_machine.daemons()
+            os.kill(pid, signal.SIGKILL)
+            world.until("the daemon's end", lambda: not own_machine.daemons())
+
+    def test_a_local_lock(self) -> None:
+        daemon = host("local:")
+        job = self.running(daemon)
+        crash(daemon)
+        self.finish(job)
+        upgrade(daemon)
         self.assert_skips(self.job(daemon, "-n"))
 
         def exit_when_idle() -> None:
@@ -122,16 +275,6 @@ class Success(OnceCase):
             end()
             daemon.start()
             self.assert_skips(self.job(daemon, "-n"))
-
-    def test_marks_count_towards_the_limit(self) -> None:
-        self.require_root()
-        daemon = host(daemon_settings="max_locks_per_user = 1")
-        os.chmod(daemon.directory, 0o755)
-        os.chmod(daemon.path, 0o666)
-        with Connection(daemon.path, ANY_UID) as connection:
-            token = connection.ok("ACQUIRE a once=600000").split()[1]
-            connection.ok(f"RELEASE a {token} done=yes")
-            self.assertRegex(connection.ask("ACQUIRE b"), "^ERR limit")
 
 
 class Failure(OnceCase):
@@ -148,10 +291,10 @@ class Failure(OnceCase):
     def test_a_signal_is_no_success(self) -> None:
         daemon = host()
         for kill in (os.kill, os.killpg):
-            for number, status in ((signal.SIGTERM, 143), (signal.SIGHUP, 129), (signal.SIGKILL, -9)):
+            for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGKILL):
                 job = self.running(daemon)
                 kill(job.process.pid, number)
-                self.assert_exits(job, status)
+                self.assert_exits(job, -number if number == signal.SIGKILL else 128 + number)
         self.running(daemon)
 
     def test_a_lost_lock_is_no_success(self) -> None:
@@ -176,12 +319,24 @@ class Failure(OnceCase):
 
     def test_redis_is_away_at_the_release(self) -> None:
         job = self.running(host())
-        self.redis.ask("ACL", "SETUSER", "app", "off")
-        self.redis.ask("CLIENT", "KILL", "USER", "app")
-        self.finish(job)
+        with self.outage():
+            self.finish(job)
         self.assertIn("may be repeated", job.errors())
-        self.redis.ask("ACL", "SETUSER", "app", "on")
         self.assert_skips(self.job(host()))
+
+    def test_redis_is_away_until_the_lease_is_over(self) -> None:
+        job = self.running(host())
+        with self.outage():
+            self.finish(job)
+            self.redis.ask("PEXPIRE", key_of("a"), 0)
+        self.running(host())
+
+    def test_only_the_release_finds_the_loss(self) -> None:
+        job = self.running(host(), "--on-lost=ignore")
+        self.redis.ask("DEL", key_of("a"))
+        job.send("0")
+        self.assert_exits(job, LOST)
+        self.running(host())
 
     def test_redis_forgets(self) -> None:
         daemon = host()
@@ -215,12 +370,48 @@ class Refusals(OnceCase):
         self.command(*ONCE, "a", "true", url=f"{URL}?slots.a=2", status=70)
         self.command("run", "a", "--", "redmutex", *ONCE, "a", "true", status=70)
 
-    def test_an_older_daemon(self) -> None:
-        with mock.patch.object(world, "DAEMON", old_program()):
-            old = host()
+    def test_a_reload_adds_slots(self) -> None:
+        self.running(host())
+        daemon = host()
+        waiter = self.waiting(daemon)
+        with open(daemon.ini, "a", encoding="utf-8") as ini:
+            ini.write("slots = 2\n")
+        daemon.signal(signal.SIGHUP)
+        self.assert_exits(waiter, 70)
+
+
+class OlderRelease(OnceCase):
+    def test_it_waits_ahead_of_the_others_until_the_mark_ends(self) -> None:
+        old = old_host()
+        job = self.running(host())
+        with Connection(old.path) as connection:
+            connection.say("ACQUIRE a wait=forever")
+            self.await_waiting_hosts(1)
+            waiter = self.waiting(host())
+            self.finish(job)
+            self.assert_skips(waiter)
+            self.assertEqual(json.loads(self.at(old, "info", "--json", "a").stdout)["waiters"], 1)
+            self.at(old, "break", "a")
+            self.assertRegex(connection.hear(), "^OK ")
+
+    def test_its_hold_is_no_success(self) -> None:
+        self.at(old_host(), "run", "--hold", "1h", "a", "true")
+        self.assert_exits(self.job(host(), "-n"), 1)
+
+    def test_it_refuses_the_option_and_sees_a_cooldown(self) -> None:
+        old = old_host()
         self.assertIn("too old", self.at(old, *ONCE, "a", "true", status=70).stderr)
         self.finish(self.running(host()))
         self.assertIn("a: cooling down", self.at(old, "info", "a").stdout)
+
+    def test_it_starts_while_the_job_runs(self) -> None:
+        daemon = host()
+        job = self.running(daemon)
+        with mock.patch.object(world, "DAEMON", old_program()):
+            crash(daemon)
+        self.finish(job)
+        self.assertIn("may be repeated", job.errors())
+        self.running(host())
 
     def test_a_downgrade_waits_for_the_job(self) -> None:
         program = shutil.copy(world.DAEMON, self.redis.directory)
@@ -232,8 +423,7 @@ class Refusals(OnceCase):
         daemon.signal(signal.SIGUSR2)
         daemon.until_it_logs("cannot take over while")
         self.finish(job)
-        daemon.signal(signal.SIGUSR2)
-        daemon.until_it_logs("took over")
+        upgrade(daemon)
         self.assertIn("a: cooling down", self.at(daemon, "info", "a").stdout)
 
 
