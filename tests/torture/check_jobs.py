@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""The judge of tests/torture/jobs finds two holders, a hang, and a lock without a holder."""
+"""The judge of tests/torture/jobs finds two holders, a hang, a lock without a holder, and skipped or repeated work."""
 
 import os
 import subprocess
@@ -58,6 +58,12 @@ class Controls(unittest.TestCase):
 
     def test_lock_that_a_container_leaves_in_silence_is_found(self) -> None:
         self.assert_finds("a lock stays", "--setup", "containers", "--control", "leak", "--jobs", "1", "--seed", "1")
+
+    def test_repeated_work_is_found(self) -> None:
+        self.assert_finds("successful work was repeated", "--setup", "containers", "--control", "repeat", "--seed", "1")
+
+    def test_skipped_work_is_found(self) -> None:
+        self.assert_finds("status 0 without a success", "--setup", "containers", "--control", "skip", "--seed", "1")
 
 
 if __name__ == "__main__":

@@ -32,6 +32,7 @@ from url_case import CONTAINER, HOLDERS, INITS, PORT, URL, Holder, environment, 
 CUT_LEASE_MS = 5000
 HOLD_MS = 600_000
 FAULT_AT_S = 0.3  # from the start of a round
+USER = url_case.AS_ANY_USER if os.environ["OWN_MACHINE_UID"] == "0" else []
 
 
 class Store:
@@ -97,9 +98,8 @@ class Container:
         of_libraries = [] if self.client == "command" else ["close", f"queue {name}\nexit"]
         self.ending = chance.choice(["", "release", *of_libraries])
         self.held_from = self.held_until = math.inf
-        user = url_case.AS_ANY_USER if os.environ["OWN_MACHINE_UID"] == "0" else []
         variables = environment(URL + query)
-        self.holder = Holder([*CONTAINER, *user, *INITS[self.init], *HOLDERS[self.client]], variables)
+        self.holder = Holder([*CONTAINER, *USER, *INITS[self.init], *HOLDERS[self.client]], variables)
         self.holder.send("ping")
 
     def __str__(self) -> str:
@@ -125,17 +125,23 @@ class Container:
 class OnceJob:
     """A container with `run --once`. Its command prints the times of its start and of its success."""
 
-    def __init__(self, chance: random.Random, name: str, query: str) -> None:
+    def __init__(self, chance: random.Random, name: str, control: str | None) -> None:
         ending = chance.choice(("date +%s.%N", "date +%s.%N", "exit 3", "kill -9 $$"))
+        options = ["--once", "10m", "-w", "3"]
+        if control == "repeat":
+            ending = "date +%s.%N"
+            options = []
+        elif control == "skip":
+            ending = "exit 3"
+            options = ["-n", "-E", "0", "--hold", "10m"]
         self.script = f"date +%s.%N; sleep {chance.uniform(0, 2 * FAULT_AT_S):.3f}; {ending}"
-        self.argv = [*CONTAINER, "redmutex", "run", "--once", "10m", "-w", "3", name, "sh", "-c", self.script]
-        self.url = URL + query
+        self.argv = [*CONTAINER, *USER, "redmutex", "run", *options, name, "sh", "-c", self.script]
 
     def __str__(self) -> str:
         return f"{self.script!r} exited with {self.result.returncode}: {self.result.stdout + self.result.stderr!r}"
 
     def play(self) -> None:
-        self.result = subprocess.run(self.argv, env=environment(self.url), capture_output=True, text=True, check=False)
+        self.result = subprocess.run(self.argv, env=environment(URL), capture_output=True, text=True, check=False)
         self.exited_at = time.time()
         self.started_at, self.succeeded_at, *_ = [*map(float, self.result.stdout.split()), math.inf, math.inf]
 
@@ -191,7 +197,7 @@ class ContainerTorture:
             container.holder.expect("ok")
         if self.arguments.control == "leak":
             self.store.master.ask("SET", key_of(names[0]), "leaked", "PX", HOLD_MS)
-        once_jobs = [OnceJob(self.chance, f"once{number}", query) for query in queries]
+        once_jobs = [OnceJob(self.chance, f"once{number}", self.arguments.control) for _ in names]
         with concurrent.futures.ThreadPoolExecutor(len(containers) + len(once_jobs)) as pool:
             once_plays = pool.map(OnceJob.play, once_jobs)
             plays = pool.map(Container.play, containers, itertools.repeat(time.monotonic()))
@@ -204,6 +210,7 @@ class ContainerTorture:
             self.check(name, [one for one in containers if one.name == name], f"{fault_s} s of {fault.__name__}")
         check_once(once_jobs)
         self.counts["successes with --once"] += sum(job.has_recorded_success() for job in once_jobs)
+        self.counts["skips"] += sum(job.result.returncode == 0 and job.started_at == math.inf for job in once_jobs)
         for container in containers:
             container.holder.close()
 
