@@ -913,7 +913,7 @@ static void write_v1_file(void)
 	const struct {
 		char magic[8];
 		uint32_t version, cell_size;
-	} header = {"RMTXHELD", 1, STATE_FILE_V1_CELL_SIZE};
+	} header = {{'R', 'M', 'T', 'X', 'H', 'E', 'L', 'D'}, 1, STATE_FILE_V1_CELL_SIZE};
 	const char *srcdir = getenv("srcdir");
 	char cells[5 * STATE_FILE_V1_CELL_SIZE], from[512];
 	int fd;
