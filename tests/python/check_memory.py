@@ -74,7 +74,7 @@ class Url(unittest.TestCase):
 
     def test_missing_features_are_refused_by_name(self) -> None:
         with redmutex.Client(url="memory://") as client:
-            for option, value in dict(priority=1, newest=True, keep=1, take=2, owner=os.getpid()).items():
+            for option, value in dict(newest=True, keep=1, take=2, owner=os.getpid()).items():
                 with self.assertRaisesRegex(redmutex.Unsupported, f"memory:// does not support {option}="):
                     client.acquire("a", **{option: value})
             self.assertRaisesRegex(redmutex.Unsupported, "QUEUE", client.queue, "a")
@@ -151,6 +151,20 @@ class OwnBroker(unittest.TestCase):
                 waiter = pool.submit(redmutex.acquire, "nightly")
                 until(lambda: redmutex.info("nightly").waiters)
             self.assertTrue(waiter.result(WAIT_S).held)
+
+    def test_higher_priority_is_served_first(self) -> None:
+        def work(priority: int) -> int:
+            with redmutex.lock("a", priority=priority) as lock:
+                return lock.fence
+
+        with concurrent.futures.ThreadPoolExecutor() as pool, redmutex.testing.broker() as locks:
+            waiters = []
+            with locks.hold("a"):
+                for priority in (0, 5, 5):
+                    waiters.append(pool.submit(work, priority))
+                    until(lambda: redmutex.info("a").waiters == len(waiters))
+            low, high, later_high = (waiter.result(WAIT_S) for waiter in waiters)
+            self.assertTrue(high < later_high < low)
 
     def test_lease_without_a_ttl_grows_to_the_hold(self) -> None:
         with redmutex.testing.broker():

@@ -40,6 +40,7 @@ class Terms(NamedTuple):
     shared: bool
     hold_ms: int = 0
     once_ms: int = 0
+    priority: int = 0
     is_detached: bool = False
     note: Optional[str] = None
 
@@ -79,6 +80,10 @@ class Waiter(NamedTuple):
     terms: Optional[Terms]  #: None for WAIT, which takes no lock
     deadline_ns: int
 
+    def rank(self) -> int:
+        """Lower ranks are served first. WAIT comes last, because it must not see the moment between two holders."""
+        return -self.terms.priority if self.terms else 1
+
 
 class Mutex:
     def __init__(self, name: str, n_slots: int) -> None:
@@ -87,7 +92,7 @@ class Mutex:
         self.holders: dict[str, Holder] = {}  # by token
         self.cooldowns: dict[int, int] = {}  # when each slot's ends
         self.is_done = False  # the cooldown follows a success
-        self.waiters: list[Waiter] = []
+        self.waiters: list[Waiter] = []  # in the order in which they are served
         self.due_ns = NEVER_NS  # when settle() has work to do
 
     def holders_of(self, slot: int) -> list[Holder]:
@@ -124,6 +129,9 @@ class Mutex:
         self.cooldowns[holder.slot] = max(holder.granted_ns + holder.terms.once_ms * MS_NS, now_ns() + DONE_MIN_NS)
         self.is_done = True
 
+    def enqueue(self, waiter: Waiter) -> None:
+        self.waiters = sorted([*self.waiters, waiter], key=Waiter.rank)
+
     def answer(self, waiter: Waiter, outcome: Outcome) -> None:
         self.waiters.remove(waiter)
         waiter.on_end(outcome)
@@ -146,8 +154,7 @@ class Mutex:
 
     def _serve(self, now: int, is_available: bool) -> None:
         is_blocked = not is_available
-        # WAIT comes last, because it must not see the moment between two holders.
-        for waiter in sorted(self.waiters, key=lambda waiter: waiter.terms is None):
+        for waiter in [*self.waiters]:
             holder = self.grant(waiter.terms) if waiter.terms and not is_blocked else None
             if holder or (not waiter.terms and is_available and not self.is_locked()):
                 self.answer(waiter, holder)

@@ -8,7 +8,7 @@ from typing import Callable, ContextManager, Iterable, Mapping, Optional
 
 from .._clock import MS_NS, NEVER_NS, now_ns
 from .._errors import Cancelled, Error, ProtocolError, Syntax, Unavailable, UnlockFail, Unsupported
-from .._options import NOTE_MAX, SLOTS_MAX, TIME_MAX_MS, TTL_MIN_MS
+from .._options import NOTE_MAX, PRIORITY_MAX, SLOTS_MAX, TIME_MAX_MS, TTL_MIN_MS
 from .._version import __version__
 from .._wire import Reply, encode_name, percent_decode, percent_encode
 from .broker import OUTAGE, Broker, Holder, Mutex, Outcome, Terms, Waiter
@@ -19,7 +19,7 @@ VERBS = {
     "ACQUIRE": (
         {1},
         "wait ttl hold once note renew=yes renew=no mode=exclusive mode=shared owner=connection owner=none "
-        "stoppable since id parent nest=no",
+        "priority stoppable since id parent nest=no",
     ),
     "BREAK": ({1}, "slot"),
     "CANCEL": ({1}, ""),
@@ -156,7 +156,7 @@ class Peer:
         is_unlimited = line.options.get("wait") == "forever"
         waiter = Waiter(on_end, terms, NEVER_NS if is_unlimited else now_ns() + line.number("wait") * MS_NS)
         self._open[line.prefix] = mutex, waiter
-        mutex.waiters.append(waiter)
+        mutex.enqueue(waiter)
 
     # ---- the verbs
 
@@ -178,6 +178,7 @@ class Peer:
             shared=line.options.get("mode") == "shared",
             hold_ms=line.number("hold"),
             once_ms=line.number("once", 1),
+            priority=line.number("priority", 0, PRIORITY_MAX),
             is_detached=line.options.get("owner") == "none",
             note=percent_decode(note) or None,
         )
