@@ -166,6 +166,16 @@ class OwnBroker(unittest.TestCase):
             low, high, later_high = (waiter.result(WAIT_S) for waiter in waiters)
             self.assertTrue(high < later_high < low)
 
+    def test_only_limited_waits_are_skipped(self) -> None:
+        with concurrent.futures.ThreadPoolExecutor() as pool, redmutex.testing.broker() as locks:
+            with locks.hold("a", note="backup", skip_waits=True):
+                waiter = pool.submit(redmutex.acquire, "a")
+                until(lambda: redmutex.info("a").waiters)
+                self.assertFalse(pool.submit(redmutex.wait, "a", 3600).result(WAIT_S))
+                task = pool.submit(asyncio.run, redmutex.aio.acquire("a", wait=3600))
+                self.assertRaisesRegex(redmutex.AlreadyLocked, "backup", task.result, WAIT_S)
+            self.assertTrue(waiter.result(WAIT_S).held)
+
     def test_lease_without_a_ttl_grows_to_the_hold(self) -> None:
         with redmutex.testing.broker():
             self.assertGreater(redmutex.acquire("a", hold=86400, renew=False).left, 80000)

@@ -53,12 +53,18 @@ class Broker:
         self._settings = settings
         self._store = brokers[process]
 
-    def hold(self, name: str, *, shared: bool = False) -> OtherHolder:
-        """Take a lock, or one of its slots, as another host would. Raises `AlreadyLocked` if it is not free."""
+    def hold(
+        self, name: str, *, shared: bool = False, note: Optional[str] = None, skip_waits: bool = False
+    ) -> OtherHolder:
+        """Take a lock, or one of its slots, as another host would. Raises `AlreadyLocked` if it is not free.
+
+        skip_waits: Until the release, a call that would wait for a limited time ends as if that time had passed.
+        """
+        terms = Terms(None, self._settings.ttl_ms, renew=True, shared=shared, note=note, skips_waits=skip_waits)
         with self._store.use(name, self._settings) as mutex:
             if shared and len(mutex.slots) > 1:
                 raise Unsupported("a shared lock cannot have slots")
-            holder = mutex.grant(Terms(None, self._settings.ttl_ms, renew=True, shared=shared))
+            holder = mutex.grant(terms)
         if holder is None:
             raise AlreadyLocked(f"cannot hold lock {name!r}: it is not free")
         return OtherHolder(self._store, self._settings, holder)
@@ -80,9 +86,12 @@ class Broker:
             connection.call_from_any_thread(connection.tick)  # so that the holder's very next check() fails
             connection.run_deferred()
 
-    def set_available(self, available: bool) -> None:
-        """Begin or end an outage of the store. Calls then raise `Unavailable`, but held locks stay held."""
-        self._store.set_available(available)
+    def set_available(self, available: bool, *, skip_waits: bool = False) -> None:
+        """Begin or end an outage of the store. Calls then raise `Unavailable`, but held locks stay held.
+
+        skip_waits: During the outage, a call that would wait for a limited time ends as if that time had passed.
+        """
+        self._store.set_available(available, skip_waits)
 
 
 @contextlib.contextmanager

@@ -43,6 +43,7 @@ class Terms(NamedTuple):
     priority: int = 0
     is_detached: bool = False
     note: Optional[str] = None
+    skips_waits: bool = False  #: limited waits end at once while this lock is held
 
 
 class Holder:
@@ -136,7 +137,7 @@ class Mutex:
         self.waiters.remove(waiter)
         waiter.on_end(outcome)
 
-    def settle(self, is_available: bool) -> None:
+    def settle(self, is_available: bool, skips_waits: bool) -> None:
         """Do everything that is due, or that a change has made possible."""
         now = now_ns()
         for holder in [*self.holders.values()]:
@@ -147,12 +148,13 @@ class Mutex:
                 holder.notify("EXPIRING", holder.left_ms())
         self.cooldowns = {slot: end_ns for slot, end_ns in self.cooldowns.items() if now < end_ns}
         self.is_done = self.is_done and bool(self.cooldowns)
-        self._serve(now, is_available)
+        skips_waits = skips_waits or any(holder.terms.skips_waits for holder in self.holders.values())
+        self._serve(now, is_available, skips_waits)
         leases = (min(holder.notice_ns, holder.end_ns) for holder in self.holders.values())
         deadlines = (waiter.deadline_ns for waiter in self.waiters)
         self.due_ns = min([NEVER_NS, *leases, *deadlines, *self.cooldowns.values()])
 
-    def _serve(self, now: int, is_available: bool) -> None:
+    def _serve(self, now: int, is_available: bool, skips_waits: bool) -> None:
         is_blocked = not is_available
         for waiter in [*self.waiters]:
             holder = self.grant(waiter.terms) if waiter.terms and not is_blocked else None
@@ -160,7 +162,7 @@ class Mutex:
                 self.answer(waiter, holder)
             elif self.is_done and is_available and waiter.terms and waiter.terms.once_ms:
                 self.answer(waiter, AlreadyDone("the work is already done"))
-            elif now >= waiter.deadline_ns:
+            elif now >= waiter.deadline_ns or (skips_waits and waiter.deadline_ns < NEVER_NS):
                 self.answer(waiter, AlreadyLocked("the lock is already held") if is_available else Unavailable(OUTAGE))
             else:
                 is_blocked = True
@@ -170,6 +172,7 @@ class Broker:
     """Its callers' threads do the work. While something has a time limit, one more thread waits for that."""
 
     is_available = True
+    _skips_waits = False  # during an outage
 
     def __init__(self) -> None:
         self.guard = threading.RLock()  # held for every access
@@ -190,7 +193,7 @@ class Broker:
                 self.settle(mutex)
 
     def settle(self, mutex: Mutex) -> None:
-        mutex.settle(self.is_available)
+        mutex.settle(self.is_available, self._skips_waits)
         if mutex.holders or mutex.cooldowns or mutex.waiters:
             self.mutexes[mutex.name] = mutex
         else:
@@ -202,9 +205,10 @@ class Broker:
                 start_thread(self._keep_time)
             self._alarm.ring()
 
-    def set_available(self, is_available: bool) -> None:
+    def set_available(self, is_available: bool, skips_waits: bool) -> None:
         with self.guard:
             self.is_available = is_available
+            self._skips_waits = skips_waits and not is_available
             for mutex in [*self.mutexes.values()]:
                 self.settle(mutex)
 
