@@ -31,7 +31,7 @@ VERBS = {
     "LIST": ({0, 1}, "hosts"),
     "PING": ({0}, ""),
     "QUIT": ({0}, ""),
-    "RELEASE": ({2}, "rest=no lost=yes done=yes failed=yes"),
+    "RELEASE": ({2}, "rest=no lost=yes done=yes failed=yes unused=yes"),
     "WAIT": ({1}, "wait parent"),
 }
 
