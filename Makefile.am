@@ -73,6 +73,7 @@ nobase_dist_doc_DATA = \
 	etc/redmutexd.ini \
 	examples/containers/Containerfile \
 	examples/containers/Containerfile.dockerignore \
+	examples/containers/Containerfile.node \
 	examples/containers/compose.daemon.yaml \
 	examples/containers/compose.redis.yaml \
 	examples/containers/compose.yaml \
@@ -89,7 +90,12 @@ nobase_dist_doc_DATA = \
 	examples/poll_loop.c \
 	examples/python/asyncio_worker.py \
 	examples/python/prefork_worker.py \
-	examples/python/wsgi_worker.py \
+	examples/shop/Containerfile \
+	examples/shop/kubernetes.yaml \
+	examples/shop/orders.py \
+	examples/shop/pytest.ini \
+	examples/shop/shop.py \
+	examples/shop/test_shop.py \
 	examples/synchronize.c \
 	examples/systemd/README.md \
 	examples/systemd/cleanup.service \

@@ -123,6 +123,9 @@ python3-celery     py  celery
 python3-redis      py  redis
 python3-django-redis py django_redis
 python3-fastapi    py  fastapi
+python3-flask      py  flask
+python3-psycopg    py  psycopg
+postgresql         cmd pg_ctlcluster
 python3-httpx      py  httpx
 python3-gevent     py  gevent
 python3-eventlet   py  eventlet
@@ -193,8 +196,8 @@ as_root()
 }
 
 # Installs the packages that are its arguments. To be run by root in one shell, which cleans up however it
-# ends. Debian starts the services that it installs, and nobody asked for a Redis on port 6379 or for a
-# Prometheus: while apt runs, policy-rc.d refuses these two (see invoke-rc.d(8)).
+# ends. Debian starts the services that it installs, and nobody asked for a Redis on port 6379, a
+# PostgreSQL or a Prometheus: while apt runs, policy-rc.d refuses these (see invoke-rc.d(8)).
 # shellcheck disable=SC2016 # it is the inner shell's
 install_script='
 policy=/usr/sbin/policy-rc.d
@@ -205,7 +208,7 @@ clean_up()
 	# Nor shall they start with the next boot.
 	for service; do
 		case $service in
-		redis-server | prometheus) systemctl --quiet disable "$service.service" 2>/dev/null || true ;;
+		redis-server | postgresql | prometheus) systemctl --quiet disable "$service.service" 2>/dev/null || true ;;
 		esac
 	done
 }
@@ -220,7 +223,7 @@ if [ ! -e "$policy" ]; then
 	cat >"$policy" <<-END
 		#!/bin/sh
 		# For redmutexd/scripts, while they install packages.
-		case \$1 in redis-server* | prometheus*) exit 101 ;; esac
+		case \$1 in redis-server* | postgresql* | prometheus*) exit 101 ;; esac
 	END
 	chmod 755 "$policy"
 fi

@@ -1099,39 +1099,13 @@ class Examples(Base):
         of_one = [line for line in printed if " 1 " in line]
         self.assertEqual([line.split()[0] for line in of_one], ["pack", "charge", "ship"] * 2)
 
-    def test_wsgi_worker(self):
-        env = dict(os.environ, PYTHONPATH=os.path.join(SRCDIR, "client", "python"))
-        process = subprocess.Popen(
-            [sys.executable, self.example("wsgi_worker.py"), "0"],
-            env=env,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            text=True,
-        )
-        try:
-            port = int(process.stdout.readline())
-            self.assertIn("200 OK", self.get(port, "/7"))
-            self.assertIn("404", self.get(port, "/seven"))
-            with self.client.lock("order-7"):
-                self.assertIn("503", self.get(port, "/7"))
-        finally:
-            process.kill()
-            process.wait()
-            process.stdout.close()
-
-    def get(self, port, path):
-        with socket.create_connection(("127.0.0.1", port), WAIT_S) as peer:
-            peer.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-            with peer.makefile() as answer:
-                return answer.read()
-
     def blocks(self, page):
         with open(os.path.join(SRCDIR, page), encoding="utf-8") as file:
             return re.findall(r"^```python\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL)
 
     def test_pages(self):
         for page, least in (("README.md", 1), ("doc/application.md", 1), ("doc/python.md", 5)):
-            blocks = [block for block in self.blocks(page) if "prometheus" not in block]
+            blocks = [block for block in self.blocks(page) if not re.search("prometheus|examples/shop", block)]
             self.assertGreaterEqual(len(blocks), least, page)
             for block in blocks:
                 self.run_program("-", input=block)

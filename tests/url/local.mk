@@ -18,6 +18,7 @@ url_scripts = \
 	tests/url/check_once.py \
 	tests/url/check_releases.py \
 	tests/url/check_sandboxes.py \
+	tests/url/check_shop.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: MIT
+# The pods meet the Pod Security Standard "restricted". Create their secret first, from a file that sets
+# REDMUTEX_URL, DATABASE_URL and CARRIER_URL:
+#
+#	kubectl create secret generic shop --from-env-file=shop.env
+#	kubectl apply -f kubernetes.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: shop}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: shop}}
+  template:
+    metadata: {labels: {app: shop}}
+    spec:
+      securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}}
+      volumes: [{name: tmp, emptyDir: {}}]
+      initContainers:
+        - name: migrate
+          image: shop
+          imagePullPolicy: IfNotPresent
+          command: [python3, -m, flask, --app, shop, migrate]
+          envFrom: [{secretRef: {name: shop}}]
+          volumeMounts: [{name: tmp, mountPath: /tmp}]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            readOnlyRootFilesystem: true
+      containers:
+        - name: web
+          image: shop
+          imagePullPolicy: IfNotPresent
+          ports: [{containerPort: 8000}]
+          envFrom: [{secretRef: {name: shop}}]
+          volumeMounts: [{name: tmp, mountPath: /tmp}]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            readOnlyRootFilesystem: true
+---
+apiVersion: v1
+kind: Service
+metadata: {name: shop}
+spec:
+  selector: {app: shop}
+  ports: [{port: 80, targetPort: 8000}]
+---
+# A second pod, from this cluster or another one, runs the report only if the first has failed.
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: shop-report}
+spec:
+  schedule: "0 3 * * *"
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      template:
+        spec:
+          restartPolicy: Never
+          securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}}
+          volumes: [{name: tmp, emptyDir: {}}]
+          containers:
+            - name: report
+              image: shop
+              imagePullPolicy: IfNotPresent
+              command: [redmutex, run, --once, 1h, nightly, --, python3, -m, flask, --app, shop, report]
+              envFrom: [{secretRef: {name: shop}}]
+              volumeMounts: [{name: tmp, mountPath: /tmp}]
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities: {drop: [ALL]}
+                readOnlyRootFilesystem: true
+---
+# This job fails unless the report has succeeded in the last 26 hours. Alert on that, as with kube_job_failed.
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: shop-alert}
+spec:
+  schedule: "30 * * * *"
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      template:
+        spec:
+          restartPolicy: Never
+          securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}}
+          volumes: [{name: tmp, emptyDir: {}}]
+          containers:
+            - name: alert
+              image: shop
+              imagePullPolicy: IfNotPresent
+              command: [redmutex, check, --max-age, 26h, nightly]
+              envFrom: [{secretRef: {name: shop}}]
+              volumeMounts: [{name: tmp, mountPath: /tmp}]
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities: {drop: [ALL]}
+                readOnlyRootFilesystem: true

@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: MIT
+"""Runs examples/shop on two hosts, with Redis, PostgreSQL and a mock of the carrier."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import glob
+import http.client
+import http.server
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import threading
+import unittest
+from pathlib import Path
+
+import own_machine
+import world
+from world import SRCDIR, WAIT_S
+
+SHOP = Path(SRCDIR, "examples", "shop")
+POSTGRES = max(glob.glob("/usr/lib/postgresql/*/bin/postgres"), default="")
+MODULES = "flask, gunicorn, psycopg, pytest"
+ENVIRONMENT = {"PYTHONPATH": f"{SRCDIR}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
+
+
+class Database(world.Process):
+    def __init__(self) -> None:
+        super().__init__()
+        self.url = f"postgresql:///postgres?user=shop&host={self.directory}"
+        data = f"{self.directory}/data"
+        not_root = ["unshare", f"--map-user={own_machine.ALICE}", f"--map-group={own_machine.ALICE}"]
+        initdb = [Path(POSTGRES).with_name("initdb"), "--no-sync", "-E", "UTF8", "-A", "trust", "-U", "shop", data]
+        subprocess.run([*not_root, *initdb], env={}, stdout=subprocess.DEVNULL, check=True)
+        self.process = world.spawn([*not_root, POSTGRES, "-D", data, "-F", "-h", "", "-k", self.directory], self.log)
+        world.until("PostgreSQL", lambda: "ready to accept connections" in self.log_text())
+
+    def query(self, statement: str) -> str:
+        return subprocess.check_output([Path(POSTGRES).with_name("psql"), "-XqAtc", statement, self.url], text=True)
+
+
+class Carrier(http.server.ThreadingHTTPServer):
+    """Sells numbered labels. The first sale waits for `may_answer`."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        server: Carrier
+
+        def do_POST(self) -> None:
+            self.server.sales.append(self.rfile.read(int(self.headers["Content-Length"])))
+            number = len(self.server.sales)
+            if number == 1:
+                self.server.may_answer.wait()
+            self.wfile.write(f"HTTP/1.0 200 OK\r\n\r\nlabel-{number}".encode())
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.sales: list[bytes] = []
+        self.may_answer = threading.Event()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def end(self) -> None:
+        self.may_answer.set()
+        self.shutdown()
+        self.server_close()
+
+
+class Host:
+    def __init__(self, python: str, **variables: str) -> None:
+        self.environment = {**ENVIRONMENT, "PATH": f"{world.BUILD}/client:{os.path.dirname(python)}", **variables}
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            self.port = listener.getsockname()[1]
+            argv = [python, "-m", "gunicorn", "--log-level=error", f"--bind=fd://{listener.fileno()}", "shop:app"]
+            self.server = subprocess.Popen(
+                argv, cwd=SHOP, env=self.environment, pass_fds=[listener.fileno()], start_new_session=True
+            )
+
+    def end(self) -> None:
+        os.killpg(self.server.pid, signal.SIGKILL)
+        self.server.wait()
+
+    def post(self, path: str, form: str = "") -> tuple[int, object]:
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=WAIT_S)
+        connection.request("POST", path, form, {"Content-Type": "application/x-www-form-urlencoded"})
+        with connection.getresponse() as response:
+            return response.status, None if response.status == 500 else json.load(response)
+
+    def run(self, *argv: str) -> tuple[int, str]:
+        done = subprocess.run(argv, cwd=SHOP, env=self.environment, stdout=subprocess.PIPE, text=True, timeout=WAIT_S)
+        return done.returncode, done.stdout
+
+    def run_container(self, name: str) -> tuple[int, str]:
+        """Run the command that kubernetes.yaml gives the container."""
+        [words] = re.findall(rf"(?s)- name: {name}\n.*?command: \[(.*?)\]", (SHOP / "kubernetes.yaml").read_text())
+        return self.run(*words.split(", "))
+
+
+@unittest.skipUnless(POSTGRES, "PostgreSQL is not installed")
+@unittest.skipUnless(world.REDIS, "redis-server is not installed")
+class Deployed(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.python = world.python_with(MODULES)
+        cls.database = Database()
+        cls.addClassCleanup(cls.database.end)
+
+    def setUp(self) -> None:
+        self.database.query("DROP TABLE IF EXISTS orders")
+        self.redis = world.Redis()
+        self.addCleanup(self.redis.end)
+        self.carrier = Carrier()
+        self.addCleanup(self.carrier.end)
+        self.addCleanup(own_machine.end_daemons)
+        # Different URLs get different daemons.
+        self.first = self.start_host(self.redis.url)
+        self.second = self.start_host(f"{self.redis.url}?host_timeout_seconds=90")
+
+    def start_host(self, url: str) -> Host:
+        carrier_url = f"http://127.0.0.1:{self.carrier.server_port}"
+        host = Host(self.python, REDMUTEX_URL=url, DATABASE_URL=self.database.url, CARRIER_URL=carrier_url)
+        self.addCleanup(host.end)
+        return host
+
+    def migrate(self) -> None:
+        self.assertEqual(self.first.run_container("migrate"), (0, ""))
+
+    def start_slow_purchase(self) -> concurrent.futures.Future[tuple[int, object]]:
+        self.migrate()
+        self.database.query("INSERT INTO orders (id) VALUES (7)")
+        response = concurrent.futures.ThreadPoolExecutor().submit(self.first.post, "/orders/7/label")
+        world.until("the call to the carrier", lambda: self.carrier.sales)
+        return response
+
+    def test_two_hosts_buy_one_label(self) -> None:
+        slow = self.start_slow_purchase()
+        self.assertEqual(self.second.post("/orders/7/label"), (503, {"error": "AlreadyLocked"}))
+        self.carrier.may_answer.set()
+        self.assertEqual(self.second.post("/orders/7/label"), (200, {"label": "label-1"}))
+        self.assertEqual(slow.result(), (200, {"label": "label-1"}))
+        self.assertEqual(self.second.post("/orders/8/label"), (404, {"error": "NotFound"}))
+        self.assertEqual(self.carrier.sales, [b"order=7"])
+
+    def test_the_database_rejects_a_stale_write(self) -> None:
+        slow = self.start_slow_purchase()
+        self.assertEqual(self.second.run("redmutex", "break", "order-7")[0], 0)
+        self.assertEqual(self.second.post("/orders/7/label"), (200, {"label": "label-2"}))
+        self.carrier.may_answer.set()
+        self.assertEqual(slow.result(), (503, {"error": "StaleFence"}))
+        self.assertEqual(self.database.query("SELECT label FROM orders"), "label-2\n")
+
+    def test_a_webhook_is_handled_until_it_has_succeeded(self) -> None:
+        event = ("/webhooks/payment", "id=e1&order=7")
+        self.assertEqual(self.first.post(*event), (500, None))  # the table is missing
+        self.migrate()
+        self.assertEqual(self.second.post(*event), (200, {"result": "recorded"}))
+        self.assertEqual(self.first.post(*event), (200, {"result": "duplicate"}))
+        self.assertEqual(self.database.query("SELECT id FROM orders"), "7\n")
+
+    def test_an_outage_asks_for_a_retry_in_old_and_new_processes(self) -> None:
+        self.migrate()
+        self.assertEqual(self.first.post("/orders/7/label")[0], 404)
+        self.redis.kill()
+        for host in self.first, self.second:
+            self.assertEqual(host.post("/orders/7/label")[0], 503)
+
+    def test_the_alert_lasts_until_the_report_has_succeeded(self) -> None:
+        self.assertEqual(self.first.run_container("report"), (1, ""))  # the table is missing
+        self.assertEqual(self.second.run_container("alert")[0], 2)
+        self.migrate()
+        self.assertEqual(self.second.run_container("report"), (0, "orders without a label: 0\n"))
+        self.assertEqual(self.first.run_container("report"), (0, ""))
+        world.until("the end of the alert", lambda: self.first.run_container("alert")[0] == 0)
+
+
+class Source(unittest.TestCase):
+    def test_its_own_tests_pass_without_servers(self) -> None:
+        argv = [world.python_with(MODULES), "-m", "pytest", "-p", "no:cacheprovider"]
+        subprocess.run(argv, cwd=SHOP, env={**ENVIRONMENT, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}, check=True)
+
+    def test_the_guide_quotes_it(self) -> None:
+        page = Path(SRCDIR, "doc/application.md").read_text()
+        excerpts = re.findall(r"(?s)```python\n# examples/shop/(\S+)\n(.*?)```", page)
+        self.assertTrue(excerpts)
+        for name, code in excerpts:
+            self.assertIn(" ".join(code.split()), " ".join((SHOP / name).read_text().split()))
