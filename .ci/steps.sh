@@ -422,6 +422,12 @@ test_bundlers()
 	package_test bundlers
 }
 
+test_images()
+{
+	deps_install 'buildah cmd buildah'
+	package_test images
+}
+
 test_windows()
 {
 	deps_install 'wine cmd wine'

@@ -27,6 +27,7 @@ collect_ignore = [
     "data",
     "machines/check_single.py",
     "packages/check_bundlers.py",
+    "packages/check_images.py",
     "packages/check_installers.py",
     "packages/check_other_system.py",
     "packages/check_packages.py",

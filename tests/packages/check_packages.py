@@ -194,25 +194,6 @@ class Packages(unittest.TestCase):
         self.assertEqual(run(HOLDERS["npm's command"]).stdout, "held\n")
 
 
-class Containerfile(project.Project):
-    """Runs the instruction that installs the package in a slim image."""
-
-    def install_as_in(self, stage):
-        with open(f"{world.SRCDIR}/examples/containers/Containerfile", encoding="utf-8") as file:
-            [command] = re.findall(rf" AS {stage}\n.*?target=/package \\\n(.*?)\n", file.read(), re.DOTALL)
-        self.output_of(command.replace("/package", str(project.PACKAGES)))
-
-    def test_python_app(self):
-        self.output_of(f"{sys.executable} -m venv .")
-        self.environment["PATH"] = f"{self.directory}/bin"
-        self.install_as_in("python-app")
-        self.assert_locks_work("python main.py")
-
-    def test_node_app(self):
-        self.install_as_in("node-app")
-        self.assert_locks_work("node main.mjs")
-
-
 @unittest.skipUnless(shutil.which("qemu-aarch64"), "qemu-aarch64 is not installed")
 @unittest.skipUnless("aarch64" in MACHINES, "the packages were not built for aarch64")
 class Emulated(unittest.TestCase):
