@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """`redmutex run --once` on several hosts. tests/core/check_once.c has the exact times."""
 
@@ -13,7 +12,7 @@ from pathlib import Path
 from typing import Any, Iterator
 from unittest import mock
 
-from url_case import ANY_UID, AS_ANY_USER, CONTAINER, PORT, URL, Holder, UrlCase, environment, key_of, main, world
+from url_case import ANY_UID, AS_ANY_USER, CONTAINER, PORT, URL, Holder, UrlCase, environment, key_of, world
 from connection import Connection
 import own_machine
 import releases
@@ -425,7 +424,3 @@ class OlderRelease(OnceCase):
         self.finish(job)
         upgrade(daemon)
         self.assertIn("a: cooling down", self.at(daemon, "info", "a").stdout)
-
-
-if __name__ == "__main__":
-    main()
