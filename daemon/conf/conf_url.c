@@ -48,6 +48,7 @@ static const struct url_key lock_keys[] = {
 	{"connect_timeout_ms", NULL},
 	{"command_timeout_ms", NULL},
 	{"wait_replicas", NULL},
+	{"pool_size", NULL},
 	{"password_file", NULL},
 	{"sentinel_username", NULL},
 	{"sentinel_password_file", NULL},
@@ -269,6 +270,7 @@ static void add_entries(const struct url_reader *r, const struct url_key *keys)
 static void add_sections(const struct url_reader *r, const char *urls)
 {
 	const char *announce = find_value(r, "announce");
+	const char *wait_replicas = find_value(r, "wait_replicas");
 	struct conf_load *load = r->load;
 
 	conf_on_section(load, "redmutexd");
@@ -279,6 +281,9 @@ static void add_sections(const struct url_reader *r, const char *urls)
 	add_entries(r, lock_keys);
 	if (!find_value(r, "shared_history"))
 		conf_on_entry(load, "shared_history", announce ? announce : "yes");
+	/* Each container has a daemon, so spare connections would use up a small server's limit. */
+	if (!find_value(r, "pool_size") && (!wait_replicas || strcmp(wait_replicas, "0") == 0))
+		conf_on_entry(load, "pool_size", "1");
 	conf_on_section(load, "mutex *");
 	for (size_t i = 0; i < r->n_parameters; i++) {
 		if (!is_for_one_lock(r->parameters[i].name))

@@ -1,0 +1,33 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""What one URL daemon may cost the application's Redis, since a fleet has hundreds of them."""
+
+from __future__ import annotations
+
+from url_case import PORT, URL, Peer, UrlCase, key_of, main, world
+
+from mocks import Proxy  # url_case has added its directory to the path
+
+PATIENT_URL = f"{URL}?command_timeout_ms=30000"
+
+
+class Budgets(UrlCase):
+    def n_connections(self, db: int) -> int:
+        return int(self.redis.ask("CLIENT", "LIST").count(f" db={db} ".encode()))
+
+    def test_spare_connections_are_opened_only_on_request_or_for_replicas(self) -> None:
+        peers = [Peer(f"{URL}/1"), Peer(f"{URL}/2?wait_replicas=1"), Peer(f"{URL}/3?pool_size=20")]
+        world.until("the spares", lambda: self.n_connections(2) == 2 and self.n_connections(3) == 20)
+        self.assertEqual(self.n_connections(1), 1)
+        self.assertRegex(peers[0].ask("ACQUIRE a wait=forever"), "^OK")
+
+    def test_command_that_is_lost_with_the_only_connection_is_repeated(self) -> None:
+        proxy = Proxy(self.redis)
+        peer = Peer(f"redis://127.0.0.1:{proxy.port}")
+        proxy.loses = key_of("a").encode()
+        token = peer.ask("ACQUIRE a wait=forever").split()[1]
+        self.assertEqual((proxy.loses, self.redis.ask("GET", key_of("a"))), (b"", token.encode()))
+
+
+if __name__ == "__main__":
+    main()
