@@ -476,6 +476,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 		.base = base,
 		.clock = env->clock,
 		.entropy = env->entropy,
+		.is_for_url = env->is_for_url,
 		.tick = tick_cb,
 		.arg = server,
 	};

@@ -2,6 +2,8 @@
 #ifndef REDMUTEXD_STORE_ENV_H
 #define REDMUTEXD_STORE_ENV_H
 /* Shared by all stores of a process: the event loop, the clock, random numbers. */
+#include <stdbool.h>
+
 #include "core/clock.h"
 
 struct event_base;
@@ -12,6 +14,7 @@ struct store_env {
 	struct clock *clock;
 	struct entropy *entropy;
 	char daemon_id[33]; /* random hex digits, by which a daemon recognises its messages */
+	bool is_for_url;    /* this is a URL daemon */
 	/* Called first in each callback from the loop, to run the core's timers. May be NULL. */
 	void (*tick)(void *arg);
 	void *arg;

@@ -28,6 +28,14 @@ class Budgets(UrlCase):
         token = peer.ask("ACQUIRE a wait=forever").split()[1]
         self.assertEqual((proxy.loses, self.redis.ask("GET", key_of("a"))), (b"", token.encode()))
 
+    def test_few_of_many_new_names_leave_a_lasting_counter(self) -> None:
+        peer = Peer(PATIENT_URL)
+        peer.BATCH = 10
+        peer.acquire_many(range(500), "wait=0", release=True)
+        ttls_s = [self.redis.ask("TTL", key) for key in self.redis.ask("KEYS", "*:fence")]
+        self.assertIn(sum(ttl_s > 300 for ttl_s in ttls_s), range(100, 130))
+        self.assertIn(sum(20 < ttl_s <= 300 for ttl_s in ttls_s), range(100, 150))
+
 
 if __name__ == "__main__":
     main()

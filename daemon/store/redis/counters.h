@@ -9,16 +9,21 @@
  * clock is wrong by more than the counter's ttl. So a long ttl is safer, but a stream of new names
  * must not fill the server. Therefore each ttl has a rate limit of COUNTERS_MAX new counters per
  * ttl. Counters beyond the limit get the next shorter ttl.
+ *
+ * A fleet has a URL daemon in each container, so those get a lower limit for the long ttls.
  */
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/clock.h"
 
-enum { COUNTERS_MAX = 2500, COUNTER_N_TTLS = 5 };
+enum { COUNTERS_MAX = 2500, URL_LONG_COUNTERS_MAX = 100 };
+enum { COUNTER_N_TTLS = 5, COUNTER_N_LONG_TTLS = 2 };
 
 struct counters {
+	bool is_for_url;
 	/*
-	 * The rate limit of each ttl. A new counter moves this time ahead by ttl / COUNTERS_MAX.
+	 * The rate limit of each ttl. A new counter moves this time ahead by ttl / limit.
 	 * The ttl is used up while the time is a whole ttl in the future.
 	 */
 	int64_t booked_until_us[COUNTER_N_TTLS];
@@ -41,8 +46,11 @@ static inline unsigned char counters_choose(const struct counters *counters, int
 /* Notes that a command has created a counter. @i: the command's result of counters_choose() */
 static inline void counters_note_new(struct counters *counters, unsigned i, int64_t now_us)
 {
-	counters->booked_until_us[i] = max_us(counters->booked_until_us[i], now_us) +
-				       counter_ttls_ms[i] * MS_US / COUNTERS_MAX;
+	const int limit = counters->is_for_url && i < COUNTER_N_LONG_TTLS ? URL_LONG_COUNTERS_MAX
+									  : COUNTERS_MAX;
+
+	counters->booked_until_us[i] =
+		max_us(counters->booked_until_us[i], now_us) + counter_ttls_ms[i] * MS_US / limit;
 }
 
 #endif

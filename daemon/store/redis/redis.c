@@ -561,6 +561,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 	if (owner)
 		redis->owner = *owner;
 	redis->is_one_of_several = owner != NULL;
+	redis->counters.is_for_url = env->is_for_url;
 	store_settings_copy(&redis->settings, settings);
 	redis->url = *url;
 	*url = (struct url){0};
