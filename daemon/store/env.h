@@ -6,6 +6,9 @@
 
 #include "core/clock.h"
 
+/* The hint in the message of a server that has no free connection. */
+#define STORE_HINT_MAXCLIENTS "raise the server's connection limit (maxclients)"
+
 struct event_base;
 
 /* The struct must outlive the stores that were opened with it. */

@@ -10,6 +10,7 @@
 #include "proto/error_texts.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
+#include "store/env.h"
 #include "util/alloc.h"
 
 enum {
@@ -107,6 +108,10 @@ void first_login_describe(const struct first_login *login, int64_t since_us,
 	else
 		notice->verdict =
 			login->delayed_us > recent_us ? URL_DAEMON_DELAYED : URL_DAEMON_FAILING;
+	if (strstr(login->failure, STORE_HINT_MAXCLIENTS)) {
+		snprintf(notice->text, sizeof(notice->text), "%s", login->failure);
+		return;
+	}
 	snprintf(notice->text, sizeof(notice->text),
 		 "%s%sto wait longer, set connect_timeout_ms in the URL, or run 'redmutex ping "
 		 "--wait 60' first",

@@ -36,6 +36,14 @@ class Budgets(UrlCase):
         self.assertIn(sum(ttl_s > 300 for ttl_s in ttls_s), range(100, 130))
         self.assertIn(sum(20 < ttl_s <= 300 for ttl_s in ttls_s), range(100, 150))
 
+    def test_server_without_free_connections_is_named_as_the_cause(self) -> None:
+        self.holder().lock("a")
+        self.redis.ask("CONFIG", "SET", "maxclients", 1)
+        for url in (f"{URL}/0", f"redis://127.0.0.1:{PORT}"):
+            message = self.command("ping", url=url, status=69).stderr
+            self.assertRegex(message, "hint: .*maxclients")
+            self.assertNotIn("connect_timeout_ms", message)
+
 
 if __name__ == "__main__":
     main()

@@ -372,7 +372,7 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 {
 	struct redis *redis = redis_of_link(link);
 
-	if (redis_is_up(&redis->store) && strstr(text, "max number of clients")) {
+	if (redis_is_up(&redis->store) && server_error_is_about_connections(text)) {
 		link_give_up(link, SPARE_REFUSED_MS);
 		return;
 	}

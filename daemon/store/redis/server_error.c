@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/env.h"
 #include "store/message.h"
 
 /* The kinds of errors that are recognised by their first word. */
@@ -117,16 +118,25 @@ bool server_error_is_about_keys(const char *text)
 	       !strstr(text, "channel");
 }
 
+bool server_error_is_about_connections(const char *text)
+{
+	return strstr(text, "max number of clients");
+}
+
 void server_error_with_hint(const char *reason, char *text, size_t size)
 {
 	const size_t len = strlen(reason);
+	const char *hint = NULL;
 
-	if (server_error_classify(reason) != SERVER_ERROR_LOGIN || strstr(reason, "; hint: "))
+	if (server_error_classify(reason) == SERVER_ERROR_LOGIN)
+		hint = "check the password in the URL or in password_file";
+	else if (server_error_is_about_connections(reason))
+		hint = STORE_HINT_MAXCLIENTS;
+	if (!hint || strstr(reason, "; hint: "))
 		snprintf(text, size, "%s", reason);
 	else
-		message_format(text, size,
-			       "%.*s; hint: check the password in the URL or in password_file",
-			       (int)len - (reason[len - 1] == '.'), reason);
+		message_format(text, size, "%.*s; hint: %s", (int)len - (reason[len - 1] == '.'),
+			       reason, hint);
 }
 
 bool server_error_is_delay(const char *text)

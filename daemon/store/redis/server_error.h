@@ -46,7 +46,10 @@ bool server_error_is_about_scripts(const char *text);
 /* Does the error say that an ACL rule forbids one of the command's keys? */
 bool server_error_is_about_keys(const char *text);
 
-/* Copies the reason why a connection failed. If the login was rejected, adds a hint. */
+/* Does the text say that the server has reached its limit of connections? */
+bool server_error_is_about_connections(const char *text);
+
+/* Copies the reason why a connection failed. Adds a hint for that limit, or a rejected login. */
 void server_error_with_hint(const char *reason, char *text, size_t size);
 
 /*

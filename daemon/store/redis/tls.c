@@ -501,7 +501,11 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 	}
 	if (SSL_is_init_finished(session->ssl))
 		return false;
-	message_format(why, size, "TLS connection to '%s' failed: %s", session->name,
+	/* Redis refuses a connection before the handshake, and so cannot send the reason. */
+	message_format(why, size,
+		       "TLS connection to '%s' failed: %s; hint: check the server's connection "
+		       "limit (maxclients)",
+		       session->name,
 		       system_error ? strerror(system_error) : "the server closed the connection");
 	return true;
 }
