@@ -44,6 +44,14 @@ class Budgets(UrlCase):
             self.assertRegex(message, "hint: .*maxclients")
             self.assertNotIn("connect_timeout_ms", message)
 
+    def test_lock_with_a_new_name_takes_eleven_commands(self) -> None:
+        peer = Peer(PATIENT_URL)
+        peer.acquire_many(range(1), "wait=0", release=True)
+        for number, wait in enumerate(("0", "forever"), 1):
+            self.redis.ask("CONFIG", "RESETSTAT")
+            peer.acquire_many(range(number, number + 1), f"wait={wait} renew=yes", release=True)
+            self.assertIn(b"total_commands_processed:12\r", self.redis.ask("INFO", "stats"))  # with RESETSTAT
+
 
 if __name__ == "__main__":
     main()

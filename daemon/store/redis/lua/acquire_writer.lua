@@ -6,6 +6,14 @@ local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, loss_cha
   message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include next_fence
+--include find_listener
+-- A name without a counter has not been in use, so a first attempt has no wish to remove.
+if not (last or listens or channel) and
+  (redis.pcall('SET', lock, value, 'NX', 'PX', ttl) or {}).ok then
+  --include keep_fence
+  --include announce
+  return -fence
+end
 --include read_rival
 local wish, over = redis.pcall('GET', writer), false
 -- The usual way from one host to the next reads no queue.
@@ -13,7 +21,11 @@ if mode and there == '~turn.' .. me then
   --include take_alone
   return last and fence or -fence
 end
---include find_listener
+-- Neither does a first attempt on a free key. Defining the queue's functions takes time.
+if not (mode or there or listens) then
+  --include take_alone
+  return last and fence or -fence
+end
 if there == marker then
   --include read_clock
   local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])

@@ -10,7 +10,10 @@ if there ~= value then return {there and 1 or 2} end
 if counter and #(redis.pcall('GET', counter) or '') < 10 then
   redis.pcall('SET', counter, fence, 'PX', counter_ttl)
 end
-if holder then redis.pcall('DEL', holder) end
---include give_turn
-redis.call('DEL', lock)
+-- If no host is expected, one command removes both keys. That may fail while a hash slot moves.
+if not (holder and mode == '' and tonumber(redis.pcall('DEL', lock, holder))) then
+  if holder then redis.pcall('DEL', holder) end
+  --include give_turn
+  redis.call('DEL', lock)
+end
 --include pass_on

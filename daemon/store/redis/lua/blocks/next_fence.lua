@@ -1,4 +1,5 @@
 local fence, last, least, is_unsaved = 0, true, 0, false
+local clock -- the reply to TIME, if the fence has needed it
 -- The next fence is larger than the counter, the floor and the server's clock. A negative floor
 -- says that the counter was compared with the clock a moment ago. Then the counter plus one is
 -- enough. keep_fence.lua writes an unsaved fence, and expects the counter plus one in `least`.
@@ -14,7 +15,7 @@ if floor ~= '' then
     fence, least = tonumber(redis.pcall('INCR', counter)) or 0, -least
   end
   if fence <= least and not is_unsaved or fence >= 9007199254740992 then
-    local clock = redis.pcall('TIME')
+    clock = redis.pcall('TIME')
     if clock.err then
       return redis.error_reply('NOPERM scripts may not call TIME, which fences need; ' ..
         'hint: allow TIME, or set fence=no')
