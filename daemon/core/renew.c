@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "core/grace.h"
 #include "core/grant.h"
 #include "core/host_queue.h"
 #include "core/listen.h"
@@ -333,6 +334,7 @@ static void renewal_start(struct slot *slot, bool extend)
 		slot->renewal->op.ttl_ms =
 			remaining_ttl_ms(&slot->claim.lease, mutex_now_us(mutex)) - 1;
 	slot->renewal->op.writer_ms = announces ? WRITER_MS : 0;
+	slot->renewal->op.fence.keep = mutex->listener && grace_applies(slot);
 	task_submit(slot->renewal);
 }
 

@@ -227,6 +227,11 @@ struct store_fence {
 	 * follows creates it, with the highest fence of all servers.
 	 */
 	bool proposed;
+	/*
+	 * EXTEND, without `wanted`: keep the counter for longer than the usual lease. If it expired
+	 * under a holder that listens, a BREAK or the holder's death would look like a flush.
+	 */
+	bool keep;
 
 	/* The answer. */
 	bool is_new;   /* there was no fence counter before */

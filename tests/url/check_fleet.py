@@ -53,5 +53,21 @@ class Budgets(UrlCase):
             self.assertIn(b"total_commands_processed:12\r", self.redis.ask("INFO", "stats"))  # with RESETSTAT
 
 
+class ShortCounter(UrlCase):
+    COUNTER = f"{{{key_of('a')}}}:fence"
+
+    def test_it_outlasts_the_latest_fence(self) -> None:
+        self.command("run", "a", "--", "true")
+        self.redis.ask("EXPIRE", self.COUNTER, 9)
+        self.assertRegex(Peer(PATIENT_URL).ask("ACQUIRE a wait=forever"), "^OK")
+        self.assertGreater(self.redis.ask("TTL", self.COUNTER), 9)
+
+    def test_renewals_keep_it(self) -> None:
+        peer = Peer(PATIENT_URL)
+        self.assertRegex(peer.ask("ACQUIRE a wait=forever ttl=6000 renew=yes"), "^OK")
+        self.redis.ask("EXPIRE", self.COUNTER, 20)
+        world.until("a renewal", lambda: self.redis.ask("TTL", self.COUNTER) > 60)
+
+
 if __name__ == "__main__":
     main()

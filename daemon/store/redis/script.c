@@ -48,7 +48,8 @@
  *			GET, SET and DEL of {K}:host-queue:<id>; PUBLISH to the channels, and their
  *			PUBSUB NUMSUB
  *	losses		PUBSUB NUMSUB of {K}:lost if acquire finds no counter; PUBLISH to it; GET
- *			and SET of {K}:fence when a listener releases its lock
+ *			and SET of {K}:fence when a listener releases its lock, PTTL and PEXPIRE
+ *			when it renews the lock
  *	announcements	TIME; GET, SET, DEL and PTTL of their keys
  *	scan		SCAN, without a script
  *	history		EVAL; TIME; ZREVRANGE, ZSCORE, ZADD, ZREM, PEXPIRE and DEL of its own key
@@ -431,6 +432,8 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		add(words, op->value, "");
 		add_number(words, DAEMON_MISTAKE(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 		add_channel(words, op, caller);
+		if (op->fence.keep)
+			add_auxiliary(words, op->key, STORE_FENCE);
 		return SCRIPT_EXTEND;
 	case STORE_COOLDOWN:
 		add(words, op->value, "");
