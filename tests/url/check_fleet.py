@@ -4,6 +4,9 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+
 from url_case import PORT, URL, Peer, UrlCase, key_of, main, world
 
 from mocks import Proxy  # url_case has added its directory to the path
@@ -67,6 +70,51 @@ class ShortCounter(UrlCase):
         self.assertRegex(peer.ask("ACQUIRE a wait=forever ttl=6000 renew=yes"), "^OK")
         self.redis.ask("EXPIRE", self.COUNTER, 20)
         world.until("a renewal", lambda: self.redis.ask("TTL", self.COUNTER) > 60)
+
+
+class Cluster(UrlCase):
+    """The first of two nodes has all locks."""
+
+    URL = f"redis://127.0.0.1:{PORT + 1}?command_timeout_ms=30000&slots.gpu=2"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.node, other = (self.server(PORT + n, "--cluster-enabled", "yes") for n in (1, 2))
+        self.node.ask("CLUSTER", "ADDSLOTS", *range(1, 16384))
+        other.ask("CLUSTER", "ADDSLOTS", 0)
+        other.ask("CLUSTER", "MEET", "127.0.0.1", PORT + 1)
+        for node in (self.node, other):
+            world.until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
+        self.peer = Peer(self.URL)
+
+    def lock(self, request: str) -> str:
+        return self.peer.ask(f"ACQUIRE {request} wait=forever").split()[1]
+
+    def is_published(self, release: str) -> bool:
+        self.node.ask("CONFIG", "RESETSTAT")
+        self.assertRegex(self.peer.ask(f"RELEASE {release}"), "^OK")
+        return b"cmdstat_publish" in self.node.ask("INFO", "commandstats")
+
+    def test_release_is_published_only_if_somebody_waits(self) -> None:
+        self.assertFalse(self.is_published(f"a {self.lock('a')}"))
+        self.assertFalse(self.is_published(f"a {self.lock('a mode=shared')}"))
+        self.assertFalse(self.is_published(f"gpu {self.lock('gpu')}"))
+        self.assertFalse(self.is_published(f"job {self.lock('job once=60000')} done=yes"))
+        # Behind a proxy, a waiter may be subscribed to another node.
+        token = self.lock("a")
+        self.node.ask("ZADD", f"{{{key_of('a')}}}:host-queue", 1, "elsewhere")
+        self.assertTrue(self.is_published(f"a {token}"))
+
+    def test_waiters_of_0_7_0_are_woken(self) -> None:
+        old = os.environ.get("REDMUTEX_0_7")
+        if not old:
+            self.skipTest("REDMUTEX_0_7 is not set")
+        for verb, name, *rest in (["wait", "a"], ["run", "b", "--", "true"]):
+            token = self.lock(name)
+            waiter = subprocess.Popen([f"{old}/bin/redmutex", "--url", f"{self.URL}&fence=yes", verb, name, *rest])
+            world.until("the waiter", lambda: self.node.ask("PUBSUB", "NUMSUB", f"{{{key_of(name)}}}:free")[1])
+            self.assertTrue(self.is_published(f"{name} {token}"))
+            self.assertEqual(waiter.wait(world.WAIT_S), 0)
 
 
 if __name__ == "__main__":

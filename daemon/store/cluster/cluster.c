@@ -109,6 +109,7 @@ static struct node *node_open(struct cluster *cluster, const char *host, int por
 		.down = node_down,
 		.arg = node,
 		.stats = &cluster->front->stats,
+		.n_nodes = &cluster->n_nodes,
 		.tls = cluster->tls,
 	};
 

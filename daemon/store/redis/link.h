@@ -114,6 +114,7 @@ struct link_setup {
 	int64_t connect_timeout_ms, command_timeout_ms;
 	struct store_stats *stats;
 	struct counters *counters;
+	const unsigned *n_nodes; /* of the server's cluster; NULL: the store is no cluster */
 	/* The digests of the scripts that another link has loaded; NULL: no link is up. */
 	const struct script_names *loaded;
 	int64_t n_clients; /* connections that the server had when a link last came up */

@@ -349,6 +349,7 @@ static struct script_caller link_caller(const struct link *link)
 		.names = &link->shake.names,
 		.daemon_id = link->setup->env->daemon_id,
 		.db = link->setup->db,
+		.is_in_cluster = link->setup->n_nodes && *link->setup->n_nodes > 1,
 		.round_trip_us = link->round_trip_us,
 	};
 }

@@ -591,6 +591,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 		.command_timeout_ms = settings->command_timeout_ms,
 		.stats = redis->owner.stats ? redis->owner.stats : &redis->store.stats,
 		.counters = &redis->counters,
+		.n_nodes = redis->owner.n_nodes,
 	};
 	redis_set_login(redis);
 	if (redis->url.scheme == URL_SENTINEL)

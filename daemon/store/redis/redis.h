@@ -30,6 +30,7 @@ struct redis_owner {
 	void (*down)(void *arg);
 	void *arg;
 	struct store_stats *stats; /* statistics of the whole cluster */
+	const unsigned *n_nodes;   /* the number of its nodes */
 	struct tls *tls;	   /* borrowed; NULL: no TLS */
 };
 

@@ -87,6 +87,7 @@ struct script_caller {
 	const struct script_names *names;
 	const char *daemon_id;
 	int db;
+	bool is_in_cluster;	/* the server is one of several masters, and not a proxy for them */
 	int64_t round_trip_us;	/* 0: not known */
 	int64_t counter_ttl_ms; /* for a fence counter that is made or renewed */
 	/*

@@ -9,7 +9,10 @@ if there ~= value then return {1} end
 redis.call('SET', lock, new_value, 'PX', ttl)
 if holder then redis.pcall('DEL', holder) end
 -- A mark ends the wait on all hosts, whatever their position in the queue.
-if string.find(new_value, '^~done%.') then redis.pcall('PUBLISH', channel, message) end
+if string.find(new_value, '^~done%.') then
+  local got
+  --include publish
+end
 -- The first host looks, and so learns when the cooldown ends.
 --include queue
 tell_first('turn')

@@ -11,7 +11,8 @@ if counter and #(redis.pcall('GET', counter) or '') < 10 then
   redis.pcall('SET', counter, fence, 'PX', counter_ttl)
 end
 -- If no host is expected, one command removes both keys. That may fail while a hash slot moves.
-if not (holder and mode == '' and tonumber(redis.pcall('DEL', lock, holder))) then
+local is_uncontended = mode == '' or mode == 'cluster,'
+if not (holder and is_uncontended and tonumber(redis.pcall('DEL', lock, holder))) then
   if holder then redis.pcall('DEL', holder) end
   --include give_turn
   redis.call('DEL', lock)
