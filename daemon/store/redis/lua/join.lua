@@ -23,8 +23,9 @@ elseif there ~= marker and not may_take(there) or writer_waits and (not there or
   local left = redis.call('PTTL', there and lock or writer)
   --include wait
   if not there and wish ~= '~wish' then serve({lock}) end
-  return with_queue({1, left, got, string.sub(there or writer_waits and marker or '~turn.', 1, 45),
-    fence, last and 0 or 1, writer_waits and 1 or 0})
+  --include prefix_len
+  local prefix = string.sub(there or writer_waits and marker or '~turn.', 1, PREFIX_LEN)
+  return with_queue({1, left, got, prefix, fence, last and 0 or 1, writer_waits and 1 or 0})
 end
 redis.call('SET', lock, marker, 'PX', ttl)
 if not there then redis.call('DEL', members) end
