@@ -356,7 +356,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	}
 	wait->n_contested = 0;
 	wait->retry_until_us = 0;
-	mutex_refuse_tries_of(mutex, op->shared, any_mode);
+	mutex_refuse_tries_of(mutex, op, any_mode);
 	if (needs_second_attempt(mutex, op) || has_regained_slots(mutex, op))
 		wait->retry_at_once = true;
 	look_us = now_us + host_queue_look_us(mutex, op, next_look_us(mutex, op));
@@ -711,6 +711,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 	request->text[0] = '\0';
 	request->ttl_left_ms = request->cooldown_ms = -1;
 	request->is_shared = request->is_data = false;
+	request->locked = false;
 	request->rival_n_slots = 0;
 	request->n_taken = request->n_slot_infos = 0;
 	request->slots = NULL;

@@ -121,7 +121,8 @@ struct lock_request {
 	char text[REQUEST_TEXT_SIZE]; /* why the request failed, for people; may be empty */
 	/* ACQUIRE: the new lock, owned by the core; NULL: it was lost before done() */
 	struct lock *lock;
-	bool locked; /* answer to EXISTS and INFO: somebody holds the mutex */
+	/* EXISTS, INFO: somebody holds the mutex. ALREADY_LOCKED: it is described as for INFO. */
+	bool locked;
 	/* EXTEND, INFO: remaining time of the lock; below 0: not known, or it does not expire. */
 	int64_t ttl_left_ms;
 	/* INFO: what another host says about its holder, freed after done(); NULL: not known. */

@@ -265,7 +265,20 @@ void mutex_fail_tries(struct mutex *mutex, int64_t max_ttl_ms)
 	}
 }
 
-void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode)
+/* Refuses a try with what the store has said about the holder, which saves the client an INFO. */
+static void refuse_with_holder(struct lock_request *request, const struct store_op *op)
+{
+	if (op->acquire.holder && op->kind != STORE_KIND_SHARED) {
+		request->locked = true;
+		request->ttl_left_ms = op->pttl_ms;
+		request->is_marked = op->kind == STORE_KIND_DONE;
+		/* If memory is out, the holder is not known. */
+		request->holder = strdup(op->acquire.holder);
+	}
+	request_refuse(request, OUTCOME_ALREADY_LOCKED);
+}
+
+void mutex_refuse_tries_of(struct mutex *mutex, const struct store_op *op, bool any_mode)
 {
 	/*
 	 * `request` walks through the tries. `front` walks along from the head of the queue, and
@@ -283,8 +296,8 @@ void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode)
 		if (!is_behind_waiter && queue_denied_more(&mutex->pending->queue, request))
 			continue;
 		if (queue_has_answered(&mutex->pending->queue, request) &&
-		    (any_mode || is_behind_waiter || request->options.shared == shared))
-			request_refuse(request, OUTCOME_ALREADY_LOCKED);
+		    (any_mode || is_behind_waiter || request->options.shared == op->shared))
+			refuse_with_holder(request, op);
 	}
 }
 

@@ -129,10 +129,10 @@ void mutex_fail_tries(struct mutex *mutex, int64_t max_ttl_ms);
 /*
  * Answers "locked" to the tries that ask for the mode which the store has just denied. A try behind
  * a waiter gets this answer in any mode, since the waiter comes first.
- * @shared: the mutex is locked for shared requests; false: for exclusive ones
+ * @op: the attempt that was denied
  * @any_mode: the mutex is locked for both modes
  */
-void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode);
+void mutex_refuse_tries_of(struct mutex *mutex, const struct store_op *op, bool any_mode);
 /* Answers all tries with "locked": a local client holds the mutex. @shared: shared tries, too */
 void mutex_refuse_all_tries(struct mutex *mutex, bool shared);
 /* Answers all waiting ACQUIREs and WAITs, and frees the placeholders. */

@@ -259,6 +259,8 @@ struct store_acquire {
 	 * only if the value that expires first is a turn.
 	 */
 	uint64_t other;
+	/* HELD: as store_slot.holder, but empty if nobody is announced; NULL: it was not read. */
+	const char *holder;
 };
 
 struct store_release {

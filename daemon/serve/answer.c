@@ -67,6 +67,23 @@ static void answer_ok(struct call *call)
 	session_line_end(session, &w);
 }
 
+/* Names the holder before a refusal, if it is known, and an INFO would have to ask the store. */
+static void send_busy(const struct call *call)
+{
+	const struct mutex *mutex = call->mutex;
+	const bool is_known = call->request.locked || describe_local(mutex);
+	struct reply_writer w;
+
+	/* Scripts without tags usually take the next line for their reply. */
+	if (!is_known || !describe_has_hosts(mutex) || call_tag(call).len == 0)
+		return;
+	session_line_begin(call->session, &w, NO_TAG, "EVENT");
+	reply_word(&w, "BUSY");
+	reply_name(&w, span_of(mutex_name(mutex)));
+	describe_answer(call->session, &w, mutex, &call->request);
+	session_line_end(call->session, &w);
+}
+
 static void answer_error(struct call *call)
 {
 	const struct lock_request *request = &call->request;
@@ -78,6 +95,8 @@ static void answer_error(struct call *call)
 	    call->session->server->env.is_for_url)
 		text = "this lock has ended, or was acquired through another daemon; hint: extend "
 		       "it from the container, unit or login session that acquired it";
+	if (request->outcome == OUTCOME_ALREADY_LOCKED && call->verb == VERB_ACQUIRE)
+		send_busy(call);
 	session_error(call->session, call_tag(call), outcome_error(request->outcome), text);
 }
 

@@ -59,6 +59,7 @@ lua_scripts = \
 lua_blocks = \
 	daemon/store/redis/lua/blocks/announce.lua \
 	daemon/store/redis/lua/blocks/describe.lua \
+	daemon/store/redis/lua/blocks/describe_holder.lua \
 	daemon/store/redis/lua/blocks/find_data.lua \
 	daemon/store/redis/lua/blocks/find_listener.lua \
 	daemon/store/redis/lua/blocks/free_slots.lua \
@@ -73,6 +74,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/publish.lua \
 	daemon/store/redis/lua/blocks/queue.lua \
 	daemon/store/redis/lua/blocks/read_clock.lua \
+	daemon/store/redis/lua/blocks/read_holder.lua \
 	daemon/store/redis/lua/blocks/read_lock.lua \
 	daemon/store/redis/lua/blocks/read_rival.lua \
 	daemon/store/redis/lua/blocks/read_slots.lua \

@@ -10,6 +10,7 @@ import subprocess
 from url_case import PORT, URL, Peer, UrlCase, key_of, main, world
 
 from mocks import Proxy  # url_case has added its directory to the path
+from versions import has_node
 
 PATIENT_URL = f"{URL}?command_timeout_ms=30000"
 
@@ -115,6 +116,34 @@ class Cluster(UrlCase):
             world.until("the waiter", lambda: self.node.ask("PUBSUB", "NUMSUB", f"{{{key_of(name)}}}:free")[1])
             self.assertTrue(self.is_published(f"{name} {token}"))
             self.assertEqual(waiter.wait(world.WAIT_S), 0)
+
+
+class RefusedTry(UrlCase):
+    def test_refusal_describes_the_lock(self) -> None:
+        peer, other = Peer(PATIENT_URL), Peer(f"{PATIENT_URL}&fence=yes")
+        peer.ask("ACQUIRE here wait=forever note=mine")
+        other.ask("ACQUIRE there wait=forever note=theirs")
+        self.command("run", "--hold", "1h", "resting", "--", "true")
+        self.redis.ask("SET", key_of("foreign"), "token", "EX", 600)
+        for name, description in {
+            "here": "holder=here .*note=mine",
+            "there": "holder=elsewhere .*host=.*note=theirs.* held=",
+            "resting": "holder=none .*resting=",
+            "foreign": "holder=elsewhere waiters=0 ttl=",
+        }.items():
+            self.assertRegex(peer.ask(f"@1 ACQUIRE {name} wait=0"), f"^EVENT BUSY {name} locked=true {description}")
+            self.assertRegex(peer.stream.readline(), "^@1 ERR already_locked")
+            self.assertRegex(peer.ask(f"ACQUIRE {name} wait=0"), "^ERR already_locked")
+
+    def test_libraries_name_the_holder_with_seven_commands(self) -> None:
+        self.command("acquire", "--detach", "--note", "theirs", "a")
+        for client in ["python", "aio", *(["node"] if has_node() else [])]:
+            holder = self.holder(PATIENT_URL, client=client)
+            self.assertEqual(holder.ask("ping"), "ok")
+            self.redis.ask("CONFIG", "RESETSTAT")
+            self.assertEqual(holder.ask("lock a 0"), "error 75")
+            self.assertIn(b"total_commands_processed:8\r", self.redis.ask("INFO", "stats"))  # with RESETSTAT
+            self.assertIn("theirs", holder.errors())
 
 
 if __name__ == "__main__":

@@ -361,7 +361,8 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 {
 	const struct lock *lock = describe_local(mutex);
 	const unsigned n_slots = mutex_section(mutex)->settings.n_slots;
-	const bool is_known = request->outcome == OUTCOME_OK;
+	const bool is_known =
+		request->outcome == OUTCOME_OK || request->outcome == OUTCOME_ALREADY_LOCKED;
 	const char *locked = !is_known ? "unknown" : request->locked ? "true" : "false";
 
 	if (lock) {

@@ -31,7 +31,7 @@ const struct lock *describe_local(const struct mutex *mutex);
 /* Describes a mutex that is held here by @lock, and the session's position in the mutex's queue. */
 void describe_here(struct session *session, struct reply_writer *w, const struct lock *lock);
 
-/* Describes a mutex from the store's answer to INFO. @request: its outcome is OK or UNAVAILABLE */
+/* Describes a mutex from the store's answer to an INFO, or to a refused ACQUIRE. */
 void describe_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
 		     const struct lock_request *request);
 

@@ -62,7 +62,7 @@ enum script_id {
  * members are what it holds, such as "list", and the key's remaining time in ms. SCRIPT_QUEUED: the
  * script has used the queue of hosts. The next member is the script's usual answer, followed by the
  * members of store_op.queued. SCRIPT_NOTED, which may be inside that: the usual answer of an
- * ACQUIRE, followed by store_acquire.has_listener, and perhaps rival_n_slots.
+ * ACQUIRE, followed by store_acquire.has_listener, and perhaps rival_n_slots and holder.
  */
 enum script_outcome {
 	SCRIPT_DONE,

@@ -376,6 +376,11 @@ static const redisReply *script_read_noted(struct store_op *op, const redisReply
 		return NULL;
 	if (reply_integer(reply, 3, &n_slots) && n_slots > 0 && n_slots <= STORE_SLOTS_MAX)
 		op->acquire.rival_n_slots = (uint8_t)n_slots;
+	if (reply->elements > 4) {
+		const char *holder = reply_words(reply, 4, HOLDER_MAX);
+
+		op->acquire.holder = holder ? holder : "";
+	}
 	return reply->element[1];
 }
 

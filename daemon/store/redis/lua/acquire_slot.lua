@@ -26,8 +26,10 @@ for i = n, 1, -1 do
   if values[i] == value then at = i end
 end
 -- Every host can use the first slot, so its holder is the likeliest to have fewer slots.
+--include read_holder
 --include rival_slots
-local slots = (at > 1 or at == 0 and not channel) and rival_slots(KEYS[n + 2], values[1])
+local slots = (at > 1 or at == 0 and not channel) and
+  rival_slots(read_holder(KEYS[n + 2], values[1]))
 local function finish(answer) return with_queue(slots and {5, answer, 0, slots} or answer) end
 if at == 0 then
   -- The answer has the form that acquire.lua gives it, with the shortest remaining time. It reports

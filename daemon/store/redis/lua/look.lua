@@ -7,6 +7,7 @@ local n, members, queue, me, channel, message = unpack(ARGV)
 n = tonumber(n)
 
 --include read_slots
+--include read_holder
 --include describe
 --include find_data
 local hosts = queue ~= '' and describe_queue(queue, channel, me)
@@ -15,6 +16,7 @@ if taken == 0 or not message then channel = nil end
 local answer = {0, got}
 for i = 1, n do
   local there, text = values[i], ''
+  local left = there and redis.call('PTTL', KEYS[i]) or -2
   local data = there and find_data(KEYS[i], there)
   if data then
     there, text = true, data
@@ -23,15 +25,10 @@ for i = 1, n do
   elseif there and string.sub(there, 1, 8) == '~shared.' then
     there, text = '~shared.', describe_sharer(members)
   elseif there then
-    -- An announcement begins with the digest of its lock. That of an earlier lock is ignored.
-    local mark = redis.sha1hex(string.sub(there, 1, 64)) .. ' '
-    local announced = redis.pcall('GET', KEYS[n + i])
-    if type(announced) == 'string' and string.sub(announced, 1, #mark) == mark then
-      text = describe_holder(KEYS[n + i], string.sub(announced, #mark + 1))
-    end
+    text = describe_holder(read_holder(KEYS[n + i], there), left)
     there = string.sub(there, 1, 8)
   end
-  answer[3 * i] = there and redis.call('PTTL', KEYS[i]) or -2
+  answer[3 * i] = left
   answer[3 * i + 1], answer[3 * i + 2] = there or '', text
 end
 if hosts then answer[#answer + 1] = hosts end

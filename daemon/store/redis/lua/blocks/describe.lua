@@ -1,22 +1,6 @@
 -- Describes holders and waiters on other hosts, for look.lua. All of these commands may fail.
-local time
-local function now_ms()
-  time = time or redis.pcall('TIME')
-  return time.err and 0 or time[1] * 1000 + math.floor(time[2] / 1000)
-end
-
--- Replaces the times of stamp.lua by held=, and by silent= if a renewal is overdue. A daemon renews
--- an announced lock after a third of its lease, and at least every 10 s. Also returns a rank: the
--- higher, the more the holder matters.
-local function describe_holder(key, text)
-  local who, renew, since, seen = string.match(text, '^(.*) renew=(%a+) since=(%d+) seen=(%d+)$')
-  if not who or now_ms() == 0 then return text, 0 end
-  local held, silent = math.max(now_ms() - since, 0), math.max(now_ms() - seen, 0)
-  local lease = silent + (tonumber(redis.pcall('PTTL', key)) or 0)
-  text = who .. string.format(' held=%.0f', held)
-  if renew ~= 'yes' or silent <= 1.5 * math.min(lease / 3, 10000) + 500 then return text, held end
-  return text .. string.format(' silent=%.0f', silent), math.huge
-end
+local clock
+--include describe_holder
 
 -- Of the hosts that share the lock, describes one that is silent, or else the one that came first.
 local function describe_sharer(members)
@@ -25,7 +9,7 @@ local function describe_sharer(members)
     local key = members .. ':' .. redis.sha1hex(member)
     local announced = redis.pcall('GET', key)
     if type(announced) == 'string' then
-      local text, rank = describe_holder(key, announced)
+      local text, rank = describe_holder(announced, tonumber(redis.pcall('PTTL', key)) or 0)
       if rank > best_rank then best, best_rank = text, rank end
     end
   end

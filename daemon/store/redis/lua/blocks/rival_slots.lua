@@ -1,11 +1,6 @@
--- The number of slots that the holder of the value `there` has announced at `key`, if it differs
--- from this daemon's; otherwise nil.
-local function rival_slots(key, there)
+-- The number of slots in a holder's announcement, if it differs from this daemon's.
+local function rival_slots(text)
   local pattern = ' slots=(%d+) renew='
-  local text = key and type(there) == 'string' and redis.pcall('GET', key)
-  local slots = type(text) == 'string' and string.match(text, pattern)
-  if slots and slots ~= string.match(announcement, pattern) and
-    string.sub(text, 1, 40) == redis.sha1hex(string.sub(there, 1, 64)) then
-    return slots
-  end
+  local slots = string.match(text, pattern)
+  return slots ~= string.match(announcement, pattern) and slots
 end
