@@ -33,6 +33,7 @@ EXTRA_DIST += \
 	bench/distant-hosts \
 	bench/earlier-release \
 	bench/first-lock \
+	bench/fleet \
 	bench/forgetting \
 	bench/host-fairness \
 	bench/lock-cost \
