@@ -25,10 +25,10 @@ wait_for()
 	die "$1 is not there: $(cat "$work"/*.log)"
 }
 
-# start_redis SOCKET: its pid is $redis_pid
+# start_redis SOCKET [WRAPPER...]: its pid is $redis_pid
 start_redis()
 {
-	redis-server --port 0 --unixsocket "$1" --save '' --appendonly no --dir "$work" \
+	"${@:2}" redis-server --port 0 --unixsocket "$1" --save '' --appendonly no --dir "$work" \
 		--maxclients 2000 --logfile "$1.log" >/dev/null &
 	redis_pid=$!
 	pids+=("$redis_pid")

@@ -5,6 +5,7 @@
  *	idle N	opens N connections that send nothing
  *	hold N	holds N locks, 100 for each connection. A last argument has options for ACQUIRE
  *	names N	acquires and releases N members of a family, one after the other
+ *	url N	the same with new names of the family url-*, and the requests of a library
  *	pairs N	acquires and releases one mutex N times
  *	crowd N	acquires and releases N times, with 32 clients that send at the same moment. The
  *		daemon is stopped until all have sent, so its work does not depend on the load
@@ -158,6 +159,21 @@ static void names(const char *path, unsigned n, bool same)
 	puts("ready");
 }
 
+static void new_names(const char *path, unsigned n)
+{
+	const int fd = daemon_open(path);
+	char name[32], line[160], reply[512];
+
+	for (unsigned i = 0; i < n; i++) {
+		snprintf(name, sizeof(name), "url-%07d-%u", getpid(), i);
+		snprintf(line, sizeof(line), "ACQUIRE %s wait=forever renew=yes\n", name);
+		ask(fd, line, reply, sizeof(reply));
+		snprintf(line, sizeof(line), "RELEASE %s %.*s\n", name, LOCK_LEN, reply + 3);
+		ask(fd, line, reply, sizeof(reply));
+	}
+	puts("ready");
+}
+
 /* The daemon reads all of these lines in one turn. */
 static void say_at_once(pid_t daemon, const int fds[CROWD], char lines[CROWD][128])
 {
@@ -279,7 +295,8 @@ int main(int argc, char **argv)
 	struct rlimit files;
 
 	if (n == 0) {
-		fprintf(stderr, "usage: %s SOCKET idle|hold|names|pairs|crowd|wait|try|watch N\n",
+		fprintf(stderr,
+			"usage: %s SOCKET idle|hold|names|url|pairs|crowd|wait|try|watch N\n",
 			argv[0]);
 		return 64;
 	}
@@ -298,6 +315,8 @@ int main(int argc, char **argv)
 		try_often(argv[1], n);
 	} else if (strcmp(argv[2], "crowd") == 0) {
 		crowd(argv[1], n);
+	} else if (strcmp(argv[2], "url") == 0) {
+		new_names(argv[1], n);
 	} else if (strcmp(argv[2], "watch") == 0) {
 		watch(argv[1], n);
 	} else {
