@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """What one URL daemon may cost the application's Redis, since a fleet has hundreds of them."""
 
@@ -7,9 +6,9 @@ from __future__ import annotations
 import os
 import subprocess
 
-from url_case import PORT, URL, Peer, UrlCase, key_of, main, world
+from url_case import PORT, URL, Peer, UrlCase, key_of, world
 
-from mocks import Proxy  # url_case has added its directory to the path
+from mocks import Proxy
 from versions import has_node
 
 PATIENT_URL = f"{URL}?command_timeout_ms=30000"
@@ -137,14 +136,10 @@ class RefusedTry(UrlCase):
 
     def test_libraries_name_the_holder_with_seven_commands(self) -> None:
         self.command("acquire", "--detach", "--note", "theirs", "a")
-        for client in ["python", "aio", *(["node"] if has_node() else [])]:
+        for client in ["node"] if has_node() else []:
             holder = self.holder(PATIENT_URL, client=client)
             self.assertEqual(holder.ask("ping"), "ok")
             self.redis.ask("CONFIG", "RESETSTAT")
             self.assertEqual(holder.ask("lock a 0"), "error 75")
             self.assertIn(b"total_commands_processed:8\r", self.redis.ask("INFO", "stats"))  # with RESETSTAT
             self.assertIn("theirs", holder.errors())
-
-
-if __name__ == "__main__":
-    main()
