@@ -20,6 +20,7 @@ python_tests = \
 	tests/python/check_python.py \
 	tests/python/check_queues.py \
 	tests/python/check_redis_py.py \
+	tests/python/check_reentry.py \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \
 	tests/python/check_surroundings.py \

@@ -63,7 +63,8 @@ class BaseLost:
     __bool__ = is_set
 
     def __repr__(self) -> str:
-        return f"<lost: {self.reason}>" if self else "<not lost>"
+        self._states[0].connection.peek()
+        return next((f"<lost: {lock.loss.reason}>" for lock in self._states if lock.loss), "<not lost>")
 
 
 class BaseLock(Held):
@@ -93,7 +94,7 @@ class BaseLock(Held):
 
     def __repr__(self) -> str:
         (state,) = self._states
-        state.left()
+        state.connection.peek()
         if state.loss:
             status = f"lost ({state.loss.reason})"
         else:
@@ -163,7 +164,9 @@ class BaseGuard(Generic[T]):
         return type(self), (self._client, self._requests, self._several)
 
     def __repr__(self) -> str:
-        lines = [grant.caller.line for grant in self._grants if grant.locks.held]
+        for grant in self._grants:
+            grant.states[0].connection.peek()
+        lines = [grant.caller.line for grant in self._grants if not any(lock.gone for lock in grant.states)]
         state = f"acquired at {', '.join(lines)}" if lines else "not held"
         return f"<{class_name(self)} {self._names()}: {state}>"
 

@@ -10,11 +10,13 @@ import sys
 import threading
 import weakref
 from abc import ABC, abstractmethod
+from collections import deque
 from typing import Any, Callable, ClassVar, Coroutine, Iterator, NamedTuple, Optional, TypeVar
 
 from .._address import Url
 from .._clock import now_ns
 from .._errors import Closed, Error, TimedOut
+from .._log import deferred, logger, warn_later
 from .._protocol.lock_state import RELEASED, LockState
 from .._protocol.session import Call, Session
 from .._transport import READ_SIZE, RETRY, Output, Transport
@@ -46,7 +48,7 @@ class Connection(ABC):
 
     def __init__(self, process: ProcessState) -> None:
         self.process = process
-        self.mutex = threading.RLock()  # protects the session; never held while waiting
+        self.mutex: Any = threading.RLock()  # protects the session; never held while waiting
         self.session = Session()
         self.request_ids = itertools.count(int.from_bytes(os.urandom(7), "big") + 1)  # for id= of ACQUIRE
         self.address = ""  # a socket path, "user", or a Url
@@ -107,6 +109,9 @@ class Connection(ABC):
     def read_events(self) -> None:
         """Read what has arrived, unless another thread does that."""
 
+    def peek(self) -> None:
+        """Read what has arrived, if that needs no wait. For repr(), which may run under a log handler's lock."""
+
     def catch_up(self) -> None:
         """Read what has arrived, unless update() does that."""
 
@@ -152,19 +157,6 @@ class Connection(ABC):
             except BaseException:  # raised by a signal handler; other threads may depend on this tick
                 self._tick()
                 raise
-
-    def is_reentered(self) -> bool:
-        """Whether this thread is in the middle of using the connection, as it may be when a finalizer runs."""
-        return bool(self.mutex._is_owned())  # type: ignore[attr-defined]
-
-    def run_deferred(self) -> None:
-        """Log what is pending, if that is safe now. A handler may use the client, or wait for a thread that does."""
-        while self.session.deferred and not self.is_reentered():
-            try:
-                log = self.session.deferred.popleft()
-            except IndexError:  # another thread was faster
-                return
-            log()
 
     def tick_until_idle(self) -> None:
         """Called with the mutex held."""
@@ -286,7 +278,7 @@ class Connection(ABC):
             self.store_query = None
             self.failure = "" if query.error else query.reply.decoded("failure") or ""
             if self.failure not in ("", previous):
-                self.session.warn_later("still waiting for lock %r: %s", name, self.failure)
+                warn_later("still waiting for lock %r: %s", name, self.failure)
 
         with self.mutex:
             if self.session.ended is None and self.store_query is None:  # one query serves a crowd of waiters
@@ -294,6 +286,28 @@ class Connection(ABC):
                 self.store_query = query
                 query.wake = report
                 self.flush()
+
+    # ---- the program's code, which finalizers and signal handlers run at any point of ours
+
+    def is_reentered(self) -> bool:
+        """Whether this thread is in the middle of using the connection, so that others may be waiting for it."""
+        return bool(self.mutex._is_owned() or self.process.mutex._is_owned())
+
+    def warn(self, message: str, *args: object) -> None:
+        """Log now if that is safe, and otherwise later."""
+        if is_any_reentered():
+            warn_later(message, *args)
+        else:
+            logger().warning(message, *args)
+
+    def run_deferred(self) -> None:
+        """Do the work that had to wait until no other thread depends on this one."""
+        if deferred and (me := threading.get_ident()) not in _running_deferred and not is_any_reentered():
+            try:
+                _running_deferred.add(me)
+                run_all(deferred)
+            finally:
+                _running_deferred.discard(me)
 
     # ---- locks
 
@@ -374,6 +388,7 @@ class Connection(ABC):
 
 
 _connections: set[weakref.ref[Connection]] = set()  # a WeakSet cannot be copied while other threads add to it
+_running_deferred: set[int] = set()  # threads; a log handler that uses the client must not be called recursively
 
 
 def all_connections(process: Optional[ProcessState] = None) -> list[Connection]:
@@ -381,7 +396,22 @@ def all_connections(process: Optional[ProcessState] = None) -> list[Connection]:
     return [connection for connection in living if process in (None, connection.process)]
 
 
+def is_any_reentered() -> bool:
+    return any(connection.is_reentered() for connection in all_connections())
+
+
+def run_all(jobs: deque[Callable[[], object]]) -> None:
+    while True:
+        try:
+            job = jobs.popleft()
+        except IndexError:
+            return
+        job()
+
+
 def _after_fork_in_child() -> None:
+    deferred.clear()
+    _running_deferred.clear()
     for connection in all_connections():
         connection.leave_to_parent()
     _connections.clear()
@@ -409,14 +439,14 @@ class ProcessState:
         self.test_url = _test_url  # if set, all clients use it
         self.pid = os.getpid()
         self.locks: dict[str, dict[str, LockState]] = {}  # by name and token; this keeps their clients alive
-        self._mutex = threading.Lock()
+        self.mutex: Any = threading.RLock()
 
     def add(self, lock: LockState) -> None:
-        with self._mutex:
+        with self.mutex:
             self.locks.setdefault(lock.name, {})[lock.token] = lock
 
     def discard(self, lock: LockState) -> None:
-        with self._mutex:
+        with self.mutex:
             if self.locks.get(lock.name, {}).pop(lock.token, None) and not self.locks[lock.name]:
                 del self.locks[lock.name]
 

@@ -221,6 +221,7 @@ class Channel:
         target = Target(address, self.settings.connect_timeout, wait, not self.pool.was_connected)
         start = monotonic()
         failure = await self.connection.share(wait and math.ceil(wait), lambda: self._open(target))
+        self.connection.run_deferred()
         if failure is not None:
             had_too_little_time = wait and failure.is_out_of_time and start + wait > monotonic() + RECONNECT_MIN
             if not had_too_little_time:

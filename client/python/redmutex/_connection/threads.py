@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import _thread
 import functools
+import os
 import sys
 import threading
 import time
@@ -13,7 +14,7 @@ from typing import Any, Callable, Coroutine, Optional
 
 from .._clock import monotonic, now_ns
 from .._errors import Error
-from .._log import logger
+from .._log import deferred, logger
 from .._protocol.lock_state import LockState
 from .._protocol.session import Call
 from .._transport import Transport
@@ -136,7 +137,7 @@ class ThreadConnection(Connection):
             if self.leader in (None, bell) and self.take_lead(bell):
                 if not done():  # the previous leader may have read the reply
                     self.lead(bell, self.next_tick(left))
-                if self.session.deferred:
+                if deferred:
                     self.resign(bell)
                     self.run_deferred()
                     self.begin_wait(bell)
@@ -193,6 +194,15 @@ class ThreadConnection(Connection):
             if self.leader is None:
                 self.tick_until_idle()
         self.run_deferred()
+
+    def peek(self) -> None:
+        if self.process.pid == os.getpid() and not self.is_reentered():
+            try:
+                if self.mutex.acquire(False) and self.leader is None:
+                    self.tick_until_idle()
+            finally:
+                if self.mutex._is_owned():
+                    self.mutex.release()
 
     def _update(self, lock: LockState) -> None:
         self.read_events()

@@ -10,7 +10,6 @@ from .._callers import Block, Caller
 from .._clock import now_ns
 from .._connection.channel import Request
 from .._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
-from .._log import logger
 from .._options import Seconds
 from .._protocol.lock_state import LockState
 from . import verbs
@@ -154,4 +153,4 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
         if lock.is_releasing:  # the daemon has not refused
             lock.connection.give_up(lock, rest)
         if lock.is_done and not is_confirmed and not lock.loss:
-            logger().warning("lock %r: the success may not be recorded, so the work may be repeated", lock.name)
+            lock.connection.warn("lock %r: the success may not be recorded, so the work may be repeated", lock.name)

@@ -12,7 +12,6 @@ from .._callers import Block, Caller
 from .._clock import MS_NS, NEVER_NS, now_ns
 from .._errors import Error, Forked, LockLost, UnlockFail
 from .._events import Event, FailedEvent, emit
-from .._log import logger
 from .._options import LockOptions
 from .._wire import Reply
 
@@ -264,12 +263,7 @@ class LockState:
         if self.loss and not self.is_end_reported and self.connection.process.pid == os.getpid():
             self.is_end_reported = True
             if not self._has_ended_as_intended():
-                logger().warning("%s", self.loss)
-
-    def _on_dropped(self) -> None:
-        """The program has dropped a lost lock, so no exception can report the loss."""
-        self.connection.session.deferred.append(self.log_loss)
-        self.connection.run_deferred()
+                self.connection.warn("%s", self.loss)
 
     def take_error(self) -> Error:
         """The exception for a caller that uses the lock although it is no longer held."""
@@ -293,7 +287,7 @@ class LockState:
                 self.connection.call_back(self.options.on_lost, self.handle)
             else:
                 unreported.add(self)
-                weakref.finalize(self.handle, self._on_dropped).atexit = False
+                weakref.finalize(self.handle, self.log_loss).atexit = False
         if self.announced and not self.is_releasing:
             self.connection.call_back(self.announce_end)
         if self.options.has_callbacks:

@@ -16,12 +16,11 @@ import copy
 import os
 import re
 import sys
-from collections import deque
 from typing import Callable, Mapping, Optional, Sequence
 
 from .._clock import MS_NS, NEVER_NS, now_ns
 from .._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Unavailable, UnlockFail, from_code
-from .._log import logger
+from .._log import warn_later
 from .._transport import Input, Output
 from .._version import __version__
 from .._wire import REPLY_MAX, Reply, percent_decode, percent_encode, request_line, version_numbers
@@ -74,7 +73,6 @@ class Session:
         self.abandoned: set[Call] = set()  # open ACQUIREs whose lock must be released if it is granted
         self.waiters: dict[object, Callable[[], object]] = {}  # each with the function that wakes it
         self.resuming: set[Call] = set()  # the open RESUMEs
-        self.deferred: deque[Callable[[], object]] = deque()  # logging, which must wait until the mutex is free
         self.received: Input = []
         self.out = Output()
         self.ended: Optional[Error] = Closed()  # why there is no socket
@@ -128,9 +126,6 @@ class Session:
 
     def is_older_than(self, version: str) -> bool:
         return bool(self.version) and version_numbers(self.version) < version_numbers(version)
-
-    def warn_later(self, message: str, *args: object) -> None:
-        self.deferred.append(lambda: logger().warning(message, *args))
 
     def wake_all(self) -> None:
         for wake in [*self.waiters.values()]:
@@ -286,7 +281,7 @@ class Session:
             for call in self.calls.values():
                 call.has_progressed = call.verb == "LIST"
         if len(reply.words) >= 3 and reply.words[0] == "WARNING":
-            self.warn_later("lock %r: %s", *map(percent_decode, reply.words[1:3]))
+            warn_later("lock %r: %s", *map(percent_decode, reply.words[1:3]))
         if len(reply.words) < 4 or reply.words[0] not in ("CAUSE", "LOST", "EXPIRING"):
             return  # from a later version
         lock = self.locks.get(reply.words[2])
@@ -395,7 +390,6 @@ class Session:
     def fork(self) -> None:
         """In a forked child: all locks and requests belong to the parent."""
         self.ended = Forked()
-        self.deferred.clear()
         for lock in self.locks.values():
             lock.leave_to_parent()
         self.locks = {}

@@ -11,7 +11,7 @@ import sys
 from typing import Iterable, Iterator, Mapping, Optional
 
 from .._errors import ConnectFailed, Denied, Invalid, LoginFailed
-from .._log import logger
+from .._log import warn_later
 
 assert sys.platform == "linux"
 
@@ -135,7 +135,7 @@ def start_user_daemon() -> None:
         kind = Denied if status == Denied.exit_status else ConnectFailed
         raise kind(message.removeprefix("redmutex: ") or f"'{program} --user ping' exited with status {status}")
     if message:
-        logger().warning("%s", message)
+        warn_later("%s", message)
 
 
 def user_daemon_sockets() -> list[str]:
@@ -162,7 +162,7 @@ def start_url_daemon(url: str, wait: Optional[float]) -> str:
             code, _, message = text.replace("; hint: ", "\nhint: ", 1).partition(" ")
             raise {"invalid": Invalid, "connect": LoginFailed}.get(code, ConnectFailed)(message)
         if word == "warning":
-            logger().warning("%s", text)
+            warn_later("%s", text)
     if status == os.EX_USAGE:
         raise ConnectFailed(f"'{program} url-socket' failed\nhint: a URL requires redmutex 0.6.0 or later")
     raise ConnectFailed(": ".join([f"'{program} url-socket' exited with status {status}", *lines[:1]]))
