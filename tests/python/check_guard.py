@@ -234,34 +234,6 @@ class ReleaseAfterFailure(Base):
             until("the cleanup", lambda: gc.collect() >= 0 and not lock._failed)
 
 
-class Finalizers(Base):
-    def test_generator_can_be_finalized_at_every_step_of_another_call(self):
-        @redmutex.lock("a", wait=WAIT_S)
-        def stream():
-            yield
-
-        def on_step(*_):
-            nonlocal steps_left
-            steps_left -= 1
-            if steps_left == 0:
-                generator.close()
-
-        for n_steps in range(1, sys.maxsize):
-            generator = stream()
-            next(generator)
-            steps_left = n_steps
-            sys.setprofile(on_step)
-            try:
-                redmutex.acquire("b").release()
-            finally:
-                sys.setprofile(None)
-            generator.close()
-            self.assertTrue(redmutex.wait("a", WAIT_S))
-            if steps_left > 0:
-                break
-        self.assertGreater(n_steps, 100)
-
-
 class Decorators(Base):
     def test_generator_holds_the_lock_until_it_has_ended(self):
         @redmutex.lock("a")

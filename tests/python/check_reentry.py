@@ -2,9 +2,11 @@
 # SPDX-License-Identifier: MIT
 """Finalizers, signal handlers and log handlers run at any point of the package's code. Nothing may hang."""
 
+import asyncio
 import concurrent.futures
 import contextlib
 import faulthandler
+import itertools
 import os
 import sys
 import unittest
@@ -18,6 +20,7 @@ PACKAGE = os.path.join(SRCDIR, "client", "python")
 sys.path.insert(0, PACKAGE)
 
 import redmutex
+import redmutex.aio
 
 HANG_S = 300
 
@@ -30,6 +33,17 @@ def at_each_step(function: Callable[[], object]) -> Iterator[None]:
         yield
     finally:
         sys.setprofile(None)
+
+
+def interrupt(call: Callable[[], object], n_steps: int, handler: Callable[[], object]) -> bool:
+    """Run the handler after so many steps of the call, or else after the call. Return whether it was interrupted."""
+    steps = itertools.count()
+    with at_each_step(lambda: next(steps) == n_steps and handler()):
+        call()
+    if next(steps) > n_steps:
+        return True
+    handler()
+    return False
 
 
 class Base(unittest.TestCase):
@@ -50,6 +64,61 @@ class Logging(Base):
             with at_each_step(lambda: texts.add(self.pool.submit(repr, [guard, lock, lock.lost]).result(WAIT_S))):
                 self.client.ping()
             self.assertEqual(texts, {repr([guard, lock, lock.lost])})
+
+
+class Finalizers(Base):
+    def finalize_at_every_step(self, stream: Callable[[], Iterator[None]]) -> None:
+        for n_steps in itertools.count():
+            generator = stream()
+            next(generator)
+            was_interrupted = interrupt(lambda: self.client.acquire("b").release(), n_steps, generator.close)
+            self.assertTrue(self.client.wait("a", WAIT_S))
+            if not was_interrupted:
+                break
+        self.assertGreater(n_steps, 100)
+
+    def test_block_ends(self) -> None:
+        for client in (self.client, self.stack.enter_context(redmutex.Client(self.daemon.path))):
+            self.finalize_at_every_step(client.lock("a")(lambda: (yield)))
+
+    def test_cleanup_makes_requests(self) -> None:
+        def stream() -> Iterator[None]:
+            lock = self.client.lock("a")
+            lock.acquire()
+            try:
+                yield
+            finally:
+                self.assertTrue(lock.locked() and lock.owned() and lock.reacquire())
+                with self.client.lock("c"):
+                    lock.release()
+
+        self.finalize_at_every_step(stream)
+
+    def test_client_is_closed(self) -> None:
+        self.client.acquire("a")
+        with self.client._pool.current().mutex:
+            self.client.acquire("b")
+            self.client.close()
+        with redmutex.Client(self.daemon.path) as other:
+            self.assertTrue(other.wait("a", WAIT_S) and other.wait("b", WAIT_S))
+
+    def test_wait_that_cannot_end_is_refused(self) -> None:
+        with self.client.lock("a") as lock, self.client._pool.current().mutex:
+            self.assertRaises(redmutex.Deadlock, lock.lost.wait)
+
+    def test_coroutine_is_closed_in_another_thread(self) -> None:
+        async def hold(lock: redmutex.aio.Lock) -> None:
+            async with lock:
+                await asyncio.sleep(0)
+
+        async def main() -> None:
+            client = redmutex.aio.Client(self.daemon.path)
+            coroutine = hold(await client.acquire("a"))
+            coroutine.send(None)
+            await asyncio.to_thread(coroutine.close)
+            self.assertTrue(await client.wait("a", WAIT_S))
+
+        asyncio.run(main())
 
 
 if __name__ == "__main__":

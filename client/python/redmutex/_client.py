@@ -5,17 +5,15 @@ from __future__ import annotations
 
 import functools
 import sys
-from typing import TYPE_CHECKING, Any, Callable, List, Literal, Optional, Sequence, TypeVar, Union, cast, overload
+from typing import TYPE_CHECKING, Any, Callable, List, Literal, Optional, TypeVar, Union, cast, overload
 
 from ._base import BaseClient, BaseGuard, BaseLock, BaseLocks, BaseLost, Held, T
 from ._callers import Block, Caller
 from ._connection.threads import ThreadConnection, run_blocking
-from ._errors import Error, Invalid
-from ._log import logger
+from ._errors import Invalid
 from ._operations import held, verbs
 from ._operations.acquire import How, wait_until_free
 from ._options import LockOptions, Seconds, in_seconds, is_async, with_fields_of
-from ._protocol.lock_state import LockState
 
 # Annotations name `Info` through the package, which imports it on demand.
 if TYPE_CHECKING:
@@ -25,24 +23,6 @@ else:
 
 F = TypeVar("F", bound=Callable[..., Any])
 H = TypeVar("H", bound="Blocks")
-
-
-def run_release(release: Callable[..., Any], locks: Sequence[LockState], argument: object) -> None:
-    """A finalizer can run inside another call of the client. Its release would block that, so a new thread does it."""
-
-    async def release_and_log() -> None:
-        try:
-            await release(locks, argument)
-        except Error as error:
-            logger().warning("%s", error)
-
-    connection = locks[0].connection
-    if connection.is_reentered():
-        for lock in locks:
-            lock.leave_block()  # waiting for it is no longer a deadlock
-        connection.in_background(release_and_log)
-    else:
-        run_blocking(release(locks, argument))
 
 
 class Lost(BaseLost):
@@ -90,14 +70,14 @@ class Blocks(Held):
         Raises `LockLost` if the lock was lost earlier. Raises `Unavailable` if the store is unreachable; the daemon
         then releases the lock as soon as it can.
         """
-        run_release(held.release, self._states, rest)
+        run_blocking(held.release(self._states, rest))
 
     def __enter__(self: H) -> H:
         held.enter_block(self._states, Caller(), Block(sys._getframe().f_back))
         return self
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
-        run_release(held.leave_block, self._states, kind if error is None else error)
+        run_blocking(held.leave_block(self._states, kind if error is None else error))
 
 
 class Lock(Blocks, BaseLock):
@@ -167,7 +147,7 @@ class Guard(BaseGuard[T]):
         Raises `UnlockFail` if no lock is held, or if the caller holds no lock and its last `acquire()` failed.
         With `rest=False`, a lock with `hold=` skips its cooldown.
         """
-        run_release(held.release, self._pop_to_release().states, rest)
+        run_blocking(held.release(self._pop_to_release().states, rest))
 
     def check(self) -> float:
         """Call `Lock.check()` on the lock that `release()` would release. Raises `UnlockFail` if there is none."""
@@ -199,7 +179,7 @@ class Guard(BaseGuard[T]):
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
         grant = self._pop(in_block=True)
         if grant is not None:
-            run_release(held.leave_block, grant.states, kind if error is None else error)
+            run_blocking(held.leave_block(grant.states, kind if error is None else error))
 
     if not TYPE_CHECKING:  # type checkers report the mistake themselves
 
@@ -245,7 +225,7 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
     connection loses its locks (reason `disconnected`), unless they have a different `owner`.
 
     Any number of threads can share a client. A forked child gets its own connection, and holds none of the parent's
-    locks. Do not use a client in a signal handler.
+    locks.
     """
 
     _guard_class = Guard

@@ -44,6 +44,7 @@ class Connection(ABC):
 
     blocks_thread: ClassVar[bool]  #: whether a waiting call also stops the thread's other tasks
     loop: object = None  #: what current_loop() returns for its callers
+    spare: Optional[Connection] = None  #: for the requests that interrupt a call of the same thread
     transport: Transport  #: the current one, or the last one
 
     def __init__(self, process: ProcessState) -> None:
@@ -293,6 +294,21 @@ class Connection(ABC):
         """Whether this thread is in the middle of using the connection, so that others may be waiting for it."""
         return bool(self.mutex._is_owned() or self.process.mutex._is_owned())
 
+    def must_postpone(self) -> bool:
+        """Whether the caller cannot wait for a reply over this connection."""
+        return self.is_reentered()
+
+    @abstractmethod
+    def postpone(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Have another thread or task run the function. This is safe at any point, and never waits."""
+
+    def run_postponed(self) -> None:
+        """Return when those functions have finished, unless they need an event loop."""
+
+    def or_spare(self) -> Connection:
+        """The connection for a new request."""
+        return self
+
     def warn(self, message: str, *args: object) -> None:
         """Log now if that is safe, and otherwise later."""
         if is_any_reentered():
@@ -319,10 +335,10 @@ class Connection(ABC):
 
     def update(self, lock: LockState) -> None:
         """Bring a lock up to date with the daemon's messages and the clock."""
-        if self.process.pid == os.getpid():
-            self._update(lock)
-        else:
+        if self.process.pid != os.getpid():
             self.leave_to_parent()  # after a fork that bypassed Python's hooks
+        elif not self.is_reentered():
+            self._update(lock)
 
     def names_in_use(self) -> list[str]:
         """The locks that are held or waited for."""

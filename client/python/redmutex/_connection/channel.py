@@ -83,11 +83,13 @@ class Channel:
     def __init__(self, settings: Settings, pool: Pool) -> None:
         self.settings = settings
         self.pool = pool
-        self.connection = pool.current()
+        self.connection = pool.current().or_spare()
 
     def for_caller(self) -> Channel:
-        """The same client's channel for the current caller, which may be in another event loop."""
-        return self if self.connection.loop is self.connection.current_loop() else Channel(self.settings, self.pool)
+        """The same client's channel for the current caller, which may be in another event loop or a finalizer."""
+        if self.connection.loop is self.connection.current_loop() and not self.connection.is_reentered():
+            return self
+        return Channel(self.settings, self.pool)
 
     def address(self) -> str:
         return self.connection.process.test_url or daemon_address(self.settings.socket)
@@ -244,8 +246,12 @@ class Channel:
         return None
 
     async def close(self) -> None:
-        connection = self.connection
-        session = self.connection.session
+        connection = self.pool.current()
+        session = connection.session
+        if connection.must_postpone():
+            connection.postpone(lambda: Channel(self.settings, self.pool).close())
+            return
+        connection.run_postponed()
         if session.locks:
             connection.tick()
             if session.ended is not None and session.locks and self._may_reconnect():

@@ -93,6 +93,8 @@ async def close(connection: Connection, reason: str) -> None:
             connection.close_now(reason)
             for call in waiters:
                 session.fail(call, Closed(reason))
+    if connection.spare is not None:
+        await close(connection.spare, reason)
 
 
 # ---- the exit
@@ -136,6 +138,8 @@ class ExitHandler:
 
     def __del__(self) -> None:
         if self.is_exiting:
+            for connection in own_connections():
+                connection.run_postponed()
             say_last_goodbyes()
             log_losses()
 

@@ -108,10 +108,10 @@ class LoopConnection(Connection):
         now = max(self.loop.time(), self.timer_due)  # a timer can fire slightly early
         self.timer_due = math.inf
         self.tick()
-        for answer, end in self.deadlines.items():
+        for answer, end in self.deadlines.copy().items():
             if end <= now:
                 self.wake(answer)
-        self.tick_by(min((end for end in self.deadlines.values() if end > now), default=math.inf))
+        self.tick_by(min((end for end in [*self.deadlines.values()] if end > now), default=math.inf))
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
         end = None if timeout is None else self.loop.time() + timeout
@@ -187,6 +187,13 @@ class LoopConnection(Connection):
 
     def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
         self.call_back(function)
+
+    def must_postpone(self) -> bool:
+        """The garbage collector can close an abandoned task's coroutine in any thread."""
+        return (self.is_reentered() or asyncio._get_running_loop() is None) and self.loop.is_running()
+
+    def postpone(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self.loop.call_soon_threadsafe(self.call, function)
 
     def call(self, function: Callable[..., Any], *args: object) -> None:
         result = function(*args)

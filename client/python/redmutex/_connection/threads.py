@@ -13,12 +13,12 @@ from collections import deque
 from typing import Any, Callable, Coroutine, Optional
 
 from .._clock import monotonic, now_ns
-from .._errors import Error
+from .._errors import Deadlock, Error
 from .._log import deferred, logger
 from .._protocol.lock_state import LockState
 from .._protocol.session import Call
 from .._transport import Transport
-from .base import Attempt, Connection, Failure, ProcessState, R
+from .base import Attempt, Connection, Failure, ProcessState, R, run_all
 
 WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
 WATCHER_IDLE = 1.0  # it exits after this long without work
@@ -78,13 +78,16 @@ class ThreadConnection(Connection):
     def __init__(self, process: ProcessState) -> None:
         super().__init__(process)
         self.attempts: dict[object, Outcome] = {}
-        self.waiting: dict[Bell, int] = {}  # the ident of each waiter's thread
+        self.waiting: set[int] = set()  # the threads that are in wait()
         self.leader: Optional[Bell] = None
         self.polled: Optional[Transport] = None  # the leader is polling it, and closes it if it has ended
         self.watched: set[str] = set()  # the tokens of the locks with callbacks
         self.callbacks: deque[Callable[[], object]] = deque()
         self.watcher: Optional[threading.Thread] = None
         self.watcher_needed = Bell()
+        self.postponed: deque[Callable[[], object]] = deque()
+        self.postponed_mutex = threading.RLock()  # held while they run
+        self.will_run_postponed = False
 
     async def share(self, key: object, attempt: Attempt) -> Optional[Failure]:
         own = Outcome()
@@ -105,6 +108,8 @@ class ThreadConnection(Connection):
         return function(*args)
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
+        if call is None and not done() and self.is_reentered():
+            raise Deadlock("cannot wait here: a finalizer or signal handler has interrupted another call of the client")
         deadline = None if timeout is None else monotonic() + timeout
         bell = Bell()
         try:
@@ -120,14 +125,8 @@ class ThreadConnection(Connection):
                 raise
 
     def begin_wait(self, bell: Bell) -> None:
-        self.waiting[bell] = threading.get_ident()
+        self.waiting.add(threading.get_ident())
         self.session.waiters[bell] = bell.ring
-
-    def is_reentered(self) -> bool:
-        me = threading.get_ident()
-        if self.attempts and any(outcome.thread == me for outcome in self.attempts.copy().values()):
-            return True
-        return me in self.waiting.values() or super().is_reentered()
 
     def lead_or_follow(self, bell: Bell, done: Callable[[], object], deadline: Optional[float]) -> bool:
         while not done():
@@ -180,7 +179,7 @@ class ThreadConnection(Connection):
     def resign(self, bell: Bell) -> None:
         """End a wait, and let another thread read."""
         with self.mutex:
-            self.waiting.pop(bell, None)
+            self.waiting.discard(threading.get_ident())
             self._end_wait(bell)
             if self.leader is bell:
                 self.stop_polling()
@@ -214,6 +213,33 @@ class ThreadConnection(Connection):
         self.transport.hang_up()
         if self.polled is not self.transport:
             self.transport.close()
+
+    # ---- finalizers and signal handlers
+
+    def is_reentered(self) -> bool:
+        me = threading.get_ident()
+        if self.attempts and me in [outcome.thread for outcome in self.attempts.copy().values()]:
+            return True
+        return me in self.waiting or Connection.is_reentered(self)
+
+    def or_spare(self) -> Connection:
+        if not self.is_reentered():
+            return self
+        self.spare = self.spare or ThreadConnection(self.process)
+        self.spare.closed = self.closed
+        return self.spare if self.process.mutex._is_owned() else self.spare.or_spare()
+
+    def postpone(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self.postponed.append(lambda: run_blocking(function()))
+        if not self.will_run_postponed:
+            self.will_run_postponed = True
+            if not start_thread(self.run_postponed):
+                deferred.append(self.run_postponed)
+
+    def run_postponed(self) -> None:
+        with self.postponed_mutex:
+            self.will_run_postponed = False
+            run_all(self.postponed)
 
     # ---- the package's own threads
 

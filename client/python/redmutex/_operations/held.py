@@ -39,10 +39,11 @@ async def check(locks: Sequence[LockState]) -> float:
 async def is_owned(locks: Sequence[LockState]) -> bool:
     """Unlike check(), this leaves a loss unreported, so that it still reaches the log."""
     for lock in locks:
-        lock.connection.catch_up()
-        if lock.left() <= 0 and lock.gone is None:
-            await lock.connection.refresh(lock)
-    return bool(locks) and left(locks) > 0
+        if not lock.connection.must_postpone():
+            lock.connection.catch_up()
+            if lock.left() <= 0 and lock.gone is None:
+                await lock.connection.refresh(lock)
+    return bool(locks) and not any(lock.gone or lock.is_releasing for lock in locks)
 
 
 async def extend(locks: Sequence[LockState], ttl: Optional[Seconds]) -> float:
@@ -79,6 +80,9 @@ async def release(
 
     leaving: skip the locks that were released inside their block, and those of the parent process.
     """
+    if locks and locks[0].connection.must_postpone():
+        _release_later(locks, rest, ignored, leaving)
+        return
     try:
         first = await _release_each(locks, rest, ignored, leaving)
     except BaseException:
@@ -94,6 +98,20 @@ async def release(
         raise first
 
 
+def _release_later(locks: Sequence[LockState], rest: bool, ignored: tuple[type[Error], ...], leaving: bool) -> None:
+    connection = locks[0].connection
+
+    async def release_and_log() -> None:
+        try:
+            await release(locks, rest, ignored, leaving)
+        except Error as error:
+            connection.warn("%s", error)
+
+    for lock in locks:
+        lock.leave_block()  # waiting for it is no longer a deadlock
+    connection.postpone(release_and_log)
+
+
 async def _release_each(
     locks: Sequence[LockState], rest: bool, ignored: tuple[type[Error], ...], leaving: bool
 ) -> Optional[Error]:
@@ -103,7 +121,7 @@ async def _release_each(
         lock.leave_block()
         lock.connection.catch_up()
         was_held = lock.left() > 0
-        if lock.gone is None or not leaving or lock.loss:
+        if (lock.gone is None and not lock.is_releasing) or not leaving or lock.loss:
             try:
                 await _release_one(lock, was_held, rest)
             except ignored:
