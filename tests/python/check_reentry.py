@@ -8,13 +8,15 @@ import contextlib
 import faulthandler
 import itertools
 import os
+import signal
 import sys
+import threading
 import unittest
 from typing import Callable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
-from world import SRCDIR, WAIT_S
+from world import SRCDIR, WAIT_S, until
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 sys.path.insert(0, PACKAGE)
@@ -119,6 +121,42 @@ class Finalizers(Base):
             self.assertTrue(await client.wait("a", WAIT_S))
 
         asyncio.run(main())
+
+
+class SignalHandlers(Base):
+    def lock_in_thread(self) -> None:
+        self.pool.submit(lambda: self.client.acquire("b").release()).result(WAIT_S)
+
+    def test_thread_proceeds_wherever_the_main_thread_stops_outside_the_mutex(self) -> None:
+        self.lock_in_thread()
+        mutex = self.client._pool.current().mutex
+        for n_steps in itertools.count():
+            if not interrupt(self.client.ping, n_steps, lambda: mutex._is_owned() or self.lock_in_thread()):
+                break
+        self.assertGreater(n_steps, 50)
+
+    def test_handler_waits_for_a_busy_thread_during_a_long_wait(self) -> None:
+        def handler(*_: object) -> None:
+            self.lock_in_thread()
+            handled.append(True)
+
+        def work() -> None:
+            try:
+                until("the wait", lambda: sys._current_frames()[main].f_back.f_code.co_name == "sleep")
+                for n in range(100):
+                    sender = self.pool.submit(signal.pthread_kill, main, signal.SIGUSR1)
+                    until("the handler", lambda: self.client.ping() or (sender.done() and len(handled) > n))
+            finally:
+                self.client.break_("a")
+
+        main = threading.get_ident()
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, handler))
+        for wait in (lambda: lock.lost.wait(), lambda: self.client.wait("a")):
+            handled: list[bool] = []
+            lock = self.client.acquire("a", on_lost=id)
+            worker = self.pool.submit(work)
+            self.assertTrue(wait())
+            worker.result()
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import _thread
 import functools
+import math
 import os
 import sys
 import threading
@@ -22,6 +23,9 @@ from .base import Attempt, Connection, Failure, ProcessState, R, run_all
 
 WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
 WATCHER_IDLE = 1.0  # it exits after this long without work
+MAIN_READ_MAX = 0.02  # how long the main thread reads for its reply, before it leaves that to another thread
+MAIN_STALL = 0.05  # how long other threads follow the main thread, before they take its lead
+MAIN_PAUSE = 1.0  # its longest sleep, because it may have lost the lead, or another thread may have caught a signal
 
 
 def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
@@ -43,6 +47,8 @@ def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
 
 class Bell:
     """Wakes one thread. Unlike a threading.Event, it remains usable if a signal handler raises inside it."""
+
+    is_main = False  #: the main thread waits for it in ThreadConnection.wait()
 
     def __init__(self) -> None:
         self.silent = threading.Lock()
@@ -71,6 +77,8 @@ class ThreadConnection(Connection):
     """No thread is dedicated to reading. One of the waiting threads, the leader, reads for all of them.
 
     While locks with callbacks are held, an extra thread, the watcher, waits like any other and runs the callbacks.
+
+    A signal handler can stop the main thread for any time, and may wait for the others. So they never rely on it.
     """
 
     blocks_thread = True
@@ -108,15 +116,60 @@ class ThreadConnection(Connection):
         return function(*args)
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
-        if call is None and not done() and self.is_reentered():
-            raise Deadlock("cannot wait here: a finalizer or signal handler has interrupted another call of the client")
-        deadline = None if timeout is None else monotonic() + timeout
+        if call is None:
+            if done():
+                return True
+            if self.is_reentered():
+                raise Deadlock("cannot wait in a finalizer or signal handler that has interrupted another call")
+        now = monotonic()
+        deadline = math.inf if timeout is None else now + timeout
         bell = Bell()
+        if threading.get_ident() == threading.main_thread().ident:
+            bell.is_main = True
+            if self.watcher or threading.active_count() > 1:
+                if call and self.wait_here(bell, done, min(deadline, now + MAIN_READ_MAX), call, self.run_deferred):
+                    return True
+                if monotonic() < deadline and self.wait_in_new_thread(done, deadline, call):
+                    return bool(done())
+        return self.wait_here(bell, done, deadline, call, self.run_deferred)
+
+    def wait_in_new_thread(self, done: Callable[[], object], deadline: float, call: Optional[Call]) -> bool:
+        """Keeps the main thread away from the lead and the mutex. Return False if no thread can be started."""
+        own_bell = Bell()
+        its_bell = Bell()
+        is_over = False
+
+        def wait() -> None:
+            nonlocal is_over
+            try:
+                self.wait_here(its_bell, lambda: is_over or done(), deadline, call, own_bell.ring)
+            finally:
+                is_over = True
+                own_bell.ring()
+
+        def sleep() -> None:
+            while not is_over:
+                own_bell.wait(MAIN_PAUSE)
+                self.run_deferred()  # in this thread, which may hold a log handler's lock
+
+        try:
+            if not start_thread(wait):
+                return False
+            sleep()
+            return True
+        finally:
+            is_over = True
+            its_bell.ring()
+
+    def wait_here(
+        self, bell: Bell, done: Callable[[], object], deadline: float, call: Optional[Call], log: Callable[[], None]
+    ) -> bool:
+        """log: called without the lead, if there is deferred work."""
         try:
             self.begin_wait(bell)
             if call is not None:
                 call.wake = functools.partial(self.wake_caller, bell)
-            return self.lead_or_follow(bell, done, deadline)
+            return self.lead_or_follow(bell, done, deadline, log)
         finally:
             try:
                 self.resign(bell)
@@ -128,21 +181,30 @@ class ThreadConnection(Connection):
         self.waiting.add(threading.get_ident())
         self.session.waiters[bell] = bell.ring
 
-    def lead_or_follow(self, bell: Bell, done: Callable[[], object], deadline: Optional[float]) -> bool:
+    def lead_or_follow(self, bell: Bell, done: Callable[[], object], deadline: float, log: Callable[[], None]) -> bool:
         while not done():
-            left = None if deadline is None else deadline - monotonic()
-            if left is not None and left <= 0:
+            left = deadline - monotonic()
+            if left <= 0:
                 return False
-            if self.leader in (None, bell) and self.take_lead(bell):
+            leader = self.leader
+            if leader is not None and leader is not bell:
+                self.follow(leader, bell, left)
+            elif self.take_lead(bell):
                 if not done():  # the previous leader may have read the reply
-                    self.lead(bell, self.next_tick(left))
+                    self.lead(bell, self.next_tick(MAIN_PAUSE if bell.is_main and left > MAIN_PAUSE else left))
                 if deferred:
                     self.resign(bell)
-                    self.run_deferred()
+                    log()
                     self.begin_wait(bell)
-            else:
-                bell.wait(left)
         return True
+
+    def follow(self, leader: Bell, bell: Bell, timeout: float) -> None:
+        if not leader.is_main or timeout < MAIN_STALL:
+            bell.wait(None if timeout == math.inf else timeout)
+        elif not bell.wait(MAIN_STALL):
+            with self.mutex:
+                if self.leader is leader:
+                    self.leader = bell
 
     async def wait_without_reading(self, call: Call, timeout: Optional[float]) -> bool:
         bell = Bell()  # a leader would not hear it while it polls
@@ -150,7 +212,7 @@ class ThreadConnection(Connection):
         return call.done or bell.wait(timeout)
 
     def wake_caller(self, bell: Bell) -> None:
-        if bell is not self.leader and bell in self.session.waiters:
+        if bell is not self.leader and not bell.is_main and bell in self.session.waiters:
             self.answered.add(bell)
         bell.ring()
 
@@ -165,11 +227,13 @@ class ThreadConnection(Connection):
             return self.leader is bell
 
     def lead(self, bell: Bell, timeout: float) -> None:
-        if self.polled is None:
+        if (polled := self.polled) is None:
             bell.wait(timeout)
         else:
-            self.polled.wait_for_input(timeout)
-        self.tick()
+            polled.wait_for_input(timeout)
+        with self.mutex:
+            if self.leader is bell:  # otherwise the new leader would sleep through its reply
+                self.tick()
 
     def stop_polling(self) -> None:
         if self.polled is not None and (self.polled is not self.transport or self.session.ended is not None):
@@ -184,9 +248,14 @@ class ThreadConnection(Connection):
             if self.leader is bell:
                 self.stop_polling()
                 self.leader = None
-            if self.leader is None and self.session.waiters and not self.answered:
-                for wake in [*self.session.waiters.values()][:1]:
-                    wake()
+            if self.session.waiters and not self.answered and (self.leader is None or self.leader.is_main):
+                self.wake_successor()
+
+    def wake_successor(self) -> None:
+        for bell in [*self.session.waiters][:2]:
+            bell.ring()
+            if not bell.is_main:
+                return
 
     def read_events(self) -> None:
         with self.mutex:

@@ -16,7 +16,7 @@ import copy
 import os
 import re
 import sys
-from typing import Callable, Mapping, Optional, Sequence
+from typing import Any, Callable, Mapping, Optional, Sequence
 
 from .._clock import MS_NS, NEVER_NS, now_ns
 from .._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Unavailable, UnlockFail, from_code
@@ -71,7 +71,7 @@ class Session:
         self.locks: dict[str, LockState] = {}  # by token
         self.unreleased: list[Call] = []  # RELEASEs that nobody waits for, to send over the next socket
         self.abandoned: set[Call] = set()  # open ACQUIREs whose lock must be released if it is granted
-        self.waiters: dict[object, Callable[[], object]] = {}  # each with the function that wakes it
+        self.waiters: dict[Any, Callable[[], object]] = {}  # each with the function that wakes it
         self.resuming: set[Call] = set()  # the open RESUMEs
         self.received: Input = []
         self.out = Output()

@@ -44,7 +44,7 @@ class Transport(ABC):
 
     @abstractmethod
     def wait_for_input(self, timeout: float) -> None:
-        """Only one thread at a time may wait."""
+        """If several threads wait, the input may wake only one of them."""
 
     @abstractmethod
     def add_reader(self, loop: AbstractEventLoop, callback: Callable[[], object]) -> None:

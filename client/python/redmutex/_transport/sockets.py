@@ -11,7 +11,7 @@ import select
 import socket
 import struct
 import sys
-from typing import TYPE_CHECKING, Any, Callable, Optional
+from typing import TYPE_CHECKING, Any, Callable, Optional, Union
 
 from .._errors import ConnectFailed, Denied, Error, TimedOut
 from . import READ_SIZE, Input, Output, Transport
@@ -31,7 +31,7 @@ def append_result(results: list[Any], function: Callable[..., object], *args: ob
     results.extend(itertools.starmap(function, [args]))
 
 
-def is_ready(sock: socket.socket, timeout: float, for_writing: bool = False) -> bool:
+def is_ready(sock: Union[socket.socket, int], timeout: float, for_writing: bool = False) -> bool:
     """Wait with what `select` offers now. gevent replaces its poll() at any time, and eventlet removes it."""
     if not hasattr(select, "poll"):
         readers, writers = ([], [sock]) if for_writing else ([sock], [])
@@ -47,7 +47,6 @@ class SocketTransport(Transport):
         self._proofs: set[int] = set()
         self._probe = None  # the system's own poll object; a replacement would switch to other greenlets
         if hasattr(select, "poll") and select.poll.__module__ == "select":
-            self._new_poll = select.poll
             self._probe = select.poll()
             self._probe.register(sock, select.POLLIN)
         sock.setblocking(False)
@@ -81,10 +80,8 @@ class SocketTransport(Transport):
         return self._probe is None or bool(self._probe.poll(0))
 
     def wait_for_input(self, timeout: float) -> None:
-        if self._probe is not None and getattr(select, "poll", None) is self._new_poll:
-            self._probe.poll(timeout * 1000)
-        else:
-            is_ready(self.sock, timeout)
+        if (descriptor := self.sock.fileno()) >= 0:
+            is_ready(descriptor, timeout)
 
     def add_reader(self, loop: AbstractEventLoop, callback: Callable[[], object]) -> None:
         loop.add_reader(self.sock, callback)
