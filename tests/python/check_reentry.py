@@ -9,6 +9,7 @@ import faulthandler
 import itertools
 import os
 import signal
+import subprocess
 import sys
 import threading
 import unittest
@@ -95,6 +96,25 @@ class Finalizers(Base):
                     lock.release()
 
         self.finalize_at_every_step(stream)
+
+    def test_release_after_python_has_stopped_the_other_threads(self) -> None:
+        program = """
+import os, threading, redmutex
+class Job:
+    def __del__(self):
+        self.lock.release()
+        os.write(1, b"released")
+job = Job()
+job.lock = redmutex.acquire("a", on_lost=id)
+connection = redmutex.client()._pool.current()
+while not connection.leader:
+    pass
+"""
+        holds_mutex = "thread = threading.Thread(target=connection.mutex.acquire); thread.start(); thread.join()"
+        env = dict(os.environ, PYTHONPATH=PACKAGE, REDMUTEX_SOCKET=self.daemon.path)
+        for end in ("", f"import atexit; atexit._run_exitfuncs(); {holds_mutex}"):
+            output = subprocess.check_output([sys.executable, "-c", program + end], env=env, timeout=WAIT_S)
+            self.assertEqual(output, b"released")
 
     def test_client_is_closed(self) -> None:
         self.client.acquire("a")

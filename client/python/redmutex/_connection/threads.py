@@ -37,6 +37,8 @@ def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
         except RuntimeError:  # no further thread is allowed
             function()
 
+    if sys.is_finalizing():  # the thread would never run
+        return None
     thread = threading.Thread(target=function, name="redmutex", daemon=True)
     try:
         _thread.start_new_thread(start, ())
@@ -82,6 +84,7 @@ class ThreadConnection(Connection):
     """
 
     blocks_thread = True
+    has_lost_threads = False
 
     def __init__(self, process: ProcessState) -> None:
         super().__init__(process)
@@ -285,7 +288,20 @@ class ThreadConnection(Connection):
 
     # ---- finalizers and signal handlers
 
+    def forget_other_threads(self) -> None:
+        """After the exit handlers, Python stops them wherever they are. The session is built to survive that."""
+        self.has_lost_threads = True
+        self.mutex = threading.RLock()
+        self.postponed_mutex = threading.RLock()
+        self.process.mutex = threading.RLock()
+        self.leader = None
+        self.attempts.clear()
+        self.answered.clear()
+        self.session.waiters.clear()
+
     def is_reentered(self) -> bool:
+        if sys.is_finalizing() and not self.has_lost_threads:  # every call passes here first
+            self.forget_other_threads()
         me = threading.get_ident()
         if self.attempts and me in [outcome.thread for outcome in self.attempts.copy().values()]:
             return True
