@@ -6,6 +6,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import gc
+import multiprocessing.pool
 import os
 import sys
 import threading
@@ -215,16 +216,16 @@ class ReleaseAfterFailure(Base):
             pool.submit(lambda: lock.release()).result(WAIT_S)
         self.assertFalse(lock.locked())
 
-    def test_jobs_of_an_executor_differ_although_they_share_a_wrapper(self):
+    def test_jobs_of_a_pool_differ_although_they_share_a_wrapper(self):
         def wrapper(function, *args):
             return function(*args)
 
         lock = redmutex.lock("a", wait=0)
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        with multiprocessing.pool.ThreadPool(1, sys.settrace, [None]) as pool:
             for _ in range(20):
                 lock.acquire()
-                self.assertFalse(pool.submit(wrapper, lock.acquire, False).result(WAIT_S))
-                pool.submit(wrapper, lock.release).result(WAIT_S)
+                self.assertFalse(pool.apply(wrapper, [lock.acquire, False]))
+                pool.apply(wrapper, [lock.release])
 
     def test_failures_of_finished_threads_are_forgotten(self):
         lock = redmutex.lock("a")
@@ -235,6 +236,15 @@ class ReleaseAfterFailure(Base):
 
 
 class Decorators(Base):
+    def test_each_generator_releases_its_own_slot(self):
+        steps = redmutex.lock("places")(lambda: (yield))
+        with contextlib.closing(steps()) as first, contextlib.closing(steps()) as second:
+            next(first)
+            next(second)
+            first.close()
+            with self.other.lock("places", wait=0) as lock:
+                self.assertEqual(lock.slot, 1)
+
     def test_generator_holds_the_lock_until_it_has_ended(self):
         @redmutex.lock("a")
         def numbers():

@@ -7,10 +7,11 @@ import functools
 import os
 import sys
 import threading
+from types import FrameType
 from typing import Any, ClassVar, Generic, Optional, Sequence, TypeVar, Union
 
 from ._address import Url
-from ._callers import Caller, current_job
+from ._callers import Caller, current_job, with_statement
 from ._connection.base import Connection
 from ._connection.channel import Channel, Pool
 from ._errors import AlreadyLocked, Deadlock, Error, Invalid, UnlockFail
@@ -133,6 +134,8 @@ T = TypeVar("T", bound=Held)
 
 class Grant(Generic[T]):
     """The locks that one caller acquired, for a `with` block or with acquire()."""
+
+    statement: object = None  #: for a block, see with_statement()
 
     def __init__(self, caller: Caller, in_block: bool, locks: T) -> None:
         self.caller = caller
@@ -271,12 +274,12 @@ class BaseGuard(Generic[T]):
         has_failed = bool(self._failed) and self._failed.get(me.key()) == current_job() and not self._is_owned()
         if has_failed or not grants:
             raise UnlockFail(f"lock {self._names()!r} was not acquired through this object, or is already released")
-        return closest(grants, me, in_block=False)
+        return closest(grants, me, None)
 
-    def _pop(self, in_block: bool) -> Optional[Grant[T]]:
+    def _pop(self, exit_frame: Optional[FrameType] = None) -> Optional[Grant[T]]:
         """Remove and return the locks to release: those of the same call, task or thread, or else the newest."""
         while grants := self._grants[::-1]:
-            grant = grants[0] if len(grants) == 1 else closest(grants, Caller(), in_block)
+            grant = grants[0] if len(grants) == 1 else closest(grants, Caller(), exit_frame)
             if self._remove(grant):
                 return grant
         return None
@@ -286,15 +289,19 @@ class BaseGuard(Generic[T]):
             return self._current()  # it stays, or the end of its block would report success for the next holder
         if self._is_cleaning_up_failure():
             raise UnlockFail(f"cannot release {self._names()!r}: the preceding acquire() failed")
-        grant = self._pop(in_block=False)
+        grant = self._pop()
         if grant is None:
             raise UnlockFail(f"cannot release {self._names()!r}: not acquired through this object, or already released")
         return grant
 
 
-def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
+def closest(grants: Sequence[Grant[T]], me: Caller, exit_frame: Optional[FrameType]) -> Grant[T]:
+    """exit_frame: the frame of __exit__, if a block is ending."""
+    in_block = exit_frame is not None
+    statement = exit_frame and with_statement(exit_frame)
+
     def likeness(grant: Grant[T]) -> tuple[bool, ...]:
-        return in_block and grant.caller.frame == me.frame, grant.caller.is_same(me), grant.in_block == in_block
+        return in_block and grant.statement == statement, grant.caller.is_same(me), grant.in_block == in_block
 
     return max(grants, key=likeness)
 

@@ -16,6 +16,9 @@ import opcode
 INTERMEDIARIES = ("redmutex.", "contextlib.", "threading.")
 # Modules that run one job after another in the same thread.
 POOLS = ("threading.", "concurrent.futures.", "multiprocessing.pool.", "anyio.", "trio.")
+# Runs such jobs in the middle of a call of the program.
+NESTED_POOL = "asgiref.current_thread_executor"
+WITH_METHODS = frozenset({"__enter__", "__exit__", "__aenter__", "__aexit__"})
 
 
 class Caller:
@@ -27,7 +30,6 @@ class Caller:
             frame = frame.f_back
         self.thread = threading.current_thread()
         self.task = current_task()
-        self.frame = id(frame)  # distinguishes two calls of the same function
         self.filename = frame.f_code.co_filename
         self.lineno = frame.f_lineno
         #: Whether the call was typed at a prompt or into a notebook cell.
@@ -52,13 +54,27 @@ def is_in(module: Optional[str], packages: tuple[str, ...]) -> bool:
 
 def current_job() -> object:
     """Identifies the function call that this thread was started for, or that its pool gave it."""
+    job = sys._getframe()
     for frame in running_frames():
-        # Later jobs reuse the id() of a frame, and wrappers such as asgiref's give all jobs the same code.
-        if frame.f_code.co_name == "run" and frame.f_globals.get("__name__") == "concurrent.futures.thread":
-            if future := getattr(frame.f_locals.get("self"), "future", None):
-                return weakref.ref(future)
-    outermost = [frame for frame in running_frames() if not is_in(frame.f_globals.get("__name__"), POOLS)][-1]
-    return id(outermost), outermost.f_code
+        module = frame.f_globals.get("__name__")
+        if module == NESTED_POOL:
+            break
+        if not is_in(module, POOLS):
+            job = frame
+    # Later jobs reuse the frame's id(), and a reference would keep its variables alive. So mark the frame with a new
+    # trace function that does nothing, unless a debugger has set one.
+    if job.f_trace is None:
+        job.f_trace = lambda *_: None
+    return id(job), job.f_code, job.f_trace
+
+
+def with_statement(frame: FrameType) -> object:
+    """Identifies the function call whose `with` statement has led to this frame. That call outlives the block."""
+    while frame.f_back is not None and (
+        frame.f_code.co_name in WITH_METHODS or frame.f_globals.get("__name__") == "contextlib"
+    ):
+        frame = frame.f_back
+    return id(frame), frame.f_code
 
 
 def current_task() -> object:

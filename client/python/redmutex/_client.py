@@ -8,7 +8,7 @@ import sys
 from typing import TYPE_CHECKING, Any, Callable, List, Literal, Optional, TypeVar, Union, cast, overload
 
 from ._base import BaseClient, BaseGuard, BaseLock, BaseLocks, BaseLost, Held, T
-from ._callers import Block, Caller
+from ._callers import Block, Caller, with_statement
 from ._connection.threads import ThreadConnection, run_blocking
 from ._errors import Invalid
 from ._operations import held, verbs
@@ -173,11 +173,12 @@ class Guard(BaseGuard[T]):
     def __enter__(self) -> T:
         me = Caller()
         grant = run_blocking(self._acquire(me, self._options.time_limit, How.BLOCK))
+        grant.statement = with_statement(sys._getframe())
         held.enter_block(grant.states, me, Block(sys._getframe().f_back))
         return grant.locks
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
-        grant = self._pop(in_block=True)
+        grant = self._pop(sys._getframe())
         if grant is not None:
             run_blocking(held.leave_block(grant.states, kind if error is None else error))
 

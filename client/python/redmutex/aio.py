@@ -16,10 +16,11 @@ import asyncio
 import contextlib
 import functools
 import inspect
+import sys
 from typing import Any, AsyncContextManager, Callable, List, Literal, Optional, Sequence, TypeVar, Union, cast, overload
 
 from ._base import BaseClient, BaseGuard, BaseLock, BaseLocks, BaseLost, Held, T
-from ._callers import Block, Caller
+from ._callers import Block, Caller, with_statement
 from ._connection.loop import LoopConnection
 from ._errors import (
     AlreadyDone,
@@ -264,12 +265,13 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
 
     async def __aenter__(self) -> T:
         me = Caller()
-        locks = (await self._acquire(me, self._options.time_limit, How.BLOCK)).locks
-        cast(Blocks, locks)._enter(me)
-        return locks
+        grant = await self._acquire(me, self._options.time_limit, How.BLOCK)
+        grant.statement = with_statement(sys._getframe())
+        cast(Blocks, grant.locks)._enter(me)
+        return grant.locks
 
     async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
-        grant = self._pop(in_block=True)
+        grant = self._pop(sys._getframe())
         if grant is not None:
             await cast(Blocks, grant.locks).__aexit__(kind, error, trace)
 
