@@ -179,5 +179,22 @@ class SignalHandlers(Base):
             worker.result()
 
 
+class EventLoops(Base):
+    def test_release_is_sent_before_another_task_blocks_the_loop(self) -> None:
+        async def main() -> None:
+            client = redmutex.aio.Client(self.daemon.path)
+            lock = await client.acquire("a")
+            answered = asyncio.create_task(client.ping())
+            await asyncio.sleep(0)
+            until("the reply", client._pool.current().transport.may_have_input)
+            asyncio.get_running_loop().call_soon(lambda: was_freed.append(self.client.wait("a", WAIT_S)))
+            await lock.release()
+            await answered
+
+        was_freed: list[bool] = []
+        asyncio.run(main())
+        self.assertEqual(was_freed, [True])
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

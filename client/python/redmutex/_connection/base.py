@@ -182,7 +182,7 @@ class Connection(ABC):
             self.end(error)
         if size < READ_SIZE and not got_proof:  # otherwise the reply to a lease query may still be unread
             session.check_leases()
-        if session.out and not (self.unsent and self.answered):
+        if session.out and not (self.unsent and self.may_batch()):
             self.flush()
         if self.old_transports:
             self.close_old_proofs()
@@ -230,10 +230,15 @@ class Connection(ABC):
                     return False
             self.session.send(call)
             self.unsent.append(call)
-            # Callers that are about to run will probably send requests too. The last of them writes for all.
-            if not self.answered or len(self.unsent) >= BATCH_MAX or call.descriptor is not None:
+            if not self.may_batch() or call.descriptor is not None:
                 self.flush(call.descriptor)
             return True
+
+    def may_batch(self) -> bool:
+        """Callers that are about to run will probably send requests too. The last of them writes for all."""
+        if not self.answered or len(self.unsent) >= BATCH_MAX:
+            return False
+        return self.blocks_thread or not self.session.out.is_urgent  # any task may block the loop before they run
 
     def _end_wait(self, waiter: object) -> None:
         """Called with the mutex held, when a waiter runs again."""

@@ -148,6 +148,8 @@ class Session:
         line = request_line(call.tag, call.verb, call.words, call.options)
         self.calls[call.tag] = call
         self.out += line
+        if call.verb in ("RELEASE", "EXTEND"):
+            self.out.is_urgent = True
         return call
 
     def start(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> Call:

@@ -19,6 +19,8 @@ Input = List[Tuple[Any, ...]]
 class Output(bytearray):
     """Requests to send. The session gets a new buffer when all of this one is sent."""
 
+    is_urgent = False  #: a delay would keep others from a lock, or let a lease expire
+
     def __init__(self) -> None:
         self.sent: list[int] = []  # how many bytes each system call has sent
 
