@@ -82,6 +82,15 @@ class Log(Base):
 
         self.assertRaises(redmutex.LockLost, asyncio.run, main())
 
+    def test_lock_that_the_program_keeps_after_its_loop_is_logged(self) -> None:
+        async def main() -> list[redmutex.aio.Lock]:
+            await redmutex.aio.acquire("dropped")
+            return [await redmutex.aio.acquire("a"), await redmutex.aio.acquire("detached", owner="none")]
+
+        self.assertFalse(asyncio.run(main())[0].held)
+        (message,) = self.logged()
+        self.assertIn("'a' was released because its event loop has ended", message)
+
     def test_second_loss_of_a_group_is_logged(self) -> None:
         with self.assertRaisesRegex(redmutex.LockLost, "'b'"), redmutex.lock_all("a", "b"):
             self.locks.lose("a")

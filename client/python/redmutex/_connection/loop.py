@@ -9,6 +9,7 @@ import functools
 import inspect
 import math
 import os
+import weakref
 from typing import Any, AsyncGenerator, Callable, Coroutine, Optional
 
 from .._clock import monotonic, now_ns
@@ -18,6 +19,11 @@ from .._transport import Transport
 from . import goodbye
 from .base import Attempt, Connection, Failure, ProcessState, R
 from .threads import start_thread
+
+ENDED_WITH_LOOP = (
+    "lock %r was released because its event loop has ended\n"
+    "hint: to hold a lock after asyncio.run() or async_to_sync() returns, use redmutex instead of redmutex.aio"
+)
 
 running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
 
@@ -83,7 +89,15 @@ class LoopConnection(Connection):
             yield
         finally:
             self.end_of_loop = None
+            handles = self.acquired_handles()
             await goodbye.close(self, "the event loop was closed")
+            for handle in handles:  # the program has kept these, perhaps to use them after the loop
+                self.warn(ENDED_WITH_LOOP, handle.name)
+
+    def acquired_handles(self) -> weakref.WeakSet[Any]:
+        """The locks that came from acquire(), and that end with this connection."""
+        locks = [lock for lock in self.session.locks.values() if lock.block is None and not lock.is_releasing]
+        return weakref.WeakSet(lock.handle for lock in locks if lock.options.ends_with_client)
 
     def open(self, transport: Transport, address: str) -> None:
         super().open(transport, address)
