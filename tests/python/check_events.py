@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """What the application learns: losses in its log, and events for its metrics."""
 
@@ -12,16 +11,14 @@ import sys
 import threading
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S, until
-
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
 import redmutex.testing
+
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 
 
 def run(program: str, python: str = sys.executable, **variables: str) -> str:
@@ -224,7 +221,3 @@ class WithDaemon(unittest.TestCase):
             with self.assertRaisesRegex(redmutex.LockLost, "lost: replaced"):
                 with redmutex.Client(daemon.path) as client, client.lock("a"):
                     redis.ask("FLUSHDB")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The object that redmutex.lock() returns: in a `with` block, with acquire() and release(), and nested."""
 
@@ -13,11 +12,8 @@ import threading
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
-from world import SRCDIR, WAIT_S, until
-
-sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
+from world import WAIT_S, until
 
 import redmutex
 import redmutex.aio
@@ -567,7 +563,3 @@ class Nested(Base):
             await (await task).release()
 
         self.run_async(main())
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Finalizers, signal handlers and log handlers run at any point of the package's code. Nothing may hang."""
 
@@ -15,16 +14,13 @@ import threading
 import unittest
 from typing import Callable, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S, until
-
-PACKAGE = os.path.join(SRCDIR, "client", "python")
-sys.path.insert(0, PACKAGE)
 
 import redmutex
 import redmutex.aio
 
+PACKAGE = os.path.join(SRCDIR, "client", "python")
 HANG_S = 300
 
 
@@ -52,6 +48,7 @@ def interrupt(call: Callable[[], object], n_steps: int, handler: Callable[[], ob
 class Base(unittest.TestCase):
     def setUp(self) -> None:
         faulthandler.dump_traceback_later(HANG_S, exit=True)
+        self.addCleanup(faulthandler.cancel_dump_traceback_later)
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
         self.daemon = self.stack.enter_context(world.Daemon("[mutex *]\nurl = local:\n"))
@@ -194,7 +191,3 @@ class EventLoops(Base):
         was_freed: list[bool] = []
         asyncio.run(main())
         self.assertEqual(was_freed, [True])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)
