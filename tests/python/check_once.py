@@ -1,18 +1,13 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """What counts as a success with once=, both in memory and with a daemon."""
 
 import asyncio
 import contextlib
 import os
-import sys
 import unittest
 from typing import AsyncIterator, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
-
-sys.path.insert(0, os.path.join(world.SRCDIR, "client", "python"))
 
 import redmutex
 import redmutex.aio
@@ -117,7 +112,3 @@ class InMemory(Cases, unittest.TestCase):
 class WithDaemon(Cases, unittest.TestCase):
     def open(self, stack: contextlib.ExitStack) -> None:
         os.environ["REDMUTEX_SOCKET"] = stack.enter_context(world.Daemon("[mutex *]\nurl = local:\n")).path
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,20 +1,17 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The judge of tests/torture/jobs finds two holders, a hang, a lock without a holder, and skipped or repeated work."""
 
 import os
 import subprocess
-import sys
 import unittest
 from typing import Any
 from unittest import mock
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "support"))
+import world
+from job_judge import Job, Kill
+from job_plans import Plan
 
-import world  # noqa: E402
-from job_judge import Job, Kill  # noqa: E402
-from job_plans import Plan  # noqa: E402
+HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 class Excuses(unittest.TestCase):
@@ -64,7 +61,3 @@ class Controls(unittest.TestCase):
 
     def test_skipped_work_is_found(self) -> None:
         self.assert_finds("status 0 without a success", "--setup", "containers", "--control", "skip", "--seed", "1")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -11,7 +11,7 @@ from typing import Iterator
 
 from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, world
 
-from mocks import Proxy  # url_case has added its directory to the path
+from mocks import Proxy
 
 CLIENTS = ["command", "c", "python", "aio", "node"]
 LIBRARIES = [client for client in CLIENTS if client != "command"]

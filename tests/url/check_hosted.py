@@ -7,7 +7,7 @@ from typing import Any
 
 from url_case import PORT, URL, WAIT_MS, UrlCase, key_of, world
 
-from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
+from mocks import NameServer, Proxy, configure_resolver
 
 PATIENT = f"command_timeout_ms={WAIT_MS // 4}"
 NODE = ("--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1", "--repl-diskless-sync-delay", "0")

@@ -9,7 +9,7 @@ import subprocess
 
 from url_case import HOLDERS, PORT, TOOLS, WAIT_MS, Holder, UrlCase, daemons, world
 
-from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
+from mocks import NameServer, Proxy, configure_resolver
 
 CLIENTS = [client for client in HOLDERS if client != "node" or shutil.which("node")]
 LOADING = "LOADING Redis is loading the dataset in memory"

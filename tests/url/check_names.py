@@ -7,7 +7,7 @@ from pathlib import Path
 
 from url_case import PORT, UrlCase, world
 
-from mocks import NameServer, Proxy, configure_resolver  # url_case has added its directory to the path
+from mocks import NameServer, Proxy, configure_resolver
 
 HERE = ["127.0.0.1"]
 LONG_NAME = ".".join(["x" * 60] * 4)

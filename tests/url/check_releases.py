@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Each release has its own URL daemon, except inside a job: there, all releases use the job's daemon."""
 
@@ -8,9 +7,9 @@ import os
 import shutil
 import subprocess
 
-from url_case import HOLDERS, PYTHON, TOOLS, URL, UrlCase, daemons, environment, main, world
+from url_case import HOLDERS, PYTHON, TOOLS, URL, UrlCase, daemons, environment, world
 
-import releases  # url_case has added its directory to the path
+import releases
 
 NEW = f"{TOOLS}/bin/redmutex"
 JOB = 'set -e; "$0" run -w 10 db -- true; "$0" extend db; unshare --mount "$0" run -w 10 db -- true'
@@ -66,7 +65,3 @@ class Releases(UrlCase):
             variables = [line for line in lines.splitlines() if line.startswith("REDMUTEX_")]
             run("env", *variables, NEW, "run", "db", "--", "true")
             self.assertIn(f"{TOOLS}/bin/redmutexd", [os.readlink(f"/proc/{pid}/exe") for pid in daemons()])
-
-
-if __name__ == "__main__":
-    main()

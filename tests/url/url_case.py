@@ -33,6 +33,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import warnings
 from typing import Any, Callable, Optional, Sequence
 
 sys.dont_write_bytecode = True
@@ -41,7 +42,6 @@ import own_machine
 import world
 from versions import NO_NODE, all_permissions, has_node
 
-own_machine.enter()
 world.limit(900)  # each test runs once for each client
 
 # Where every user can read the programs, and a new /tmp does not hide them.
@@ -86,7 +86,8 @@ def install() -> None:
     os.chdir("/")
 
 
-install()
+if own_machine.is_inside():  # tests/run first imports a test outside
+    install()
 
 
 def daemons() -> list[int]:
@@ -213,6 +214,7 @@ class UrlCase(unittest.TestCase):
             self.skipTest("redis-server is not installed")
         if self.client == "node" and not has_node():
             self.skipTest(NO_NODE)
+        warnings.simplefilter("ignore", ResourceWarning)  # end_all() reaps the processes
         self.holders: list[Holder] = []
         self.addCleanup(self.end_all)
         self.redis = self.server(PORT)
@@ -277,6 +279,7 @@ def for_clients(clients: Sequence[str] = tuple(HOLDERS)) -> Callable[[type], Non
 
 
 def main() -> None:
+    own_machine.enter()
     result = unittest.main(verbosity=2, exit=False, warnings="ignore").result
     is_all_skipped = len(result.skipped) >= result.testsRun > 0
     sys.exit(1 if not result.wasSuccessful() else world.SKIPPED if is_all_skipped else 0)
