@@ -125,8 +125,7 @@ class Scope(UrlCase):
         holder.lock("a")
         (daemon,) = daemons()
         expiry = self.redis.ask("PTTL", key_of("a"))
-        for pid in [daemon, *processes_of(holder.process.pid)]:
-            os.kill(pid, signal.SIGTERM)
+        world.signal_all([daemon, *processes_of(holder.process.pid)], signal.SIGTERM)
         self.command("run", "b", "--", "true", url=url)
         self.assertEqual(daemons(), [daemon], "it serves new clients too")
 
@@ -253,8 +252,7 @@ class Daemon(UrlCase):
         world.until("the end of the two oldest daemons", lambda: sorted(daemons()) == newest)
         self.command("run", "a", "--", "true", url=f"{URL}/9")
         self.assertEqual(sorted(daemons()), newest)
-        for pid in newest:
-            os.kill(pid, signal.SIGTERM)
+        world.signal_all(newest, signal.SIGTERM)
         world.until("the end of all daemons", lambda: not daemons())
 
     def test_waiter_gets_its_lock_after_a_gateway_has_forgotten_the_connection(self) -> None:
