@@ -9,6 +9,7 @@ import own_machine
 import releases
 import world
 from check_nested import BWRAP, Base, works
+from versions import NO_NODE, has_node
 
 # Asks for `db` once the job is migrating, and reports whether it got the lock during the migration.
 APPLICATION = """#!{python} -S
@@ -86,7 +87,8 @@ class Detached(Deployment):
         self.deploy("$R run db -c 'tmux -S tmux new-session -d ./app; ./migrate'", "after")
 
     def test_a_detached_process_in_node_gets_the_lock_after_the_job(self) -> None:
-        self.need("node")
+        if not has_node():
+            self.skipTest(NO_NODE)
         self.deploy("$R run db -c 'setsid -f node app.js; ./migrate'", "after")
 
     def test_a_detached_process_of_a_job_in_a_sandbox_gets_the_lock_after_the_job(self) -> None:
@@ -115,7 +117,8 @@ class Detached(Deployment):
                 self.expect(process, "after\n")
 
     def test_a_detached_process_that_waits_long_is_warned(self) -> None:
-        self.need("node")
+        if not has_node():
+            self.skipTest(NO_NODE)
         warning = r".*waiting for the job that started this process \(deploy, pid \d+\)(.|\n)*?'nested'.*\n"
         self.check(
             """

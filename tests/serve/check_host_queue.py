@@ -13,6 +13,7 @@ from collections.abc import Callable
 import stores
 import world
 from connection import Connection
+from versions import need_channel_rules, version_of
 from world import WAIT_S, until
 
 QUEUE = "{job}:host-queue"
@@ -141,8 +142,7 @@ class OrderInACluster(Order):
 class Permissions(Hosts):
     def setUp(self) -> None:
         super().setUp()
-        if b"redis_version:6.0." in self.redis.ask("INFO", "server"):
-            self.skipTest("this server has no rules for channels")
+        need_channel_rules()
 
     def wait_for_tagged_name(self, without: str = "") -> world.Daemon:
         """Lets a client wait, with the ACL rule of the manual less one word."""
@@ -355,7 +355,7 @@ class Mishaps(Hosts):
     def test_locks_pass_between_hosts_that_may_not_use_the_queue(self) -> None:
         keys = ["~job", "~{job}:fence", "~{job}:wish", "~{job}:shared", "~{job}:holder"]
         rules = [["-zadd"], ["-zrevrange"], ["-publish"], ["resetkeys", *keys]]
-        if b"redis_version:6." not in self.redis.ask("INFO", "server"):  # there, each lock needs ZREM
+        if version_of(world.REDIS) >= (7, 0):  # in Redis 6, each lock needs ZREM
             rules.append(["-zrem"])
         for rule in rules:
             with self.subTest(rule=rule):

@@ -28,6 +28,8 @@ static void add_user(struct redis_server *server, const char *rules)
 
 	snprintf(command, sizeof(command), "ACL SETUSER %s", rules);
 	ck_assert_str_eq(redis_server_ask(server, command), "OK");
+	/* Redis 6.0 refuses this, but allows all channels anyway. */
+	redis_server_ask(server, "ACL SETUSER %b &*", rules, strcspn(rules, " "));
 }
 
 static void setup(void)
@@ -109,7 +111,7 @@ static const struct {
 	const char *rules, *login;
 } changes[] = {
 	{"default resetpass >after_secret", "?password=after_secret"},
-	{"other on >before_secret ~* &* +@all", "?username=other&password=before_secret"},
+	{"other on >before_secret ~* +@all", "?username=other&password=before_secret"},
 	{"default nopass", ""},
 };
 
@@ -273,8 +275,8 @@ START_TEST(sections_with_logins_of_their_own_keep_them_apart)
 	{
 		char *a, *b;
 
-		add_user(redis, "ann on >a1 +@all &* ~a ~{a}*");
-		add_user(redis, "bob on >b1 +@all &* ~b ~{b}*");
+		add_user(redis, "ann on >a1 +@all ~a ~{a}*");
+		add_user(redis, "bob on >b1 +@all ~b ~{b}*");
 		two_with("a1", "b1");
 		start();
 		a = acquire(c, "a");

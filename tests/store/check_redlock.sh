@@ -15,7 +15,8 @@ fail() {
 	echo "failed: $1"
 	exit 1
 }
-for tool in node npm redis-server redis-cli; do
+"$srcdir/tests/node/need_node.sh" || exit
+for tool in npm redis-server redis-cli; do
 	command -v "$tool" >/dev/null || skip "$tool is not installed"
 done
 

@@ -10,8 +10,9 @@ import subprocess
 from url_case import HOLDERS, PORT, TOOLS, WAIT_MS, Holder, UrlCase, daemons, world
 
 from mocks import NameServer, Proxy, configure_resolver
+from versions import has_node
 
-CLIENTS = [client for client in HOLDERS if client != "node" or shutil.which("node")]
+CLIENTS = [client for client in HOLDERS if client != "node" or has_node()]
 LOADING = "LOADING Redis is loading the dataset in memory"
 CLOSED_URL = f"redis://127.0.0.1:{PORT + 1}"
 

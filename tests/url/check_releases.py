@@ -10,6 +10,7 @@ import subprocess
 from url_case import HOLDERS, PYTHON, TOOLS, URL, UrlCase, daemons, environment, world
 
 import releases
+from versions import has_node
 
 NEW = f"{TOOLS}/bin/redmutex"
 JOB = 'set -e; "$0" run -w 10 db -- true; "$0" extend db; unshare --mount "$0" run -w 10 db -- true'
@@ -39,7 +40,7 @@ class Releases(UrlCase):
 
     def test_each_client_nests_in_an_older_job(self) -> None:
         for old in old_commands():
-            for client in [client for client, argv in HOLDERS.items() if shutil.which(argv[0])]:
+            for client in [client for client in HOLDERS if client != "node" or has_node()]:
                 holder = self.holder(client=client, before=[old, "run", "db", "--"])
                 holder.lock("db")
                 holder.release()
@@ -50,8 +51,8 @@ class Releases(UrlCase):
         for prefix in old_prefixes():
             job = [NEW, "run", "db", "--", "env", f"PATH={prefix}/bin:{prefix}/sbin"]
             run(*job, f"PYTHONPATH={prefix}/python", PYTHON, "-B", "-c", PYTHON_APP)
-            if node := shutil.which("node"):
-                run(*job, node, "-e", NODE_APP, f"{prefix}/node")
+            if has_node():
+                run(*job, shutil.which("node"), "-e", NODE_APP, f"{prefix}/node")
 
     def test_job_does_not_share_its_daemon_with_another_url(self) -> None:
         for old in old_commands():
