@@ -185,7 +185,7 @@ check-valgrind: all-am
 # SANITIZED_EXCEPT one that leaves further tests out.
 SANITIZED_NOT = -e "$${SANITIZED_EXCEPT:-^$$}" \
 	-e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock -e tests/compat/ \
-	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python -e client/node/
+	-e 'tests/python/check_(install|lint|transcripts|types)' -e client/node/
 UNFORKED_TESTS = \
 	$(proto_tests) \
 	$(util_tests) \

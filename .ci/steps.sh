@@ -65,7 +65,7 @@ other_pythons()
 	local spec prefix tests
 
 	command -v micromamba >/dev/null || skip "micromamba is not installed"
-	tests=$(cd "$src" && echo tests/python/check_*.py tests/conformance/check_python.sh)
+	tests=$(cd "$src" && echo tests/python/check_*.py)
 	for spec in python=3.9 python=3.13 python; do
 		prefix=$cache_dir/pythons/${spec/=/-}
 		# A cached "newest" version must not get old.
@@ -327,7 +327,7 @@ distcheck()
 	tests=$(cd "$src" && {
 		find tests/tree tests/conf -name 'check_*.sh' -o -name 'check_*.py'
 		grep -rl '"srcdir"' tests --include='check_*.c' | sed 's/\.c$//'
-		echo tests/conformance/check_daemon.sh tests/serve/check_containers.py
+		echo tests/conformance/check_transcripts.py tests/serve/check_containers.py
 	} | sort | tr '\n' ' ')
 	# As in scripts/test: what is ignored here would be in the tests too.
 	env --default-signal=HUP,INT,QUIT,PIPE,TERM \

@@ -13,7 +13,6 @@ python_tests = \
 	tests/python/check_install.sh \
 	tests/python/check_login.py \
 	tests/python/check_memory.py \
-	tests/python/check_memory_broker.sh \
 	tests/python/check_messages.py \
 	tests/python/check_nested.py \
 	tests/python/check_once.py \
@@ -24,18 +23,14 @@ python_tests = \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \
 	tests/python/check_surroundings.py \
+	tests/python/check_transcripts.py \
 	tests/python/check_user_daemon.py \
 	tests/python/check_user_search.py \
 	tests/python/check_user_setups.py
 TESTS += $(python_tests)
 
 # What every daemon and every client has to do, tried with ours.
-python_conformance = \
-	tests/conformance/check_daemon.sh \
-	tests/conformance/check_library.sh \
-	tests/conformance/check_pairs.sh \
-	tests/conformance/check_python.sh
-TESTS += $(python_conformance)
+TESTS += tests/conformance/check_transcripts.py
 EXTRA_DIST += tests/conformance/run
 check_PROGRAMS += tests/conformance/adapter
 tests_conformance_adapter_SOURCES = tests/conformance/adapter.c
