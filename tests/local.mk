@@ -2,6 +2,8 @@
 # The fragments are included even without Check: automake would leave the EXTRA_DIST of a false
 # conditional out of the tarball.
 
+# The few programs that Python tests run are noinst_PROGRAMS, so that pytest works after a plain `make`.
+
 # Most tests start a daemon, clients and a redis-server.
 LDADD = tests/libharness.a tests/libredisserver.a $(HIREDIS_LIBS) $(CHECK_LIBS)
 

@@ -78,7 +78,7 @@ tests_client_check_service_LINK = $(libtool_link)
 tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_threads_LINK = $(libtool_link)
 
-check_PROGRAMS += tests/client/resuming_holder
+noinst_PROGRAMS += tests/client/resuming_holder
 tests_client_resuming_holder_LDADD = $(client_libs)
 
 # The examples are programs that these tests run.

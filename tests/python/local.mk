@@ -32,7 +32,7 @@ TESTS += $(python_tests)
 # What every daemon and every client has to do, tried with ours.
 TESTS += tests/conformance/check_transcripts.py
 EXTRA_DIST += tests/conformance/run
-check_PROGRAMS += tests/conformance/adapter
+noinst_PROGRAMS += tests/conformance/adapter
 tests_conformance_adapter_SOURCES = tests/conformance/adapter.c
 tests_conformance_adapter_LDADD = client/libredmutex.la
 tests_conformance_adapter_LINK = $(libtool_link)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Promises under fire: an hour by `../tests/torture/run --seconds 3600` in the build directory.
-check_PROGRAMS += tests/torture/client
+noinst_PROGRAMS += tests/torture/client
 tests_torture_client_SOURCES = tests/torture/client.c
 tests_torture_client_LDADD = $(client_libs)
 

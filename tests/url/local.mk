@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-check_PROGRAMS += tests/url/holder
+noinst_PROGRAMS += tests/url/holder
 tests_url_holder_LDADD = $(client_libs)
 
 url_scripts = \
