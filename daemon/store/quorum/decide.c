@@ -283,7 +283,10 @@ static void round_answer(struct round *round, enum store_status status)
 		op->kind = most_frequent_kind(round, 0);
 	op->acquire.is_foreign = status == STORE_HELD && has_met_foreign_lock(round);
 	op->writer_waits = round->writer_waits;
-	op->text = status_is_answer(status) && op->kind != STORE_KIND_OTHER ? NULL : round->text;
+	if (status_is_answer(status))
+		op->text = op->kind == STORE_KIND_OTHER ? round->data_text : NULL;
+	else
+		op->text = round->text;
 	if (op->verb == STORE_BREAK && status == STORE_OK)
 		op->broken = most_frequent_holder(round, 0);
 	op->leftover = is_left(round) && !CORE_MISTAKE(quorum_leftover_unnoted);

@@ -65,6 +65,7 @@ struct round {
 	int64_t fence;
 	uint32_t origin; /* quorum->origin when the round began */
 	char text[256];
+	char *data_text; /* what a member has found instead of a lock; owned; NULL: nothing */
 	TAILQ_ENTRY(round) entry;
 	struct part parts[];
 };

@@ -177,6 +177,7 @@ static void round_free(struct round *round)
 	TAILQ_REMOVE(round->flushed ? &quorum->rounds : &quorum->submitted, round, entry);
 	quorum_free_keys(round->ask.key, slots_of(&round->ask).n);
 	free((char *)round->ask.announce);
+	free(round->data_text);
 	free(round);
 }
 
@@ -239,8 +240,8 @@ static void note_answer(struct part *part)
 		return;
 	}
 	round->writer_waits |= op->writer_waits;
-	if (op->status == STORE_HELD && op->kind == STORE_KIND_OTHER)
-		round_note_text(round, op->text);
+	if (op_found_data(op) && !round->data_text)
+		round->data_text = xstrdup(op->text);
 	round->contenders = max_us(round->contenders, op->contenders);
 	round->receivers = max_us(round->receivers, op->receivers);
 }
