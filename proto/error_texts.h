@@ -26,6 +26,8 @@
 
 /* ERR already_locked, ERR unlock_fail and failure=: the key holds the data of another program. */
 #define PROTO_TEXT_NO_LOCK " instead of a lock"
+/* In front of that phrase, if the data is a string with an expiry, which force=yes would delete. */
+#define PROTO_TEXT_EXPIRING_STRING "string that may be data"
 
 /* ERR syntax from a daemon before 0.4.0: the name or pattern is valid only in later releases. */
 #define PROTO_TEXT_OLD_NAME_RULE " is 1 to 128 characters"

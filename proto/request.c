@@ -333,6 +333,7 @@ static const struct option_rule {
 	[OPTION_LOST] = {"only 'yes'", FIELD(is_lost), {NULL, "yes"}},
 	[OPTION_FAILED] = {"only 'yes'", FIELD(has_failed), {NULL, "yes"}},
 	[OPTION_RELEASE] = {"yes or no", FIELD(keeps_locks), {"yes", "no"}},
+	[OPTION_FORCE] = {"only 'yes'", FIELD(is_forced), {NULL, "yes"}},
 	[OPTION_SLOT] = {"a slot number from 1 to 64", FIELD(slot), .min = 1,
 			 .max = PROTO_SLOTS_MAX},
 	[OPTION_NEWEST] = {"a positive number (higher is newer)", FIELD(options.newest), .min = 1,

@@ -44,6 +44,7 @@ struct request {
 	bool is_lost;	  /* RELEASE: lost=yes */
 	bool has_failed;  /* RELEASE: failed=yes */
 	bool keeps_locks; /* GOODBYE: release=no */
+	bool is_forced;	  /* BREAK: force=yes */
 	int64_t slot;	  /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	  /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
 	bool last_success;	  /* LOG: success=yes */

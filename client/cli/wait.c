@@ -332,8 +332,9 @@ static void report_busy(const struct lock_wait *wait)
 
 	/* Data does not go away as a lock does, so a silent job might never run. */
 	if (strstr(wait->exchange.text, PROTO_TEXT_NO_LOCK) != NULL && !wait->options->quiet) {
-		print_error("cannot lock '%s': %s" HINT "choose another name", name,
-			    error_reason(name, 0, wait->exchange.text));
+		print_error("cannot lock '%s': %s" HINT
+			    "if the key is your data, choose another name",
+			    name, error_reason(name, 0, wait->exchange.text));
 		return;
 	}
 	if (!reports && !isatty(STDERR_FILENO))

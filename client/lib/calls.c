@@ -361,6 +361,11 @@ int redmutex_break_slot(redmutex_t *rm, const char *name, int64_t slot)
 	return ASK_FOR_ERROR(rm, .verb = VERB_BREAK, .name = name, .slot = slot);
 }
 
+int redmutex_break_force(redmutex_t *rm, const char *name, int64_t slot)
+{
+	return ASK_FOR_ERROR(rm, .verb = VERB_BREAK, .name = name, .slot = slot, .is_forced = true);
+}
+
 int redmutex_break(redmutex_t *rm, const char *name)
 {
 	return redmutex_break_slot(rm, name, 0);

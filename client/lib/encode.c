@@ -155,6 +155,7 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.is_done = ask->is_done,
 		.is_lost = ask->is_lost,
 		.slot = ask->slot,
+		.is_forced = ask->is_forced,
 		.place = ask->place,
 		.pid = ask->pid,
 		.action = span_of(ask->action),
@@ -175,7 +176,8 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			 GIVEN(BEFORE, ask->before != 0) | GIVEN(PID, ask->pid != 0) |
 			 GIVEN(LOST, ask->is_lost) | GIVEN(DONE, ask->is_done) |
-			 GIVEN(SUCCESS, ask->last_success) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
+			 GIVEN(SUCCESS, ask->last_success) | GIVEN(SLOTS, ask->verb == VERB_SLOTS) |
+			 GIVEN(FORCE, ask->is_forced);
 #undef GIVEN
 }
 

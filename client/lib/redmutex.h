@@ -1012,6 +1012,16 @@ REDMUTEX_EXPORT int redmutex_break(redmutex_t *rm, const char *name);
  */
 REDMUTEX_EXPORT int redmutex_break_slot(redmutex_t *rm, const char *name, int64_t slot);
 
+/*
+ * redmutex_break_force - like redmutex_break_slot(), but also delete a string that looks like data
+ *
+ * This is for another program's lock whose value is JSON, for example. The key must have an expiry.
+ *
+ * Return: the same as redmutex_break(). A daemon before 0.8.0 fails with REDMUTEX_ESYNTAX.
+ * Since: 0.8
+ */
+REDMUTEX_EXPORT int redmutex_break_force(redmutex_t *rm, const char *name, int64_t slot);
+
 /* redmutex_ping - check that the daemon responds. Return: 0 or an error. Since: 0.1 */
 REDMUTEX_EXPORT int redmutex_ping(redmutex_t *rm);
 

@@ -497,6 +497,7 @@ void break_start(struct mutex *mutex, struct lock_request *request)
 		return;
 	task = task_new(mutex, TASK_BREAK, STORE_BREAK);
 	op = &task->op;
+	op->forced = request->is_forced;
 	if (op->slots.n && request->slot_no)
 		op->slots.selected &= UINT64_C(1) << (request->slot_no - 1);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);

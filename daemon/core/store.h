@@ -354,6 +354,7 @@ struct store_op {
 	bool want;
 	bool repeated;	      /* an earlier send of this command got no answer */
 	bool lists_hosts;     /* LOOK: also report the queue of hosts */
+	bool forced;	      /* BREAK: also delete data, if it is a string that expires */
 	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
 	const char *announce; /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */
 	/* The new ttl of the value. RELEASE: its last ttl, after which it expires anyway. */
@@ -393,7 +394,8 @@ struct store_op {
 	int64_t receivers;
 	/*
 	 * REFUSED and UNKNOWN: an error message with the store and the reason. HELD with the kind
-	 * STORE_KIND_OTHER: says what the key holds. Never NULL in these cases.
+	 * STORE_KIND_OTHER: says what the key holds. Never NULL in these cases, unless a LOOK has
+	 * found only strings that expire: they could be locks.
 	 */
 	const char *text;
 

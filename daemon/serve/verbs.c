@@ -836,6 +836,7 @@ static void verb_break(struct session *session, const struct request *request)
 	log_write(LOG_LEVEL_INFO, &about, "%s: lock forcibly released by %s", about.mutex,
 		  peer_text(&session->peer, who));
 	call->request.slot_no = (unsigned)request->slot;
+	call->request.is_forced = request->is_forced;
 	mutex_request(mutex, &call->request, REQUEST_BREAK);
 }
 

@@ -151,7 +151,10 @@ static const struct record_row request_rows[] = {
 	 * try_entry, mode_entry, newest_entry, line_node, place_node, waiter_node, user,
 	 * is_placeholder. table_save() writes what the new program needs of them.
 	 */
-	/* No row: reacquires, no_cooldown, is_done, is_lost, slot_no, from. Used on arrival. */
+	/*
+	 * No row: reacquires, no_cooldown, is_done, is_lost, is_forced, slot_no, from. They are
+	 * used on arrival.
+	 */
 	/*
 	 * No row: lists_hosts, scans, scan, found. An open INFO or QUEUE is answered without the
 	 * waiters of other hosts, and a LIST scans again.

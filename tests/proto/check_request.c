@@ -204,6 +204,7 @@ static const struct {
 	{"@2 CANCEL " THIRTY_TWO, NULL, {.verb = VERB_CANCEL}},
 	{"BREAK a", NULL, {.verb = VERB_BREAK}},
 	{"BREAK a slot=1", NULL, {.verb = VERB_BREAK, .given = GIVEN(SLOT), .slot = 1}},
+	{"BREAK a force=yes", NULL, {.verb = VERB_BREAK, .given = GIVEN(FORCE), .is_forced = true}},
 	{"BREAK a slot=064",
 	 "BREAK a slot=64",
 	 {.verb = VERB_BREAK, .given = GIVEN(SLOT), .slot = 64}},
@@ -237,6 +238,7 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->place, expected->place);
 	ck_assert_int_eq(got->n_slots, expected->n_slots);
 	ck_assert_int_eq(got->no_cooldown, expected->no_cooldown);
+	ck_assert_int_eq(got->is_forced, expected->is_forced);
 	ck_assert_uint_eq(got->slot, expected->slot);
 }
 
@@ -441,8 +443,8 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[OPTION_REST] = "no",	       [OPTION_SLOT] = "1",
 			[OPTION_NEWEST] = "1",	       [OPTION_RESUME] = "yes",
 			[OPTION_RECLAIM] = "no",       [OPTION_STOPPED] = "yes",
-			[OPTION_BACKGROUND] = "yes",   [OPTION_LOST] = "yes",
-			[OPTION_RELEASE] = "no",
+			[OPTION_FORCE] = "yes",	       [OPTION_BACKGROUND] = "yes",
+			[OPTION_LOST] = "yes",	       [OPTION_RELEASE] = "no",
 		};
 		static const struct {
 			const char *words;
@@ -463,7 +465,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_LIST] = {" a", 0},
 			[VERB_STATS] = {"", 0},
 			[VERB_CANCEL] = {" a", 0},
-			[VERB_BREAK] = {" a", GIVEN(SLOT)},
+			[VERB_BREAK] = {" a", GIVEN(SLOT) | GIVEN(FORCE)},
 			[VERB_WAIT] = {" a", GIVEN(WAIT)},
 			[VERB_QUIT] = {"", 0},
 			[VERB_QUEUE] = {" a", GIVEN(PLACE)},

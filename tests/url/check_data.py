@@ -47,7 +47,10 @@ DATA: dict[str, tuple[Any, ...]] = {
     "page": ("SET", "<p>Hello</p>\n"),
     "long": ("SET", "x" * 200),
     "endless-bitmap": ("SET", bytes(16)),
+    "endless-json": ("SET", "{}"),
+    "raw-bytes": ("SET", bytes(range(32))),
 }
+EXPIRING_STRINGS = [key for key, (command, *_) in DATA.items() if command == "SET" and not key.startswith("endless-")]
 
 
 def fill(server: Any, keys: dict[str, tuple[Any, ...]]) -> None:
@@ -63,12 +66,21 @@ class ListAndBreak(UrlCase):
             fill(server, {**LOCKS, **DATA})
         self.assertEqual(self.command("list", "--names", url=url).stdout.split(), sorted(LOCKS))
         for name in DATA:
-            self.assertIn("instead of a lock", self.command("break", name, url=url, status=1).stderr, name)
+            errors = self.command("break", name, url=url, status=1).stderr
+            self.assertIn("instead of a lock", errors, name)
+            self.assertEqual("--force" in errors, name in EXPIRING_STRINGS, errors)
+        for name in EXPIRING_STRINGS:
+            self.command("check", name, url=url)
         for name in LOCKS:
             self.command("break", name, url=url)
         world.until("the end of the locks", lambda: not any(server.ask("EXISTS", *LOCKS) for server in servers))
         for server in servers:
             self.assertEqual(server.ask("EXISTS", *DATA), len(DATA))
+        for name in DATA:
+            self.command("break", "--force", name, url=url, status=0 if name in EXPIRING_STRINGS else 1)
+        for server in servers:
+            world.until("the end of the strings", lambda: not server.ask("EXISTS", *EXPIRING_STRINGS))
+            self.assertEqual(server.ask("EXISTS", *DATA), len(DATA) - len(EXPIRING_STRINGS))
 
     def test_one_server(self) -> None:
         self.assert_only_locks_count(BARE_URL, [self.redis])
@@ -79,6 +91,16 @@ class ListAndBreak(UrlCase):
     def test_quorum(self) -> None:
         servers = [self.redis, self.server(0), self.server(0)]
         self.assert_only_locks_count(" ".join(f"{server.url}?key={{name}}" for server in servers), servers)
+
+    def test_quorum_with_a_server_that_is_down(self) -> None:
+        servers = [self.redis, self.server(0)]
+        urls = ["unix:///mnt/down", *(server.url for server in servers)]
+        self.assert_only_locks_count(" ".join(f"{url}?key={{name}}" for url in urls), servers)
+
+    def test_check_is_critical_for_data_that_cannot_be_a_lock(self) -> None:
+        fill(self.redis, DATA)
+        for name in DATA.keys() - EXPIRING_STRINGS:
+            self.command("check", name, url=BARE_URL, status=2)
 
     def test_slot_beside_data_is_broken_alone(self) -> None:
         url = f"{BARE_URL}&slots=2"

@@ -12,22 +12,38 @@
 #include "client/cli/message.h"
 #include "proto/error_texts.h"
 
+/* Explains REDMUTEX_EUNLOCK_FAIL. Return: the exit status */
+static int report_not_broken(const struct invocation *inv, bool force)
+{
+	struct text text = text_of("%s", redmutex_error_text(NULL));
+
+	if (strstr(text.s, PROTO_TEXT_NO_LOCK) == NULL)
+		text = text_of("lock is not held");
+	else if (force)
+		text_add(&text, PROTO_TEXT_HINT "--force deletes only strings that expire");
+	else if (strstr(text.s, PROTO_TEXT_EXPIRING_STRING) != NULL)
+		text_add(&text, PROTO_TEXT_HINT "if you know that it is a lock, add --force");
+	return report_error(inv->conn.user, inv->name, REDMUTEX_EUNLOCK_FAIL, text.s);
+}
+
 static int break_main(struct invocation *inv)
 {
 	int64_t slot = 0;
+	bool force = false;
 	bool json = false;
 	const struct option_spec specs[] = {
 		OPT_NUMBER(0, "slot", &slot, "N", 1, REDMUTEX_SLOTS_MAX, "Break only slot N"),
+		OPT_BOOL(0, "force", &force, "Also delete an expiring string that looks like data"),
 		OPT_JSON(&json),
 	};
 	int error;
 
 	subcommand_parse(inv, specs, COUNT(specs));
 	connection_open_checked(&inv->conn);
-	error = redmutex_break_slot(inv->conn.rm, inv->name, slot);
-	if (error == REDMUTEX_EUNLOCK_FAIL &&
-	    strstr(redmutex_error_text(NULL), PROTO_TEXT_NO_LOCK) == NULL)
-		return report_error(inv->conn.user, inv->name, error, "lock is not held");
+	error = force ? redmutex_break_force(inv->conn.rm, inv->name, slot)
+		      : redmutex_break_slot(inv->conn.rm, inv->name, slot);
+	if (error == REDMUTEX_EUNLOCK_FAIL)
+		return report_not_broken(inv, force);
 	if (error == 0 && json)
 		puts("{\"broken\":true}");
 	return error;

@@ -453,6 +453,7 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		return SCRIPT_RAISE;
 	case STORE_BREAK:
 		add_mask(words, slots);
+		add_number(words, op->forced);
 		add(words, STORE_MARKER, "");
 		add_loss_channel(words, op, caller);
 		add_free(words, op, caller);

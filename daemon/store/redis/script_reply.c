@@ -154,10 +154,18 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 	return true;
 }
 
+/* Could this data be a lock after all? See lua/blocks/find_data.lua. @type: NULL: not known */
+static bool is_expiring_string(const char *type)
+{
+	return type && strcmp(type, "expiring string") == 0;
+}
+
 /* Sets op->text: the key of this slot is not a lock. @type: NULL: not known */
 static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
 			    const char *type)
 {
+	if (is_expiring_string(type))
+		type = PROTO_TEXT_EXPIRING_STRING;
 	snprintf(room->text, sizeof(room->text), "the key %.100s holds %s%.32s" PROTO_TEXT_NO_LOCK,
 		 op->key[slot].key, type ? "a " : "a value of the wrong type", type ? type : "");
 	op->text = room->text;
@@ -180,7 +188,8 @@ static bool script_read_look(struct store_op *op, const redisReply *reply, struc
 		*slot = (struct store_slot){.kind = store_kind(there ? there : ""), .holder = text};
 		if (reply->element[at + 1]->type == REDIS_REPLY_INTEGER) {
 			*slot = (struct store_slot){.kind = STORE_KIND_OTHER};
-			script_set_text(op, room, i, text);
+			if (!is_expiring_string(text))
+				script_set_text(op, room, i, text);
 		}
 		if (!reply_pttl(reply, at, &slot->pttl_ms))
 			return false;

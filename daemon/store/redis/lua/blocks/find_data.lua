@@ -5,6 +5,8 @@
 -- sorted set of a token and '__write__'. All but the texts always have an expiry.
 --
 -- Returns what the key holds, such as 'list'; false: it may be a lock. `value`: the reply to GET
+--
+-- 'expiring string' looks like data. But a program can write any value into its lock, such as JSON.
 local function find_data(key, value)
   local function has(pattern) return string.find(value, pattern) end
   local kind, members, is_lock = 'string of data'
@@ -23,15 +25,17 @@ local function find_data(key, value)
       end
     end
   elseif #value > 160 then
-    return kind
+    is_lock = false
   elseif has('^[^ -~]') or has('%c.') then
     -- The patterns are those of Python's pickle and Ruby's Marshal.
     is_lock = (#value == 16 or #value == 20 or #value == 24) and not has('^\128[\2-\5]') and
       not has('^\4\8')
-  else
-    -- JSON, HTML or XML, and PHP's arrays, objects and sessions.
-    return (has('^{ *["\'}]') or has('^[[<].*[]>]%s*$') or has('[aO]:%d+:[{"]') or has('|%a:.*;'))
-      and kind or false
+  elseif not (has('^{ *["\'}]') or has('^[[<].*[]>]%s*$') or has('[aO]:%d+:[{"]') or
+    has('|%a:.*;')) then
+    -- The text is not JSON, HTML or XML, or one of PHP's arrays, objects and sessions.
+    return false
   end
-  return not (is_lock and redis.call('PTTL', key) >= 0) and kind
+  if redis.call('PTTL', key) < 0 then return kind end
+  if is_lock then return false end
+  return kind == 'string of data' and 'expiring string' or kind
 end
