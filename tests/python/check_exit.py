@@ -45,6 +45,7 @@ redmutex.acquire("b")
 
     def test_later_exit_handler_has_the_full_lease(self) -> None:
         program = """
+import atexit
 atexit.register(lambda: print(lock.check() > 5, lock.release()))
 import redmutex
 lock = redmutex.acquire("a")
