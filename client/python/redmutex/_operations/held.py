@@ -150,10 +150,10 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     if lock.has_failed:
         options["failed"] = "yes"  # only here, where the refusal of an older daemon is sure to be read
     request = Request("RELEASE", [lock.name, lock.token], options)
-    is_confirmed = False
+    is_success_recorded = False
     try:
-        await channel.send(request, reconnect=reconnect)
-        is_confirmed = True
+        call = await channel.send(request, reconnect=reconnect)
+        is_success_recorded = "done" in call.options  # an older daemon may have taken over
     except UnlockFail:
         # The lock was not lost if its lease ended while the daemon hung, or if an earlier attempt released it.
         if is_overdue or not (lock.is_release_unanswered or (was_held and lock.until_ns < now_ns())):
@@ -170,5 +170,5 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     finally:
         if lock.is_releasing:  # the daemon has not refused
             lock.connection.give_up(lock, rest)
-        if lock.is_done and not is_confirmed and not lock.loss:
+        if lock.is_done and not is_success_recorded and not lock.loss:
             lock.connection.warn("lock %r: the success may not be recorded, so the work may be repeated", lock.name)
