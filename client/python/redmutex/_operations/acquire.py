@@ -61,6 +61,8 @@ async def acquire_all(
         for lock in locks[:-1]:
             lock.raise_if_gone()
     except BaseException:
+        for lock in locks:
+            lock.mark_unused()
         await held.release(locks, rest=False, ignored=(Error,))
         raise
     return handles

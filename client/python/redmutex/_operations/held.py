@@ -147,8 +147,11 @@ async def _release_one(lock: LockState, was_held: bool, rest: bool) -> None:
     reconnect = not lock.ends_with_socket()
     channel = lock.channel.for_caller() if reconnect else lock.channel
     options = lock.release_options(rest)
+    # Options for the history are added only here, where the refusal of an older daemon is sure to be read.
     if lock.has_failed:
-        options["failed"] = "yes"  # only here, where the refusal of an older daemon is sure to be read
+        options["failed"] = "yes"
+    if lock.is_unused:
+        options["unused"] = "yes"
     request = Request("RELEASE", [lock.name, lock.token], options)
     is_success_recorded = False
     try:

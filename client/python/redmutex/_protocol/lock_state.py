@@ -44,6 +44,7 @@ class LockState:
     is_end_reported = False  # by an exception, a callback or the log
     is_done = False  # it has `once`, and its block has ended normally
     has_failed = False  # its block has raised an exception
+    is_unused = False  # the program never got it, because another lock of its group was refused
     is_releasing = False
     is_release_unanswered = False  # a daemon exited without answering its RELEASE, and may have carried it out
     is_resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
@@ -101,6 +102,9 @@ class LockState:
         self.is_done = self.options.once is not None and error is None
         is_clean_exit = isinstance(error, GeneratorExit) or (isinstance(error, SystemExit) and error.code in (None, 0))
         self.has_failed = error is not None and (self.options.once is not None or not is_clean_exit)
+
+    def mark_unused(self) -> None:
+        self.is_unused = True
 
     def release_options(self, rest: bool) -> dict[str, str]:
         if not rest:

@@ -28,7 +28,7 @@ from .lock_state import ANSWER_NS, LAST_ANSWER_NS, PAUSE_NS, RELEASED, LockState
 
 JOB_TAG = "job"  # its reply is ignored
 #: Options that a request can do without, if the daemon is too old for them. See section 14 of PROTOCOL.md.
-DISPENSABLE = frozenset({"done", "failed", "id", "nest", "parent", "reclaim", "rest", "since", "stoppable"})
+DISPENSABLE = frozenset({"done", "failed", "id", "nest", "parent", "reclaim", "rest", "since", "stoppable", "unused"})
 
 
 class Call:
