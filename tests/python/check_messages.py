@@ -45,6 +45,13 @@ class BusyLock(unittest.TestCase):
         with self.assertRaisesRegex(redmutex.AlreadyLocked, expected):
             asyncio.run(redmutex.aio.acquire("a", wait=0.01))
 
+    def test_holder_that_comes_with_the_refusal_is_used_once(self):
+        self.hold("a", note="from INFO")
+        redmutex.acquire("b").release()
+        redmutex.client()._pool.current().session.received.append((b"EVENT BUSY a holder=elsewhere host=web1\n", ()))
+        self.assertEqual(self.message("a"), "lock 'a' is held on web1")
+        self.assertIn("from INFO", self.message("a"))
+
     def test_note_cannot_control_a_terminal(self):
         self.hold("a", note="\x1b[2J\x9b\u202e\n")
         self.assertIn(r"(\x1b[2J\x9b\u202e\n, pid", self.message("a"))

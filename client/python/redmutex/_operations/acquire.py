@@ -113,7 +113,7 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
         if own:
             raise Deadlock(own.held_here()) from None
         if how in (How.BLOCK, How.PLAIN) and NO_LOCK not in str(error):  # the other ways show no message
-            error.args = (await describe_holder(channel, name) or str(error),)
+            error.args = (await describe_holder(channel, name, request.info) or str(error),)
         raise
     finally:
         request.close()
@@ -150,11 +150,11 @@ async def own_lock(channel: Channel, name: str, me: Caller, take: Union[int, str
     return own[-1] if own else None
 
 
-async def describe_holder(channel: Channel, name: str) -> Optional[str]:
+async def describe_holder(channel: Channel, name: str, info: Optional[Reply]) -> Optional[str]:
     if here := channel.held_by_process(name):
         return here[-1].held_here()
     try:
-        return describe_busy(name, (await channel.send(Request("INFO", [name]), reconnect=False)).reply)
+        return describe_busy(name, info or (await channel.send(Request("INFO", [name]), reconnect=False)).reply)
     except Error:
         return None
 

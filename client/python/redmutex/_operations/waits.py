@@ -17,7 +17,7 @@ from .._log import logger
 from .._options import LockOptions, to_ms
 from .._protocol.lock_state import LockState
 from .._protocol.session import Call
-from .._wire import LINE_MAX, TOKEN_LENGTH, percent_decode, request_line
+from .._wire import LINE_MAX, TOKEN_LENGTH, Reply, percent_decode, request_line
 
 
 class Wait(Request):
@@ -50,6 +50,7 @@ class Acquire(Wait):
     verb = "ACQUIRE"
     lock: LockState  #: once it is granted
     handle: Any  #: the same lock, as the program sees it
+    info: Optional[Reply] = None  #: as from INFO, if it came with a refusal
     names_process = False  #: the package, not the caller, has made this process the owner
     may_name_process = True
     _since_ns = 0  # when the request was first sent
@@ -73,6 +74,7 @@ class Acquire(Wait):
 
     def _complete(self, call: Call, options: dict[str, str]) -> None:
         call.new_lock = self._new_lock
+        call.on_busy = self._on_busy
         call.wants_proof = self.channel.settings.reconnect != 0
         call.descriptor = self.wanted.owner_pidfd
         if isinstance(self.wanted.owner, int):
@@ -103,6 +105,9 @@ class Acquire(Wait):
         call.descriptor = self.channel.connection.transport.open_pidfd(pid)
         self._pidfd = call.descriptor
         options["owner"] = f"pid:{pid}" if self._pidfd is None else "pidfd"
+
+    def _on_busy(self, info: Reply) -> None:
+        self.info = info
 
     def _new_lock(self, call: Call) -> LockState:
         is_bound = "owner" not in call.options

@@ -48,6 +48,7 @@ class Call:
     lock: Optional[LockState] = None
     new_lock: Optional[Callable[[Call], LockState]] = None  #: makes the lock object for a grant
     wake: Optional[Callable[[], object]] = None  #: wakes the caller
+    on_busy: Optional[Callable[[Reply], object]] = None  #: gets the description of the lock that comes with a refusal
     on_long_wait: Optional[Callable[[float], object]] = None  #: called once, with the seconds waited
 
     def __init__(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> None:
@@ -88,6 +89,7 @@ class Session:
         self.calls: dict[str, Call] = {}  # the open requests, by tag
         self._n_calls = 0
         self._last_tag = ""  # the tag of the last final reply
+        self._busy: Optional[Reply] = None  # from EVENT BUSY, for the next reply
 
     def open(self) -> None:
         """Start on a new socket, and resume or query the locks that outlived the previous one."""
@@ -99,6 +101,7 @@ class Session:
         self.can_name_process = True
         self.asked_for_proof = False
         self.has_sent_job = False
+        self._busy = None
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
             if lock.is_resumable:
@@ -282,6 +285,8 @@ class Session:
         if "SCANNING" in reply.words[:1]:
             for call in self.calls.values():
                 call.has_progressed = call.verb == "LIST"
+        if "BUSY" in reply.words[:1]:
+            self._busy = Reply(" ".join(["OK", *reply.words[2:]]))
         if len(reply.words) >= 3 and reply.words[0] == "WARNING":
             warn_later("lock %r: %s", *map(percent_decode, reply.words[1:3]))
         if len(reply.words) < 4 or reply.words[0] not in ("CAUSE", "LOST", "EXPIRING"):
@@ -301,6 +306,9 @@ class Session:
         call.reply = reply
         if reply.kind == "ERR":
             call.error = self._error(call)
+            if self._busy and call.on_busy:
+                call.on_busy(self._busy)
+            self._busy = None
             if (option := reply.unknown_option()) in DISPENSABLE and option in call.options:
                 self.unknown_options.add(option)
                 call.was_too_new = True
