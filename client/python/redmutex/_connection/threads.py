@@ -28,6 +28,17 @@ MAIN_STALL = 0.05  # how long other threads follow the main thread, before they 
 MAIN_PAUSE = 1.0  # its longest sleep, because it may have lost the lead, or another thread may have caught a signal
 
 
+def start_bare_thread(function: Callable[[], object]) -> bool:
+    """This needs none of the locks of `threading`, which a finalizer's thread may be holding."""
+    if sys.is_finalizing():  # the thread would never run
+        return False
+    try:
+        _thread.start_new_thread(function, ())
+    except RuntimeError:  # since Python 3.12.1, atexit handlers cannot start threads
+        return False
+    return True
+
+
 def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
     """Unlike Thread.start(), this does not wait. Waiting would run other greenlets while the caller holds a mutex."""
 
@@ -37,14 +48,8 @@ def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
         except RuntimeError:  # no further thread is allowed
             function()
 
-    if sys.is_finalizing():  # the thread would never run
-        return None
     thread = threading.Thread(target=function, name="redmutex", daemon=True)
-    try:
-        _thread.start_new_thread(start, ())
-    except RuntimeError:  # since Python 3.12.1, atexit handlers cannot start threads
-        return None
-    return thread
+    return thread if start_bare_thread(start) else None
 
 
 class Bell:
@@ -156,7 +161,7 @@ class ThreadConnection(Connection):
                 self.run_deferred()  # in this thread, which may hold a log handler's lock
 
         try:
-            if not start_thread(wait):
+            if not start_bare_thread(wait):
                 return False
             sleep()
             return True
