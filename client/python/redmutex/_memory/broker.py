@@ -7,11 +7,11 @@ import base64
 import contextlib
 import itertools
 import os
-import threading
 import time
 from typing import Callable, Iterator, NamedTuple, Optional, Protocol, Union
 
 from .._clock import MS_NS, NEVER_NS, now_ns
+from .._connection.base import current_process
 from .._connection.threads import Bell, start_thread
 from .._errors import AlreadyDone, AlreadyLocked, Error, Unavailable
 from .._options import checked_name
@@ -175,7 +175,7 @@ class Broker:
     _skips_waits = False  # during an outage
 
     def __init__(self) -> None:
-        self.guard = threading.RLock()  # held for every access
+        self.guard = current_process().mutex  # held for every access; see Connection.is_reentered()
         self.mutexes: dict[str, Mutex] = {}  # those in use
         self._alarm: Optional[Bell] = None  # wakes that thread
         self._alarm_ns = NEVER_NS

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Callable, Optional
 
 from .._connection.base import IMPORTER_PID, ProcessState
 from .._connection.threads import Bell
-from .._log import logger
+from .._log import warn_later
 from .._transport import Input, Output, Transport
 from .broker import Broker
 from .peer import Peer
@@ -91,5 +91,5 @@ def connect(process: ProcessState, url: str) -> MemoryTransport:
     new = Broker()
     broker = brokers.setdefault(process, new)
     if broker is new and is_worker():
-        logger().warning("memory:// locks are not shared between processes, so this worker has its own")
+        warn_later("memory:// locks are not shared between processes, so this worker has its own")
     return MemoryTransport(broker, settings)
