@@ -5,13 +5,17 @@ import asyncio
 import concurrent.futures
 import contextlib
 import faulthandler
+import gc
 import itertools
+import logging
 import os
+import random
 import signal
 import subprocess
 import sys
 import threading
 import unittest
+import unittest.mock
 from typing import Callable, Iterator
 
 import world
@@ -22,6 +26,9 @@ import redmutex.aio
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 HANG_S = 300
+SEEDS = range(int(os.environ.get("REDMUTEX_SEEDS", "3")))
+N_THREADS = 4
+N_OPERATIONS = 60  # for each thread and seed
 
 
 @contextlib.contextmanager
@@ -191,3 +198,87 @@ class EventLoops(Base):
         was_freed: list[bool] = []
         asyncio.run(main())
         self.assertEqual(was_freed, [True])
+
+
+class Stress(Base):
+    """A seed chooses each thread's operations and collections. The system still chooses how the threads interleave."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.losses: list[str] = []
+        self.logged: list[str] = []
+        self.unraisable = self.stack.enter_context(unittest.mock.patch("sys.unraisablehook"))
+        self.log = logging.getLogger("redmutex")
+        self.handler = logging.Handler()
+        self.log.addHandler(self.handler)
+        self.addCleanup(self.log.removeHandler, self.handler)
+        gc.freeze()  # for fast collections
+        self.addCleanup(gc.unfreeze)
+
+    def stream(self, client: redmutex.Client, name: str, cleanup: Callable[[redmutex.Lock], object]) -> Iterator[None]:
+        with client.lock(name) as lock:
+            try:
+                yield
+            finally:
+                cleanup(lock)
+
+    def operate(self, chance: random.Random, name: str) -> None:
+        client = chance.choice(self.clients)
+        garbage: list[object] = []
+        garbage.append(garbage)
+        operation = chance.choice(["abandon", "abandon", "contend", "lose"])
+        if operation == "abandon":
+            generator = self.stream(client, name, chance.choice(self.cleanups))
+            next(generator)
+            garbage.append(generator)
+        elif operation == "contend":
+            with client.lock("contended", on_lost=chance.choice([None, id])) as lock:
+                self.holder = name
+                self.log.error("%s", lock)
+                lock.extend()
+                self.assertEqual(self.holder, name)
+        else:
+            garbage.append(client.acquire(name))
+            self.losses.append(name)
+            client.break_(name)
+
+    def work(self, seed: str) -> None:
+        operations = random.Random(seed)
+        collections = random.Random(f"collections {seed}")
+        with at_each_step(lambda: collections.random() < 0.005 and gc.collect()):
+            for n in range(N_OPERATIONS):
+                self.operate(operations, f"{seed}-{n}")
+
+    def run_seeds(self, handler_uses_client: bool) -> None:
+        def emit(record: logging.LogRecord) -> None:
+            message = record.getMessage()
+            if record.levelno == logging.WARNING:
+                self.logged.append(message.partition(" (")[0])
+            if handler_uses_client:
+                self.clients[0].ping()
+
+        def is_settled() -> bool:
+            gc.collect()
+            is_locked = [info.locked for client in self.clients for info in client.list()]
+            return not any(is_locked) and len(self.logged) >= len(self.losses)
+
+        self.handler.emit = emit
+        self.cleanups = [redmutex.Lock.owned, redmutex.Lock.extend]
+        if not handler_uses_client:  # otherwise the program itself would take two locks in opposite orders
+            self.cleanups.append(lambda lock: self.log.error("%s", lock))
+        for seed, address in itertools.product(SEEDS, [self.daemon.path, "memory://"]):
+            with self.subTest(seed=seed, address=address), redmutex.Client(address) as a, redmutex.Client(address) as b:
+                self.clients = [a, b]
+                others = [self.pool.submit(self.work, f"{seed}-{n}") for n in range(1, N_THREADS)]
+                self.work(f"{seed}-0")
+                for other in others:
+                    other.result()
+                until("the releases and the messages", is_settled)
+                self.assertCountEqual(self.logged, [f"lock {name!r} was lost: broken" for name in self.losses])
+                self.unraisable.assert_not_called()
+
+    def test_finalizers_that_log(self) -> None:
+        self.run_seeds(handler_uses_client=False)
+
+    def test_log_handler_that_uses_the_client(self) -> None:
+        self.run_seeds(handler_uses_client=True)
