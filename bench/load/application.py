@@ -17,7 +17,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-WORK_S, PAUSE_S = 0.002, 0.010
+WORK_S = 0.002
+PAUSE_S = 0.010
 library, work, callers, address, ca_file = sys.argv[1:]
 numbers = itertools.count()
 

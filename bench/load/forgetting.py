@@ -9,7 +9,9 @@ import time
 
 import redis
 
-LEASE_S, POLL_S, STOP_S = 10, 0.1, 0.2
+LEASE_S = 10
+POLL_S = 0.1
+STOP_S = 0.2
 
 
 def report(event: str, name: str) -> None:

@@ -18,7 +18,8 @@ from world import until
 
 PROMPT = "READY> "
 LOCKS = (f"flock {terminal.directory}/file", "redmutex run m --")
-C, Z = "\x03", "\x1a"
+C = "\x03"
+Z = "\x1a"
 ATTEMPTS = 5
 
 # At a prompt: the text that is typed, and the output that has to appear before the next text.

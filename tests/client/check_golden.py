@@ -126,7 +126,8 @@ def serve(listener: socket.socket, pids: list[int]) -> None:
                     continue
                 lines = [f"{tag} {line.format(*pids, uid=os.geteuid())}" for line in answer(verb, name)]
                 if verb == "INFO":
-                    lines, refusal = lines + refusal, []
+                    lines = lines + refusal
+                    refusal = []
                 peer.sendall("".join(f"{line}\n" for line in lines).encode())
 
 

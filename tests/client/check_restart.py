@@ -23,7 +23,8 @@ from own_machine import daemons, end_all, end_daemons
 from versions import NO_NODE, has_node
 from world import WAIT_S, until
 
-RESTART, CRASH = signal.SIGUSR1, signal.SIGKILL
+RESTART = signal.SIGUSR1
+CRASH = signal.SIGKILL
 STORES = ("local", "redis")
 SECTIONS = """
 [mutex local-slots]
@@ -143,7 +144,8 @@ class Service(ServiceCase):
         self.assertIn(f", pid {before['pid']}\n", self.command("info", "local-a").stdout)
 
     def test_nested_job_and_job_with_several_slots_keep_their_locks(self):
-        nested, wide = self.holder("run", "redis-a"), self.holder("run", "local-slots")
+        nested = self.holder("run", "redis-a")
+        wide = self.holder("run", "local-slots")
         nested.argv[:1] = [REDMUTEX, "run", "redis-a", "--", REDMUTEX]
         nested.argv.insert(6, "--nested")
         wide.argv[2:2] = ["--take", "all"]
@@ -211,7 +213,8 @@ class Service(ServiceCase):
         until("the release", lambda: not self.redis.ask("EXISTS", "other:redis-a"))
 
     def test_without_a_daemon_only_a_lease_in_redis_stops_a_job(self):
-        local, brief = self.holder("run", "local-a").hold(), self.holder("run", "brief-a")
+        local = self.holder("run", "local-a").hold()
+        brief = self.holder("run", "brief-a")
         brief.argv[-1] = 'echo "held $$"; read -r line'
         job = brief.ask().await_grant()
         self.end_daemon(CRASH)
@@ -287,7 +290,8 @@ class LostGrant(Case):
 
     def lose_grant(self, *argv):
         """argv: a client that prints "held" once it has the lock b, and then waits for a line."""
-        first, waiter = Peer(self.socket), self.holder("run", "b")
+        first = Peer(self.socket)
+        waiter = self.holder("run", "b")
         self.addCleanup(first.close)
         first.acquire("b")
         waiter.argv = argv

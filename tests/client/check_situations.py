@@ -96,7 +96,9 @@ class Cell:
 
     def __init__(self, names: Names, terminal: Tuple[int, int], lease_s: int) -> None:
         self.event_name = names[0]
-        self.event, self.work, self.holder = EVENTS[names[0]], WORKS[names[1]], {**HOLDERS, **FLOCKS}[names[2]]
+        self.event = EVENTS[names[0]]
+        self.work = WORKS[names[1]]
+        self.holder = {**HOLDERS, **FLOCKS}[names[2]]
         self.expected = outcome(names[0], self.work, self.holder)
         self.keyboard, self.tty = terminal
         self.lease_s = lease_s
@@ -348,10 +350,12 @@ def play(names: Names, failures: TextIO) -> bool:
 
 def play_all(cells: List[Names], failures: TextIO) -> int:
     """Return: how many have failed. As process 1, this process also reaps all orphans."""
-    players, failed = set(), 0
+    players = set()
+    failed = 0
     while cells or players:
         if cells and len(players) < AT_ONCE:
-            names, pid = cells.pop(), os.fork()
+            names = cells.pop()
+            pid = os.fork()
             if pid == 0:
                 try:
                     os._exit(0 if play(names, failures) else 1)
@@ -384,7 +388,8 @@ def check_differences(cells: List[Names]) -> None:
     """Each difference to flock(1) is wanted, and listed."""
     page = Path(world.SRCDIR, "doc/coming-from.md").read_text(encoding="utf-8")
     for names in filter(twin_of, cells):
-        work, holder = WORKS[names[1]], HOLDERS[names[2]]
+        work = WORKS[names[1]]
+        holder = HOLDERS[names[2]]
         if outcome(names[0], work, holder) != outcome(names[0], work, FLOCKS[holder.twin]):
             row = difference(EVENTS[names[0]], work, holder)
             assert row and f"\n| {row}" in page, f"{names} differs from flock(1), and no row says so: {row}"

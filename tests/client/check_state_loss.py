@@ -166,7 +166,8 @@ class Proofs(StateCase):
 
     def test_dead_holder_is_recognized_on_an_overlay_that_stayed(self) -> None:
         self.start_on_overlay()
-        living, dead = self.peer(), self.peer()
+        living = self.peer()
+        dead = self.peer()
         living.acquire("a")
         dead.acquire("b")
         self.end_daemon(CRASH)
@@ -196,7 +197,8 @@ class Proofs(StateCase):
 
         for first, second in (programs, programs[::-1]):
             start(first)
-            living, dead = self.peer(), self.peer()
+            living = self.peer()
+            dead = self.peer()
             living.acquire("a")
             dead.acquire("b")
             self.end_daemon(CRASH)

@@ -126,7 +126,8 @@ class Redis(User):
 
     def test_usual_file_returns_after_a_call_with_another_xdg_config_home(self):
         self.write_conf(LOCAL)
-        path, project = self.write_redis(f"{HOME}/project"), {**LOGIN, "XDG_CONFIG_HOME": f"{HOME}/project"}
+        path = self.write_redis(f"{HOME}/project")
+        project = {**LOGIN, "XDG_CONFIG_HOME": f"{HOME}/project"}
         token = self.user("acquire", "--detach", "rig", env=project)[0].strip()
         end_daemons()
         self.assertIn("run: redmutex --user stop", self.user("run", "-n", "rig", "--", "true", status=69)[1])
@@ -203,7 +204,8 @@ class Redis(User):
 
 class Files(User):
     def test_command_that_sees_another_file_names_both(self):
-        used, seen = self.write_conf(LOCAL), self.write_conf(LOCAL, XDG["XDG_CONFIG_HOME"])
+        used = self.write_conf(LOCAL)
+        seen = self.write_conf(LOCAL, XDG["XDG_CONFIG_HOME"])
         for _ in ("starts the daemon", "finds it running"):
             message = self.user("run", "gpu", "--", "true", env=XDG, status=69)[1]
             self.assertIn(f"the user daemon uses {used}, but this command would use {seen}\nhint: ", message)

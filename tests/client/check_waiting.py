@@ -154,7 +154,8 @@ def its_own_new_lock_is_no_outer_one(daemon: Daemon) -> None:
                 return words[0]
 
             peer.sendall(f"{refuse_until('HELLO')} OK redmutexd protocol=1\n".encode())
-            acquire, info = refuse_until("ACQUIRE"), refuse_until("INFO")
+            acquire = refuse_until("ACQUIRE")
+            info = refuse_until("INFO")
             holder = f"holder=here pid={job.process.pid} comm=redmutex owner=connection"
             peer.sendall(f"{info} OK locked=true {holder}\n".encode())
             job.says("redmutex: waiting for m .*\n")

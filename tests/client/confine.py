@@ -27,7 +27,10 @@ def call(number: int, *arguments: object) -> int:
 
 
 def landlock(handled: int, scoped: int, allowed: tuple[str, ...] = ()) -> None:
-    create_ruleset, add_rule, restrict_self, path_beneath = 444, 445, 446, 1
+    create_ruleset = 444
+    add_rule = 445
+    restrict_self = 446
+    path_beneath = 1
     attributes = struct.pack("QQQ", handled, 0, scoped)
     ruleset = call(create_ruleset, attributes, len(attributes), 0)
     for path in allowed:
@@ -36,7 +39,8 @@ def landlock(handled: int, scoped: int, allowed: tuple[str, ...] = ()) -> None:
 
 
 def forbid_writes_outside_tmp() -> None:
-    write_file, remove_and_make = 1 << 1, 0x1FF0
+    write_file = 1 << 1
+    remove_and_make = 0x1FF0
     landlock(write_file | remove_and_make, 0, ("/tmp", "/dev"))
 
 
@@ -46,7 +50,8 @@ def forbid_abstract_sockets() -> None:
 
 def seccomp(program: list[tuple[int, int, int, int]]) -> None:
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in program))
-    set_seccomp, mode_filter = 22, 2
+    set_seccomp = 22
+    mode_filter = 2
     if libc.prctl(set_seccomp, mode_filter, struct.pack("HP", len(program), ctypes.addressof(code)), 0, 0) != 0:
         sys.exit(UNSUPPORTED)
 

@@ -171,7 +171,8 @@ def is_ended(step: Step, event: Event, work: Work, holder: Holder) -> bool:
 
 
 def outcome(event_name: str, work: Work, holder: Holder) -> Outcome:
-    event, guarded = EVENTS[event_name], holder.kind == "guarded"
+    event = EVENTS[event_name]
+    guarded = holder.kind == "guarded"
     living = tuple(step for step in work.steps if not is_ended(step, event, work, holder))
     if event.kind == "loss" and not guarded:
         return Outcome(living, event_name == "the daemon stops", 0, True, True)

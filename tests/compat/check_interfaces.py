@@ -58,7 +58,8 @@ class Interfaces(unittest.TestCase):
             self.fail("\n".join(["released, but now missing:", *missing]))
 
     def test_options(self) -> None:
-        old, now = released("commands"), {}
+        old = released("commands")
+        now = {}
         for name, options in old.items():
             program, *subcommand = name.split()
             now[name] = interface.options_of([PROGRAMS[program], *subcommand], (one.rstrip("=") for one in options))

@@ -209,7 +209,8 @@ class Warnings(unittest.TestCase):
             lambda: redmutex.wait("a", 0.5),
             lambda: asyncio.run(redmutex.aio.lock("a").acquire(timeout=0.5)),
         )
-        held, line = redmutex.acquire("a"), sys._getframe().f_lineno
+        held = redmutex.acquire("a")
+        line = sys._getframe().f_lineno - 1
         self.addCleanup(held.release)
         for wait in waits:
             with self.assertLogs("redmutex", "WARNING") as logs:

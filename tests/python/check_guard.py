@@ -316,7 +316,8 @@ class Cancelling(Base):
                 ended.append(True)
 
     def test_loss_cancels_the_block_and_nothing_else(self):
-        ended, notified = [], []
+        ended = []
+        notified = []
 
         async def tell(lock):
             await asyncio.sleep(0)
@@ -354,7 +355,8 @@ class Cancelling(Base):
 
 class AsOthersUseIt(Base):
     def test_condition(self):
-        condition, box = threading.Condition(redmutex.lock("a")), []
+        condition = threading.Condition(redmutex.lock("a"))
+        box = []
 
         def take():
             with condition:
@@ -502,7 +504,8 @@ class Nested(Base):
             pass
 
     def test_block_of_another_thread_is_waited_for(self):
-        inside, leave = threading.Event(), threading.Event()
+        inside = threading.Event()
+        leave = threading.Event()
 
         def hold():
             with redmutex.lock("a"):

@@ -80,7 +80,8 @@ class Url(unittest.TestCase):
             self.assertRaisesRegex(redmutex.Unsupported, "QUEUE", client.queue, "a")
 
     def test_threads_and_tasks_exclude_each_other(self) -> None:
-        client, steps = redmutex.Client(url="memory://"), []
+        client = redmutex.Client(url="memory://")
+        steps = []
 
         def thread() -> None:
             for _ in range(20):
@@ -104,7 +105,8 @@ class Url(unittest.TestCase):
 
     def test_worker_has_its_own_locks_and_warns_once(self) -> None:
         work = "import redmutex; print(redmutex.exists('a'), redmutex.Client().exists('a'))"
-        hold, fork = "import redmutex; redmutex.acquire('a')", f"import os; os.wait() if os.fork() else exec({work!r})"
+        hold = "import redmutex; redmutex.acquire('a')"
+        fork = f"import os; os.wait() if os.fork() else exec({work!r})"
         spawn = f"import multiprocessing as m; m.get_context('spawn').Process(target=exec, args=[{work!r}]).start()"
         cases = [(f"{hold}\n{spawn}", "memory://")]
         if sys.platform == "linux":

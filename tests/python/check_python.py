@@ -183,7 +183,8 @@ class WithLocks(Base):
 
     def test_guard_serves_several_threads_at_once(self):
         guard = self.client.lock("a", wait=WAIT_S)
-        inside, most = [], []
+        inside = []
+        most = []
 
         def work():
             for _ in range(20):
@@ -351,8 +352,10 @@ class WithLocks(Base):
         until("the end of the thread", lambda: not threads[0].is_alive())
 
     def test_callback_that_raises_stops_no_other(self):
-        hooked, notified = [], []
-        hook, threading.excepthook = threading.excepthook, hooked.append
+        hooked = []
+        notified = []
+        hook = threading.excepthook
+        threading.excepthook = hooked.append
         self.addCleanup(setattr, threading, "excepthook", hook)
         self.client.acquire("a", on_lost=lambda _: 1 / 0)
         self.client.acquire("b", on_lost=notified.append)
@@ -419,7 +422,9 @@ class WithLocks(Base):
         waiting.result(WAIT_S)
 
     def test_many_threads_never_hold_it_together(self):
-        inside, most, fences = [], [], []
+        inside = []
+        most = []
+        fences = []
 
         def work():
             for _ in range(25):
@@ -503,7 +508,8 @@ class WithLocks(Base):
             self.assertTrue(self.other.exists("a"))
 
     def test_child_that_leaves_its_parents_block_releases_nothing(self):
-        pid, status = 1, 1
+        pid = 1
+        status = 1
         try:
             with self.client.lock("a"):
                 pid = os.fork()
@@ -606,7 +612,8 @@ class WithLocks(Base):
         self.run_async(main())
 
     def test_async_tasks_never_hold_it_together(self):
-        inside, most = [], []
+        inside = []
+        most = []
 
         async def work():
             for _ in range(10):
@@ -812,7 +819,8 @@ class WithLocksInRedis(WithLocks):
 
 
 def new_lock(call):
-    options, is_bound = _options.LockOptions("a"), "owner" not in call.options
+    options = _options.LockOptions("a")
+    is_bound = "owner" not in call.options
     return _lock_state.LockState(unittest.mock.Mock(), None, options, call.reply, call.sent_ns, is_bound)
 
 
@@ -896,7 +904,8 @@ class Alone(unittest.TestCase):
         self.assertEqual([_options.milliseconds("wait", wait, 0) for wait in (0.0101, 0)], ["11", "0"])
 
     def test_abandoned_grant_is_released_without_a_cooldown(self):
-        session, lock = self.session(), "A" * 43 + "="
+        session = self.session()
+        lock = "A" * 43 + "="
         call = session.send(_session.Call("ACQUIRE", ["a"]))
         call.new_lock = new_lock
         session.abandon(call)
@@ -919,7 +928,8 @@ class Alone(unittest.TestCase):
 
     def test_lease_of_a_request_that_waited_is_asked_for_at_once(self):
         """The grant may have been lying in the socket for most of the lease."""
-        session, lock = self.session(), "A" * 43 + "="
+        session = self.session()
+        lock = "A" * 43 + "="
         call = session.send(_session.Call("ACQUIRE", ["a"]))
         call.new_lock = new_lock
         call.sent_ns -= 1000 * 10**9
@@ -930,7 +940,8 @@ class Alone(unittest.TestCase):
 
     def leased(self, waited):
         """A session with a lock for 90 s, in simulated time. `self.warnings` gets the seconds that are left."""
-        self.now_ns, self.warnings = 10**9, []
+        self.now_ns = 10**9
+        self.warnings = []
         for module in (_session, _lock_state):
             clock = unittest.mock.patch.object(module, "now_ns", lambda: self.now_ns)
             clock.start()

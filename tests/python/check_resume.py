@@ -32,7 +32,8 @@ key = {{name}}
 key = gpu
 slots = 2
 """
-RESTART, CRASH = signal.SIGUSR1, signal.SIGKILL
+RESTART = signal.SIGUSR1
+CRASH = signal.SIGKILL
 
 
 def open_descriptors():
@@ -178,7 +179,8 @@ class InMemory(Base):
         self.assertEqual(raised.exception.reason, "shutdown")
 
     def test_waiters_keep_their_order(self):
-        served, pool = [], concurrent.futures.ThreadPoolExecutor(4)
+        served = []
+        pool = concurrent.futures.ThreadPoolExecutor(4)
         self.addCleanup(pool.shutdown)
 
         def wait(number, client):
@@ -187,7 +189,8 @@ class InMemory(Base):
 
         for number in (RESTART, CRASH):
             served.clear()
-            clients, waiters = [self.new_client() for _ in range(4)], []
+            clients = [self.new_client() for _ in range(4)]
+            waiters = []
             with self.client.lock("a"), contextlib.ExitStack() as connecting:
                 for index, client in enumerate(clients):
                     waiters.append(pool.submit(wait, index, client))

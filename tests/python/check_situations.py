@@ -92,7 +92,8 @@ class Callers(Base):
 
         for lock in (redmutex.lock("a"), shared, shared):
             request = dependency(lock)
-            enters, leaves = self.pool(1), self.pool(1)
+            enters = self.pool(1)
+            leaves = self.pool(1)
             held = enters.submit(next, request).result(WAIT_S)
             self.assertTrue(held.held)
             # The thread that began the block serves another request: that one waits, and gets the lock.
@@ -111,7 +112,8 @@ class Callers(Base):
             with lock as held:
                 yield held
 
-        first, second = block(), block()
+        first = block()
+        second = block()
         lost = next(first)
         self.other.break_("a")
         held = next(second)
@@ -133,7 +135,8 @@ class Callers(Base):
         self.run_async(main())
 
     def test_tasks_share_one_object(self):
-        inside, most = [], []
+        inside = []
+        most = []
 
         async def main():
             lock = redmutex.aio.lock("a")
@@ -198,7 +201,8 @@ for number, cell in enumerate(sys.argv[1:]):
         self.assertFalse(self.other.exists("a"))
 
     def test_forks_beside_busy_threads_silence_no_callback(self):
-        stop, notified = threading.Event(), []
+        stop = threading.Event()
+        notified = []
 
         def work(number):
             while not stop.is_set():
@@ -233,7 +237,9 @@ for number, cell in enumerate(sys.argv[1:]):
     @unittest.skipIf(sys.version_info < (3, 10), "interrupting a `with` statement safely requires Python 3.10")
     def test_interrupts_at_any_line_harm_no_other_thread(self):
         """KeyboardInterrupt, or a time limit of Celery, in the thread that reads for all."""
-        client, stop, armed = redmutex.Client(timeout=WAIT_S), threading.Event(), []
+        client = redmutex.Client(timeout=WAIT_S)
+        stop = threading.Event()
+        armed = []
         self.addCleanup(client.close)
 
         def interrupt(*_):
@@ -252,7 +258,8 @@ for number, cell in enumerate(sys.argv[1:]):
                 client.exists("a")
 
         self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, interrupt))
-        kept, worker = client.acquire("a"), self.pool(1).submit(work)
+        kept = client.acquire("a")
+        worker = self.pool(1).submit(work)
         self.addCleanup(stop.set)
         for _ in range(500):
             with contextlib.suppress(TimeoutError):
@@ -388,7 +395,8 @@ class Hangs(Base):
         self.assertIsNone(self.daemon.process.poll())
 
     def test_holder_without_callbacks_notices_expiry(self):
-        lock, other = self.client.acquire("a", ttl=1), self.client.acquire("b", ttl=1)
+        lock = self.client.acquire("a", ttl=1)
+        other = self.client.acquire("b", ttl=1)
         self.daemon.signal(signal.SIGSTOP)
         self.assertTrue(lock.lost.wait(WAIT_S))
         until("the end of the other", lambda: not other.held)

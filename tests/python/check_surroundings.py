@@ -93,7 +93,8 @@ print(set(sys.modules) - before)
             self.assertEqual(client.info("real").url, "local:")
 
     def test_times_can_be_timedeltas(self):
-        minute, moment = datetime.timedelta(minutes=1), datetime.timedelta(milliseconds=1)
+        minute = datetime.timedelta(minutes=1)
+        moment = datetime.timedelta(milliseconds=1)
         with redmutex.Client(timeout=minute, connect_timeout=minute, reconnect=minute) as client:
             with client.lock("times", wait=minute, ttl=10 * minute, hold=moment, keep=moment) as lock:
                 self.assertTrue(300 < lock.left <= 600)
@@ -109,7 +110,9 @@ print(set(sys.modules) - before)
     def test_lock_can_be_copied_and_faked(self):
         class Fake(redmutex.Lock):
             def __init__(self, name):
-                self.name, self.token, self.fence = name, "token", 7
+                self.name = name
+                self.token = "token"
+                self.fence = 7
 
         self.assertEqual(Fake("a").string, "token")
         with redmutex.Client() as client, client.lock("copied") as lock:

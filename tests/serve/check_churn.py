@@ -86,7 +86,8 @@ class Churn(unittest.TestCase):
             self.finish_upgrade(n)
 
     def test_thousands_of_disconnects_delay_no_request_and_keep_no_lock(self) -> None:
-        n_clients, limit = 4000, resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        n_clients = 4000
+        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         if limit < n_clients + 100:
             self.skipTest(f"needs {n_clients} file descriptors")
         resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))

@@ -8,7 +8,8 @@ import unittest
 import world
 from connection import Connection
 
-UID, GID = 20001, 20002
+UID = 20001
+GID = 20002
 
 
 def setUpModule() -> None:

@@ -38,7 +38,8 @@ class Distance(Fleet):
     def test_a_lease_shorter_than_the_way_to_a_quorum_blocks_nobody_else(self) -> None:
         url = network.start_store("quorum").url
         host = self.host(network.Network([60]).links[0], url)
-        hasty, patient = self.client(host), self.client(host)
+        hasty = self.client(host)
+        patient = self.client(host)
         patient.acquire()
         hasty.say("@short ACQUIRE job wait=500 ttl=30")
         hasty.ask("@queued PING")
@@ -53,7 +54,8 @@ class Distance(Fleet):
     def test_the_turn_of_a_distant_host_is_longer(self) -> None:
         store = network.start_store("one")
         near, far = (self.host(link, store.url) for link in network.Network([0, 200]).links)
-        holder, monitor = self.client(near), self.client(store.servers[0])
+        holder = self.client(near)
+        monitor = self.client(store.servers[0])
         holder.acquire()
         self.client(far).say("ACQUIRE job wait=30000")
         world.until("the host in the queue", lambda: store.servers[0].ask("EXISTS", "{job}:host-queue"))

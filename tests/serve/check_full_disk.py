@@ -85,7 +85,8 @@ class FullBtrfs(Case):
             self.skipTest("needs root and mkfs.btrfs")
         directory = tempfile.mkdtemp(prefix="rmx")
         self.addCleanup(shutil.rmtree, directory)
-        image, self.disk = f"{directory}/image", f"{directory}/disk"
+        image = f"{directory}/image"
+        self.disk = f"{directory}/disk"
         os.mkdir(self.disk)
         with open(image, "wb") as file:
             file.truncate(120 << 20)

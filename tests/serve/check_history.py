@@ -15,7 +15,8 @@ import world
 from connection import Connection
 
 SECTIONS = "[defaults]\nurl = local:\n[mutex *]\n[mutex private]\nallow_users = 4001\n[mutex gpu]\nslots = 4\nkey = g\n"
-ALICE, BOB = 4001, 4002
+ALICE = 4001
+BOB = 4002
 MIB = 1 << 20
 needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
 

@@ -72,7 +72,8 @@ class Hosts(unittest.TestCase):
 
     def waiter(self, host: world.Daemon, options: str = "") -> Client:
         """A client whose host has entered the queue behind all others."""
-        n_before, client = len(self.queued()), self.client(host)
+        n_before = len(self.queued())
+        client = self.client(host)
         client.say(f"ACQUIRE job wait=600000 {options}")
         until("the host in the queue", lambda: len(self.queued()) > n_before)
         return client
@@ -97,7 +98,8 @@ class Hosts(unittest.TestCase):
         """
         for _ in range(20):
             holder, waiters = line_up()
-            order, slowest_s = [], 0.0
+            order = []
+            slowest_s = 0.0
             any_distant = self.redis.ask("EXISTS", *(f"{QUEUE}:{host.decode()}" for host in self.queued()))
             while len(order) < len(waiters):
                 begin_s = time.monotonic()
@@ -180,7 +182,8 @@ class Modes(Hosts):
         hosts = self.hosts(5)
         holder = self.holder(hosts[0])
         readers = [self.waiter(host, "mode=shared") for host in hosts[1:3]]
-        writer, late_reader = self.waiter(hosts[3]), self.waiter(hosts[4], "mode=shared")
+        writer = self.waiter(hosts[3])
+        late_reader = self.waiter(hosts[4], "mode=shared")
         for host in hosts[3:]:
             host.signal(signal.SIGSTOP)
         holder.release()
@@ -199,7 +202,8 @@ class Modes(Hosts):
         here, there = self.hosts(2, "handoff_limit = 1")
 
         def line_up() -> tuple[Client, list[Client]]:
-            holder, older = self.holder(here), [self.client(here) for _ in range(4)]
+            holder = self.holder(here)
+            older = [self.client(here) for _ in range(4)]
             for n, client in enumerate(older, 1):
                 client.say("ACQUIRE job wait=600000")
                 until("the waiter", lambda: f"waiters={n}" in holder.ask("INFO job"))
@@ -211,7 +215,8 @@ class Modes(Hosts):
 
     def test_a_release_is_not_published_to_all_hosts(self) -> None:
         first, *others = hosts = self.hosts(4)
-        holder, waiters = self.holder(first), [self.waiter(host) for host in others]
+        holder = self.holder(first)
+        waiters = [self.waiter(host) for host in others]
         monitor = self.client(self.redis)
         monitor.ask("MONITOR")
         for _ in range(10 * len(hosts)):
@@ -248,7 +253,9 @@ class Mishaps(Hosts):
     def test_a_host_that_has_ended_gets_no_turn(self) -> None:
         hosts = self.hosts(3)
         self.client(self.redis).ask("PSUBSCRIBE *")  # PUBLISH counts this subscriber, too
-        holder, _, waiter = self.holder(hosts[0]), self.waiter(hosts[1]), self.waiter(hosts[2])
+        holder = self.holder(hosts[0])
+        _ = self.waiter(hosts[1])
+        waiter = self.waiter(hosts[2])
         living = self.queued()[1]
         hosts[1].kill()
         until("one subscriber less", lambda: len(self.redis.ask("PUBSUB", "CHANNELS", "{job}:free:*")) == 1)
@@ -275,7 +282,9 @@ class Mishaps(Hosts):
             self.waiter(host)
         for host in silent:
             host.signal(signal.SIGSTOP)
-        queued, monitor, turns = self.queued(), self.client(self.redis), []
+        queued = self.queued()
+        monitor = self.client(self.redis)
+        turns = []
         for distant in queued[::2]:
             self.redis.ask("SET", f"{QUEUE}:{distant.decode()}", 300)  # the length of its turn in ms
         monitor.ask("MONITOR")
@@ -287,7 +296,8 @@ class Mishaps(Hosts):
 
     def test_the_next_host_gets_the_lock_of_a_holder_that_died_with_its_host(self) -> None:
         hosts = self.hosts(3)
-        holder, second = self.holder(hosts[0]), self.waiter(hosts[1], "ttl=500")
+        holder = self.holder(hosts[0])
+        second = self.waiter(hosts[1], "ttl=500")
         third = self.waiter(hosts[2], "ttl=500")
         holder.release()
         winner = self.next_granted([second, third])
@@ -315,7 +325,8 @@ class Mishaps(Hosts):
 
     def test_a_program_that_polls_gets_the_lock_in_a_gap(self) -> None:
         hosts = self.hosts(3)
-        holder, waiters = self.holder(hosts[0]), [self.waiter(host) for host in hosts[1:]]
+        holder = self.holder(hosts[0])
+        waiters = [self.waiter(host) for host in hosts[1:]]
         end_s = time.monotonic() + WAIT_S
         while True:
             holder.release()
@@ -331,7 +342,8 @@ class Mishaps(Hosts):
 
     def test_a_release_in_a_gap_is_published(self) -> None:
         hosts = self.hosts(3)
-        holder, waiters = self.holder(hosts[0]), [self.waiter(host) for host in hosts[1:]]
+        holder = self.holder(hosts[0])
+        waiters = [self.waiter(host) for host in hosts[1:]]
         monitor = self.client(self.redis)
         monitor.ask("MONITOR")
         holder.release()
@@ -361,7 +373,8 @@ class Mishaps(Hosts):
             with self.subTest(rule=rule):
                 self.redis.ask("ACL", "SETUSER", "default", "allkeys", "+@all", *rule)
                 hosts = self.hosts(3)
-                holder, waiters = self.holder(hosts[0]), [self.client(host) for host in hosts[1:]]
+                holder = self.holder(hosts[0])
+                waiters = [self.client(host) for host in hosts[1:]]
                 for waiter in waiters:
                     waiter.say("ACQUIRE job wait=600000")
                 until("two subscribers", lambda: self.redis.ask("PUBSUB", "NUMSUB", "{job}:free")[1] == 2)

@@ -145,7 +145,9 @@ class Survival(Base):
         """The outermost lock has ended, and so has the one between two living ones."""
         daemon = self.start(url)
         name, mode = KINDS[kind]
-        client, upper, lower = self.connect(daemon), self.sleeper(), self.sleeper()
+        client = self.connect(daemon)
+        upper = self.sleeper()
+        lower = self.sleeper()
         if kind == "slots":
             client.acquire(f"{name} owner=none")
         root, granted = client.acquire(f"{name}{mode}")
@@ -200,7 +202,8 @@ class Survival(Base):
 
     def test_a_waiting_child_survives_an_upgrade(self) -> None:
         daemon = self.start()
-        first, second = self.connect(daemon), self.connect(daemon)
+        first = self.connect(daemon)
+        second = self.connect(daemon)
         parent, _ = first.acquire("m")
         child, _ = first.acquire(f"m nest=yes parent={parent}")
         second.say(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")

@@ -82,7 +82,8 @@ class Tls(unittest.TestCase):
     def test_unusable_files_get_their_reason(self) -> None:
         intermediate = make_signed(self.ca, "intermediate")
         redis = TlsRedis(make_signed(intermediate, "leaf"))
-        missing, locked = self.directory / "missing", self.directory / "locked"
+        missing = self.directory / "missing"
+        locked = self.directory / "locked"
         encrypt = ["openssl", "pkey", "-aes256", "-passout", "pass:secret"]
         subprocess.run([*encrypt, "-in", self.certificate, "-out", locked], check=True)
         for parameters, text in (

@@ -15,7 +15,8 @@ def make_certificate(directory: Path, name: str, *options: str, kind: str = "ec"
     """Writes a certificate and its key to one file. Without -CA among the options, it is self-signed."""
     if not shutil.which("openssl"):
         raise unittest.SkipTest("openssl is not installed")
-    path, key = directory / f"{name}.pem", directory / f"{name}.key"
+    path = directory / f"{name}.pem"
+    key = directory / f"{name}.key"
     request = ["openssl", "req", "-x509", "-days", "2", "-nodes", "-newkey", *KEYS[kind], "-subj", f"/CN={name}"]
     subprocess.run([*request, "-keyout", key, "-out", path, *options], check=True, capture_output=True)
     path.write_text(path.read_text() + key.read_text())

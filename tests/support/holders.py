@@ -31,7 +31,9 @@ class Holder:
 
     def __init__(self, kind, socket, name, shared=False, before=(), redmutex=REDMUTEX):
         """socket: a path, or "user". before: a command that starts the holder, such as unshare(1)."""
-        self.kind, self.name, self.shared = kind, name, shared
+        self.kind = kind
+        self.name = name
+        self.shared = shared
         mode = "shared" if shared else "exclusive"
         self.argv = [
             *before,
@@ -105,7 +107,8 @@ class Holder:
 
     def end(self):
         """Kills the process if it still runs. Return: its status and its standard error."""
-        process, self.process = self.process, None
+        process = self.process
+        self.process = None
         if process is None:
             return None
         process.kill()

@@ -14,7 +14,9 @@ from typing import Callable, Optional
 import own_machine
 import world
 
-TYPE_A, TYPE_AAAA, NO_SUCH_NAME = 1, 28, 3
+TYPE_A = 1
+TYPE_AAAA = 28
+NO_SUCH_NAME = 3
 
 
 def replace_file(path: str, text: str) -> None:
@@ -58,7 +60,8 @@ class NameServer(Mock):
     """hosts: the addresses of each name. delay_s: before each answer; None: questions are lost."""
 
     def __init__(self, hosts: dict[str, list[str]], address: str = "127.0.0.53", delay_s: Optional[float] = 0) -> None:
-        self.hosts, self.delay_s = hosts, delay_s
+        self.hosts = hosts
+        self.delay_s = delay_s
         self.line = f"nameserver {address}"
         sock = socket.socket(type=socket.SOCK_DGRAM)
         sock.bind((address, 53))
@@ -70,11 +73,13 @@ class NameServer(Mock):
             threading.Timer(self.delay_s, self.answer, question).start()
 
     def answer(self, question: bytes, peer: tuple[str, int]) -> None:
-        labels, at = [], 12
+        labels = []
+        at = 12
         while length := question[at]:
             labels.append(question[at + 1 : at + 1 + length].decode())
             at += 1 + length
-        name, kind = ".".join(labels), question[at + 2]
+        name = ".".join(labels)
+        kind = question[at + 2]
         family = socket.AF_INET6 if kind == TYPE_AAAA else socket.AF_INET
         found = [socket.inet_pton(family, one) for one in self.hosts.get(name, []) if (":" in one) != (kind == TYPE_A)]
         flags = 0x8580 | (0 if name in self.hosts else NO_SUCH_NAME)
@@ -88,7 +93,9 @@ class Proxy(Mock):
     """Stands before a Redis server. While `error` is set, that is the reply to the first command of a connection."""
 
     def __init__(self, redis: world.Redis, error: str = "", rewrite: Callable[[bytes], bytes] = bytes) -> None:
-        self.path, self.error, self.rewrite = redis.path, error, rewrite
+        self.path = redis.path
+        self.error = error
+        self.rewrite = rewrite
         self.n_refused = 0
         self.loses = b""  # the next command that contains this is lost, with its connection
         super().__init__(socket.create_server(("127.0.0.1", 0)), self.accept)

@@ -23,7 +23,8 @@ from typing import NamedTuple, Optional
 import world
 
 SERVERS = "10.77.0.1"  # the address of all servers
-TUNSETIFF, IFF_TUN_NO_PI = 0x400454CA, 0x1001
+TUNSETIFF = 0x400454CA
+IFF_TUN_NO_PI = 0x1001
 PR_SET_TIMERSLACK = 29
 STORES = ("one", "sentinel", "cluster", "quorum")
 UNSHARE = ["unshare", "--net", *(["--map-root-user"] if os.getuid() != 0 else [])]
@@ -79,7 +80,8 @@ class Link:
     def __init__(self, round_trip_ms: float) -> None:
         number = next(self.numbers) % 60000
         self.delay_s = round_trip_ms / 2000
-        self.name, address = f"to{number}", f"10.78.{number // 250}.{number % 250 + 1}"
+        self.name = f"to{number}"
+        address = f"10.78.{number // 250}.{number % 250 + 1}"
         self.keeper = world.spawn(["unshare", "--net", "sleep", "infinity"], os.devnull)
         namespace = f"/proc/{self.keeper.pid}/ns/net"
         world.until("a namespace", lambda: os.readlink(namespace) != os.readlink("/proc/self/ns/net"))
@@ -146,7 +148,8 @@ class Server(world.Redis):
 class Sentinel(world.Process):
     def __init__(self, master: Server) -> None:
         super().__init__()
-        port, conf = next(ports), f"{self.log}.conf"
+        port = next(ports)
+        conf = f"{self.log}.conf"
         self.address = f"{SERVERS}:{port}"
         with open(conf, "w", encoding="utf-8") as file:
             file.write(

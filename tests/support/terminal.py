@@ -54,7 +54,8 @@ def restart_daemon():
 
 def start_daemon(sections):
     """Starts a daemon with these mutexes. Child processes find it, and `redmutex`, in their environment."""
-    ini, path = os.path.join(directory, "ini"), os.path.join(directory, "sock")
+    ini = os.path.join(directory, "ini")
+    path = os.path.join(directory, "sock")
     with open(ini, "w", encoding="utf-8") as file:
         file.write(f"[redmutexd]\nsocket = {path}\n{sections}")
     children.append(spawn_daemon())

@@ -226,7 +226,8 @@ class Redis(Process):
 
     def read(self, answer):
         line = answer.readline().rstrip(b"\r\n")
-        kind, rest = line[:1], line[1:]
+        kind = line[:1]
+        rest = line[1:]
         if kind == b"$":
             return None if rest == b"-1" else answer.read(int(rest) + 2)[:-2]
         if kind == b"*":

@@ -30,7 +30,8 @@ slots = 2
 """
 FAMILIES = ["kept", "kept-slots", "kept-linger", "kept-memory", "kept-memory-slots"]
 # More than the new program watches at once, and more locks than it adopts at once.
-N_CONNECTIONS, N_MUTEXES = 240, 800
+N_CONNECTIONS = 240
+N_MUTEXES = 800
 AT_ONCE = 100
 PAUSE = "after a pause of"
 
@@ -69,7 +70,8 @@ class Stock:
     """Acquires the locks. Mutexes that are shared, or have slots, get two."""
 
     def __init__(self, daemon: world.Daemon, chance: random.Random) -> None:
-        self.daemon, self.chance = daemon, chance
+        self.daemon = daemon
+        self.chance = chance
         self.process = world.spawn(["sleep", "1000"], os.devnull)
         self.connections = [TaggedConnection(daemon.path) for _ in range(N_CONNECTIONS)]
         self.mutexes: dict[str, list[Lock]] = {}
@@ -77,7 +79,8 @@ class Stock:
             self.add(AT_ONCE)
 
     def add(self, n_mutexes: int) -> None:
-        wishes, requests = [], []
+        wishes = []
+        requests = []
         for _ in range(n_mutexes):
             family = self.chance.choice(FAMILIES)
             name = f"{family}-{self.chance.randrange(10**12)}"

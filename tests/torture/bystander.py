@@ -21,11 +21,14 @@ class Server:
     """A connection to a server that answers each line, and the slowest answer so far."""
 
     def __init__(self, sock, pid):
-        self.sock, self.pid, self.slowest = sock, pid, 0
+        self.sock = sock
+        self.pid = pid
+        self.slowest = 0
 
     def ask(self, line):
         """Measures the answer, without the time for which other programs had the processors."""
-        begun, waited = now(), waited_for_processor(self.pid) + waited_for_processor("self")
+        begun = now()
+        waited = waited_for_processor(self.pid) + waited_for_processor("self")
         self.sock.sendall(line + b"\n")
         answer = self.sock.recv(4096)
         if not answer.endswith(b"\n") or answer.startswith(b"ERR"):
@@ -56,7 +59,8 @@ def redmutexd():
 
 class Bystander(Client):
     def run(self, names):
-        echo, daemon = echo_server(), redmutexd()
+        echo = echo_server()
+        daemon = redmutexd()
         while not self.is_over():
             begun = now()
             for _ in range(WINDOW // 2):

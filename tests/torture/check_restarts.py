@@ -52,8 +52,10 @@ class Worker(threading.Thread):
         self.chance = random.Random(seed + number)
         kind = holders.KINDS[number % len(holders.KINDS)]
         self.holder = holders.Holder(kind, daemon.path, name, shared="shared" in name and number >= len(NAMES))
-        self.directory, self.done = daemon.directory, done
-        self.n_locks, self.error = 0, None
+        self.directory = daemon.directory
+        self.done = done
+        self.n_locks = 0
+        self.error = None
 
     def acquire(self):
         """Return: the slot; None if `run` was started while no daemon listened, and so never asked."""
@@ -91,7 +93,8 @@ class Worker(threading.Thread):
 
 
 def torture(daemon):
-    chance, done = random.Random(SEED), threading.Event()
+    chance = random.Random(SEED)
+    done = threading.Event()
     workers = [Worker(number, daemon, SEED, done) for number in range(N_HOLDERS)]
     for worker in workers:
         worker.start()

@@ -150,7 +150,8 @@ class Checker(unittest.TestCase):
     # ---- waiters
 
     def test_waiter_that_was_overtaken_is_found(self):
-        first, second = grant(2, 40, 41, asked=10, queued=True), grant(1, 30, 31, asked=20, queued=True)
+        first = grant(2, 40, 41, asked=10, queued=True)
+        second = grant(1, 30, 31, asked=20, queued=True)
         self.finds(1, rules.overtaken, first, second)
         self.finds(0, rules.overtaken, first, grant(1, 30, 31, asked=20, queued=True, daemon=1))
         self.finds(0, rules.overtaken, first, grant(1, 30, 31, asked=11, queued=True))

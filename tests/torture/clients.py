@@ -46,7 +46,8 @@ class Wish:
         self.shared = chance.random() < {"share": 0.7, "local": 0.2, "linger": 0.2}.get(kind, 0)
         self.hold = None
         if kind == "hold":  # short leases: the drift that is taken off a long one hides how old it is
-            self.hold, self.ttl = chance.choice([0.05, 0.3, 0.9]), chance.choice([1, 3])
+            self.hold = chance.choice([0.05, 0.3, 0.9])
+            self.ttl = chance.choice([1, 3])
         self.rest = chance.random() < 0.9  # False: the release ends the hold
         self.work = chance.choice([0, 0, 0.001, 0.02, 0.02, 0.1])
         self.owner = "connection"
@@ -67,7 +68,8 @@ class Client:
     queued = True  # a waiting request keeps its position in the daemon's queue until it is answered
 
     def __init__(self, path, daemon, seed):
-        self.path, self.daemon = path, daemon
+        self.path = path
+        self.daemon = daemon
         self.who = os.path.basename(path)
         self.chance = random.Random(seed)
         self.n = 0
@@ -210,7 +212,8 @@ class Raw(Client):
     def connect(self):
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(world.WAIT_S * 3)
-        self.input, self.events = b"", {}
+        self.input = b""
+        self.events = {}
         self.sock.connect(os.environ["REDMUTEX_SOCKET"])
 
     def forget(self):
@@ -417,8 +420,13 @@ class Foreign(Client):
         return yes > len(self.peers) // 2
 
     def acquire(self, wish):
-        wish.owner, wish.shared, wish.hold, wish.by_end_of_owner = "connection", False, None, False
-        self.lock, begun, ttl_ms = secrets.token_hex(16), now(), 2000
+        wish.owner = "connection"
+        wish.shared = False
+        wish.hold = None
+        wish.by_end_of_owner = False
+        self.lock = secrets.token_hex(16)
+        begun = now()
+        ttl_ms = 2000
         has_it = self.majority("SET", wish.name, self.lock, "NX", "PX", ttl_ms)
         left = ttl_ms * 10**6 - (now() - begun) - ttl_ms * 10**4 - 2 * 10**6
         if not has_it or left <= 0:

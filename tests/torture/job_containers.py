@@ -81,7 +81,8 @@ class Store:
         self.close_port(seconds)
         self.await_replica()
         self.master.end()
-        self.master, self.replica = self.replica, None
+        self.master = self.replica
+        self.replica = None
         self.master.ask("REPLICAOF", "NO", "ONE")
         self.master.ask("CONFIG", "SET", "port", PORT)
 
@@ -215,7 +216,9 @@ class ContainerTorture:
             container.holder.close()
 
     def run(self) -> int:
-        start, status, numbers = time.monotonic(), 0, itertools.count()
+        start = time.monotonic()
+        status = 0
+        numbers = itertools.count()
         world.limit(self.arguments.seconds + 900)
         try:
             while time.monotonic() < start + self.arguments.seconds:

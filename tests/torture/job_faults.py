@@ -59,7 +59,9 @@ def send(pid: int, number: int) -> None:
 
 class Faults:
     def __init__(self, chance: random.Random, judge: Judge, can_trace: bool) -> None:
-        self.chance, self.judge, self.can_trace = chance, judge, can_trace
+        self.chance = chance
+        self.judge = judge
+        self.can_trace = can_trace
         self.lease_s = LONG_LEASE_S
         self.log: list[str] = []
         self.aborted: set[int] = set()  # the pids that got SIGABRT from here
@@ -122,7 +124,9 @@ class Faults:
             yield from self.replace_daemon(host, status["pid"], signal.SIGUSR1)
 
     def crash_in_system_call(self, host: Host, status: Any) -> Iterator[None]:
-        pid, calls, nth = status["pid"], self.chance.choice(SYSTEM_CALLS), self.chance.randint(1, 6)
+        pid = status["pid"]
+        calls = self.chance.choice(SYSTEM_CALLS)
+        nth = self.chance.randint(1, 6)
         inject = f"inject={calls}:error=EINTR:signal=KILL:when={nth}"
         self.note(inject)
         with self.outage(host):

@@ -45,8 +45,11 @@ def may_outlive_lock(plan: Plan, kills: list[Kill], overlap: Any) -> bool:
 
 class Job:
     def __init__(self, number: int, plan: Plan, host: Host) -> None:
-        self.number, self.plan, self.host = number, plan, host
-        self.start_time, self.end_time = time.monotonic(), math.inf
+        self.number = number
+        self.plan = plan
+        self.host = host
+        self.start_time = time.monotonic()
+        self.end_time = math.inf
         self.output = b""
         self.saw_outage = False  # a request may have found no daemon
         self.kills: list[Kill] = []

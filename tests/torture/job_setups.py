@@ -14,7 +14,8 @@ from job_plans import MIXED, SLOT_COUNTS, SLOTTED
 from journald import Journald
 
 # A lock that is left to expire must look like a hang, unless the manuals allow that.
-LONG_LEASE_S, SHORT_LEASE_S = 3600, 20
+LONG_LEASE_S = 3600
+SHORT_LEASE_S = 20
 
 
 def sections(url: str, slots: int, lease_s: int) -> str:
@@ -101,7 +102,8 @@ class ServiceHost(Host):
         self.disk = mount_disk(f"/mnt/disk{number}")
         os.mkdir(f"{self.disk}/state")
         self.daemon = world.Daemon("", start=False)
-        self.ini, self.daemon.ini = self.daemon.ini, f"{self.daemon.ini}.new"
+        self.ini = self.daemon.ini
+        self.daemon.ini = f"{self.daemon.ini}.new"
         super().__init__(REDMUTEX_SOCKET=self.daemon.path)
         self.configure(min(SLOT_COUNTS), LONG_LEASE_S)
         self.start()

@@ -184,7 +184,8 @@ def work(plan: dict[str, Any]) -> None:
 
 
 def main() -> None:
-    verb, plan = sys.argv[1], json.loads(sys.argv[2])
+    verb = sys.argv[1]
+    plan = json.loads(sys.argv[2])
     if verb == "work":
         work(plan)
     elif plan["client"] == "run":

@@ -22,7 +22,8 @@ N_SLOTS = 3
 # again, also if one of the two is paused.
 UNSEEN = {"local": 13 * SECOND, "linger": 13 * SECOND, "share": 13 * SECOND}
 # Seconds without losses after each one. The rules can only check what happens between losses.
-PEACE_AFTER_ALL, PEACE_AFTER_ONE = 30, 4
+PEACE_AFTER_ALL = 30
+PEACE_AFTER_ONE = 4
 CONFIGURATION = """
 [defaults]
 url = {url}
@@ -67,7 +68,8 @@ class Nemesis:
 
     def begin(self, store, daemons, people):
         """There are no faults in the first daemon, since its clients must not notice any."""
-        self.store, self.people = store, people
+        self.store = store
+        self.people = people
         for _ in range(daemons):
             self.daemons.append(self.new_daemon())
         self.timeline = Timeline([daemon.log for daemon in self.daemons])
@@ -302,7 +304,8 @@ class Nemesis:
             time.sleep(self.chance.uniform(0, 0.05))
             may_lose = time.monotonic() > self.next_loss and self.chance.random() < 0.3
             whose, fault = self.chance.choice(losses if may_lose else faults)
-            begun, self.target = now(), ""
+            begun = now()
+            self.target = ""
             try:
                 fault(whose)
             except ConnectionError:  # the daemon refused or closed a connection

@@ -67,7 +67,8 @@ class Peer:
         line = answers.readline()
         if not line.endswith(b"\r\n"):
             raise OSError("the connection was closed")
-        kind, rest = line[:1], line[1:-2]
+        kind = line[:1]
+        rest = line[1:-2]
         if kind == b"$":
             return None if rest == b"-1" else answers.read(int(rest) + 2)[:-2]
         if kind == b"*":

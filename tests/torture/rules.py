@@ -14,7 +14,8 @@ LATE = 4 * SECOND
 # be out of reach for twice the time.
 FORGOTTEN = 20 * SECOND
 # No client waits for this time while others get the mutex more often than this.
-STARVED, STARVED_GRANTS = 45 * SECOND, 300
+STARVED = 45 * SECOND
+STARVED_GRANTS = 300
 # How long after the end of its wait a request may be answered.
 UNANSWERED = 12 * SECOND
 # By how much the slowest of a thousand answers may exceed that of an echo server.
@@ -84,7 +85,8 @@ def vanished(history):
 
 def doubled(history):
     """1: a token is granted once."""
-    found, seen = [], {}
+    found = []
+    seen = {}
     for grant in history.grants:
         other = seen.setdefault(grant.lock, grant)
         if grant.lock and other is not grant:
@@ -102,7 +104,8 @@ def fences(history):
 
 
 def fences_of(name, grants, losses):
-    found, seen = [], {}
+    found = []
+    seen = {}
     for grant in grants:
         other = seen.setdefault(grant.fence, grant)
         if other is not grant and excludes(grant, other) and not has_lost(other, grant, losses):
@@ -131,7 +134,8 @@ def has_lost(one, other, losses):
 
 def overtaken(history):
     """2: a daemon serves a request before those that came long after it."""
-    found, queues = [], {}
+    found = []
+    queues = {}
     for grant in history.grants:
         if grant.queued:
             queues.setdefault((grant.name, grant.daemon), []).append((grant.asked, grant.begun, grant, None))
@@ -145,7 +149,8 @@ def overtaken(history):
         # first[i]: the first grant of requests i and later.
         first = [None] * (len(queue) + 1)
         for i in reversed(range(len(queue))):
-            is_grant, after = queue[i][3] is None, first[i + 1]
+            is_grant = queue[i][3] is None
+            after = first[i + 1]
             first[i] = queue[i] if is_grant and (after is None or queue[i][1] < after[1]) else after
         for one in queue:
             other = first[bisect_right(asked, one[0] + LATE)]
@@ -173,7 +178,8 @@ def forgotten(history):
     for name, grants in history.by_name():
         taken = [(grant.begun, grant.gone_by()) for grant in grants]
         taken += [(loss.before, loss.after) for loss in history.losses if loss.name in (None, name)]
-        gaps, end = [], 0
+        gaps = []
+        end = 0
         for begun, ended in sorted(taken):
             if begun - end > FORGOTTEN:
                 gaps.append((end, begun))

@@ -19,7 +19,8 @@ import world
 N_SLOTS = 16384
 BUSY = "for i = 1, 5000000 do end"
 # The time after which a silent master is replaced. That loses locks, so it must not happen by itself.
-NEVER_MS, SOON_MS = 600000, 1000
+NEVER_MS = 600000
+SOON_MS = 1000
 
 
 def free_port(host):
@@ -86,7 +87,8 @@ class Server(world.Redis):
 
 class Sentinel(world.Redis):
     def __init__(self, master):
-        self.host, self.port = "127.0.0.1", free_port("127.0.0.1")
+        self.host = "127.0.0.1"
+        self.port = free_port("127.0.0.1")
         self.address = f"{self.host}:{self.port}"
         self.master = master
         super().__init__()
@@ -351,7 +353,8 @@ class Replicated(Store):
     LOSSES = Store.LOSSES + [master_failed_over, master_died, master_hung]
 
     def keys(self):
-        master, servers = self.master(), self.servers
+        master = self.master()
+        servers = self.servers
         self.servers = [master]
         try:
             return super().keys()
@@ -483,7 +486,8 @@ class Cluster(Store):
     LOSSES = Store.LOSSES + [master_died]
 
     def keys(self):
-        servers, self.servers = self.servers, self.masters()
+        servers = self.servers
+        self.servers = self.masters()
         try:
             return super().keys()
         finally:

@@ -61,7 +61,10 @@ flags = {}
 
 class Example:
     def __init__(self, page, line, kind, text):
-        self.page, self.line, self.kind, self.text = page, line, kind, text
+        self.page = page
+        self.line = line
+        self.kind = kind
+        self.text = text
 
     def __str__(self):
         return f"{self.page}:{self.line}"
@@ -83,19 +86,26 @@ def kind_of(text, default):
 
 
 def examples_of_markdown(page, lines):
-    found, block, begin, kind = [], None, 0, None
+    found = []
+    block = None
+    begin = 0
+    kind = None
     for number, line in enumerate(lines + [""], 1):
         if kind is not None:  # between backticks
             if line.startswith("```"):
                 found.append(Example(page, begin, kind, "\n".join(block) + "\n"))
-                block, kind = None, None
+                block = None
+                kind = None
             else:
                 block.append(line)
         elif line.startswith("```"):
-            block, begin, kind = [], number, line[3:]
+            block = []
+            begin = number
+            kind = line[3:]
         elif line.startswith("    ") and (block is not None or lines[number - 2] == ""):
             if block is None:
-                block, begin = [], number
+                block = []
+                begin = number
             block.append(line[4:])
         elif block is not None and line == "" and lines[number:] and lines[number][:4] == "    ":
             block.append("")
@@ -112,10 +122,13 @@ def unescape(line):
 
 
 def examples_of_manual(page, lines, kind):
-    found, block, begin = [], None, 0
+    found = []
+    block = None
+    begin = 0
     for number, line in enumerate(lines, 1):
         if line.startswith(".Bd "):
-            block, begin = [], number
+            block = []
+            begin = number
         elif line == ".Ed":
             text = "\n".join(block) + "\n"
             if lines[begin - 2] != '.\\" not run':
@@ -314,7 +327,8 @@ def run_console(example, machine):
             commands.append((line[2:], []))
         else:
             commands[-1][1].append(re.sub(r"\s+#.*$", "", line))
-    script, expected = [], []
+    script = []
+    expected = []
     for number, (command, output) in enumerate(commands):
         shown = re.match(r"cat (\S+\.ini)$", command)
         if shown and shown.group(1).startswith("/etc/"):
@@ -334,7 +348,8 @@ def run_console(example, machine):
 
 def run_session(example, _machine):
     """Sends lines to the daemon and compares its replies. Tokens stand for the real ones."""
-    locks, begun = {}, time.monotonic()
+    locks = {}
+    begun = time.monotonic()
     with socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(WAIT_S)
         peer.connect(SOCKET)

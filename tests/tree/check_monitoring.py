@@ -168,7 +168,8 @@ class Monitoring(unittest.TestCase):
 
     def test_queries_have_results_and_alerts_fire(self):
         listen = f"127.0.0.1:{free_port()}"
-        redis, others = Redis(), " ".join(Redis().url for _ in range(2))
+        redis = Redis()
+        others = " ".join(Redis().url for _ in range(2))
         with Daemon(SECTIONS.format(url=redis.url, others=others), f"metrics_listen = {listen}") as daemon:
             with redmutex.Client(daemon.path) as client, redmutex.Client(daemon.path) as other:
                 held = work(client)

@@ -76,7 +76,8 @@ class Nesting(AcrossCase):
         self.command(*RUN[1:], old, "run", "a,b", "--", "redmutex", "--url", self.redis.url, "exists", "b")
 
     def test_other_daemon_waits_for_a_slot_outside_the_job(self) -> None:
-        url, second = f"{URL}?slots=2", ["env", f"REDMUTEX_URL={SECOND}?slots=2"]
+        url = f"{URL}?slots=2"
+        second = ["env", f"REDMUTEX_URL={SECOND}?slots=2"]
         other = self.holder(url)
         other.lock("a")
         inner = self.holder(url, before=RUN + second)

@@ -113,7 +113,8 @@ class Exit(GoodbyeCase):
         self.assertEqual(holder.errors(), "")
 
     def test_cooldown_and_the_locks_of_others_stay(self) -> None:
-        other, holder = self.holder(), self.holder()
+        other = self.holder()
+        holder = self.holder()
         other.lock("other")
         self.command("acquire", "--detach", "detached")
         holder.send(f"lock a 0 {HOLD_MS}")
@@ -244,7 +245,8 @@ class Daemon(GoodbyeCase):
         self.assertEqual([peer.stream.readline(), peer.stream.readline()], ["OK\n", "@2 OK false\n"])
 
     def test_nested_lock_of_another_client_stays(self) -> None:
-        outer, inner = self.peer(), self.peer()
+        outer = self.peer()
+        inner = self.peer()
         token = outer.ask("ACQUIRE a").split()[1]
         self.assertIn("depth=1", inner.ask(f"ACQUIRE a nest=yes parent={token}"))
         for release in ("no", "yes"):
@@ -254,7 +256,8 @@ class Daemon(GoodbyeCase):
         self.assertFalse(self.is_held("a"))
 
     def test_client_waits_only_for_its_own_releases(self) -> None:
-        unlucky, other = self.peer(), self.peer()
+        unlucky = self.peer()
+        other = self.peer()
         unlucky.ask("ACQUIRE a")
         unlucky.ask("ACQUIRE b")
         with self.outage():

@@ -64,7 +64,8 @@ class Failover(UrlCase):
 
 class Cluster(UrlCase):
     def test_single_try_follows_the_failover_of_the_only_shard(self) -> None:
-        old, new = self.server(PORT + 1, *NODE), self.server(PORT + 2, *NODE)
+        old = self.server(PORT + 1, *NODE)
+        new = self.server(PORT + 2, *NODE)
         old.ask("CLUSTER", "ADDSLOTS", *range(16384))
         new.ask("CLUSTER", "MEET", "127.0.0.1", PORT + 1)
         for node in (old, new):

@@ -36,7 +36,8 @@ class FirstLogin(UrlCase):
         self.assertEqual(len(daemons()), 1)
 
     def test_waiter_outlasts_a_name_server_that_never_answers(self) -> None:
-        dead, alive = NameServer({}, delay_s=None), NameServer({"cache.test": ["127.0.0.1"]}, "127.0.0.54")
+        dead = NameServer({}, delay_s=None)
+        alive = NameServer({"cache.test": ["127.0.0.1"]}, "127.0.0.54")
         configure_resolver(dead.line, alive.line, "options timeout:5")
         self.command("run", "-w", "60", "a", "--", "true", url=f"redis://cache.test:{PORT}")
 

@@ -97,7 +97,8 @@ class LossCase(UrlCase):
         self.assertLessEqual(count_calls(self.redis, "evalsha") - before, 1)
 
     def assert_flush_is_heard_first(self, holder: Session, daemon: Any) -> None:
-        waiter, start = Session(daemon), time.monotonic()
+        waiter = Session(daemon)
+        start = time.monotonic()
         self.redis.ask("FLUSHALL")
         waiter.say("ACQUIRE a wait=forever")
         holder.expect_loss()
@@ -208,7 +209,8 @@ class Flush(LossCase):
 
 class Restart(LossCase):
     def test_waiter_allows_for_a_slow_holder_that_has_outlasted_its_counter(self) -> None:
-        daemon, waiter = service(), Session(service())
+        daemon = service()
+        waiter = Session(service())
         holder = self.listener(daemon)
         self.redis.ask("DEL", COUNTER)
         waiter.say("ACQUIRE a wait=forever")
@@ -291,7 +293,8 @@ class Break(LossCase):
         holder.expect_loss()
 
     def test_try_after_the_release_of_a_detached_lock_elsewhere(self) -> None:
-        here, there = service(), Session(service())
+        here = service()
+        there = Session(service())
         for _ in range(3):
             there.ask(f"RELEASE a {Session(here).ask('ACQUIRE a owner=none').split()[1]}")
 
@@ -329,7 +332,8 @@ class Cost(LossCase):
 
     def test_closed_connection_is_retried_silently_with_longer_pauses(self) -> None:
         daemon = service()
-        holder, log = self.listener(daemon), daemon.log_text()
+        holder = self.listener(daemon)
+        log = daemon.log_text()
         for least_s in (0.2, 0.4, 0.8):
             start = time.monotonic()
             self.redis.ask("CLIENT", "KILL", "TYPE", "pubsub")
@@ -340,10 +344,12 @@ class Cost(LossCase):
 
     def test_refused_connection_is_retried_silently(self) -> None:
         daemon = service("pool_size = 1")
-        holder, admin = Session(daemon), Session(self.redis)
+        holder = Session(daemon)
+        admin = Session(self.redis)
         holder.ask("EXISTS a")
         admin.ask("CONFIG SET maxclients 2", "+OK")
-        token, log = holder.hold(), daemon.log_text()
+        token = holder.hold()
+        log = daemon.log_text()
 
         def was_refused() -> bool:
             admin.say("INFO stats")

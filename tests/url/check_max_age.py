@@ -11,7 +11,9 @@ from check_log import ACL, ACL_URL, READER, Client, LogCase
 import releases
 
 SUCCESSES = "{red_mutex_lock:\x1f}:successes"
-OK, CRITICAL, UNKNOWN = 0, 2, 3
+OK = 0
+CRITICAL = 2
+UNKNOWN = 3
 
 
 class Shared(LogCase):

@@ -44,7 +44,8 @@ class Gateway:
         while self.is_open:
             for ready in select.select([self.listener, *self.peers], [], [], 0.05)[0]:
                 if ready is self.listener:
-                    inner, outer = ready.accept()[0], socket.create_connection(("127.0.0.1", PORT))
+                    inner = ready.accept()[0]
+                    outer = socket.create_connection(("127.0.0.1", PORT))
                     self.peers.update({inner: outer, outer: inner})
                 elif ready in self.peers:
                     self.forward(ready)
@@ -74,7 +75,8 @@ class Scope(UrlCase):
         self.assertEqual(holder.errors(), "")
 
     def test_end_of_a_container_spares_the_other_and_leaves_its_lease(self) -> None:
-        first, second = self.holder(before=CONTAINER), self.holder(before=CONTAINER)
+        first = self.holder(before=CONTAINER)
+        second = self.holder(before=CONTAINER)
         first.lock("a")
         (doomed,) = daemons()
         second.lock("b")
@@ -131,7 +133,8 @@ class Scope(UrlCase):
 
         def is_renewed() -> bool:
             nonlocal expiry
-            before, expiry = expiry, self.redis.ask("PTTL", key_of("a"))
+            before = expiry
+            expiry = self.redis.ask("PTTL", key_of("a"))
             return bool(expiry > before)
 
         world.until("a renewal", is_renewed)
