@@ -77,3 +77,21 @@ test("the code before and after a move from node-redlock exclude each other", as
         assert.equal(await holder.exited, 0);
     }
 });
+
+test("after close(), Jest frees a test file that has taken a lock", async () => {
+    const env = { REDMUTEX_URL: (await startRedis()).url, REDMUTEX_PROGRAM: COMMAND };
+    const file = `
+        const { close, lock } = require("redmutex");
+        const BALLAST_BYTES = 100_000_000;
+        Object.assign(process.env, ${JSON.stringify(env)});
+        afterAll(close);
+        test("the previous file is freed", async () => {
+            while (process.memoryUsage().arrayBuffers >= BALLAST_BYTES) {
+                gc();
+                await new Promise((resolve) => setTimeout(resolve, 100));
+            }
+            globalThis.ballast = await lock("a", () => new ArrayBuffer(BALLAST_BYTES));
+        }, 30_000);`;
+    const files = { "first.test.js": file, "second.test.js": file };
+    assert.match(run(files, "--expose-gc", `${TOOLS}/jest/bin/jest.js`, "--runInBand"), /Tests: +2 passed/);
+});
