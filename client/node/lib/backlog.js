@@ -4,6 +4,7 @@
 
 const { onAbort } = require("./call.js");
 const { RedmutexError } = require("./protocol.js");
+const { Table } = require("./table.js");
 const { alarm, keepAlive } = require("./time.js");
 
 const MAX_OPEN = 768; // three quarters of the daemon's default limit; the rest is for other names and held locks
@@ -14,8 +15,8 @@ const MAX_OPEN = 768; // three quarters of the daemon's default limit; the rest 
  */
 class Backlog {
     #nOpen = 0;
-    /** @type {Map<string, { nOpen: number, waiting: Set<() => void> }>} */
-    #names = new Map();
+    /** @type {Table<string, { nOpen: number, waiting: Set<() => void> }>} */
+    #names = new Table();
 
     /**
      * Returns undefined if the request may be sent now, or else a promise of that. Call leave() when it has ended.

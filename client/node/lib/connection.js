@@ -6,6 +6,7 @@ const { events, net } = require("./builtins.js");
 const { now } = require("./clock.js");
 const { formatJob } = require("./job.js");
 const { MAX_REQUEST_BYTES, RedmutexError, decode, parseError, parseLine } = require("./protocol.js");
+const { Table } = require("./table.js");
 const { afterInput, sleep } = require("./time.js");
 const { warn } = require("./warning.js");
 
@@ -63,14 +64,14 @@ class Connection {
     #hasSentJob = false;
     /** The requests up to this tag have reached the daemon's socket. */
     #lastWritten = 0;
-    /** @type {Map<string, Request>} */
-    #requests = new Map();
+    /** @type {Table<string, Request>} */
+    #requests = new Table();
     /** @type {RedmutexError | undefined} Why the connection has ended. */
     #error;
     /** @type {Line | undefined} The previous line, if it was EVENT BUSY. */
     #busyReport;
-    /** @type {Map<string, Listener>} By token. */
-    locks = new Map();
+    /** @type {Table<string, Listener>} By token. */
+    locks = new Table();
     /** True after a failure, a loss or a hold: the daemon finishes the cleanup or the history after it has replied. */
     hasLeftWork = false;
     /** True once the daemon has replied to any request, including the JOB before a wait. */
@@ -130,7 +131,7 @@ class Connection {
 
     /** @returns {Remains} */
     remains() {
-        const waiters = [...this.#requests.values()].filter(({ line }) => line.startsWith("ACQUIRE "));
+        const waiters = this.#requests.values().filter(({ line }) => line.startsWith("ACQUIRE "));
         return {
             fd: this.#socket._handle?.fd ?? -1,
             input: this.#input,
@@ -185,14 +186,14 @@ class Connection {
         this.#error = error;
         this.#socket.destroy();
         this.onClose();
-        this.locks.forEach((lock) => lock.onClose());
+        this.locks.values().forEach((lock) => lock.onClose());
         for (const { tag, call, reject } of this.#requests.values()) {
             if (call) {
                 call.mayHaveArrived ||= tag <= this.#lastWritten;
             }
             reject(error);
         }
-        this.#requests.clear();
+        this.#requests = new Table();
     }
 
     /**

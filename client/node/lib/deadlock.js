@@ -4,12 +4,13 @@
 "use strict";
 
 const { now } = require("./clock.js");
+const { Table } = require("./table.js");
 const { alarm } = require("./time.js");
 
 const LONG_WAIT_MS = 10_000;
 
-/** @type {Map<string, Set<{ socket: string, warned: boolean }>>} The locks of all clients, by name. */
-const held = new Map();
+/** @type {Table<string, Set<{ socket: string, warned: boolean }>>} The locks of all clients, by name. */
+const held = new Table();
 
 /**
  * Records a lock. Returns a function to call when it has ended.

@@ -16,6 +16,7 @@ const {
     RedmutexError, addParents, formatOptions, formatRequest, hasCode, unknownOption, withoutOption,
 } = require("./protocol.js");
 const { shared } = require("./shared.js");
+const { Table } = require("./table.js");
 
 /** @import { LockOptions } from "../index.js" */
 /** @import { Options } from "./protocol.js" */
@@ -57,8 +58,8 @@ let lastRequestId = Math.floor(Math.random() * 2 ** 52);
 
 class Holder {
     #backlog = new Backlog();
-    /** @type {Map<string, HeldLock>} By token. */
-    #locks = new Map();
+    /** @type {Table<string, HeldLock>} By token. */
+    #locks = new Table();
     /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
     #ownedByProcess;
 
@@ -122,7 +123,7 @@ class Holder {
     async close() {
         this.session.refuseCalls();
         await this.session.flush(); // a grant may have crossed the cancellation
-        await Promise.allSettled([...this.#locks.values()].map((lock) => lock.revoke()));
+        await Promise.allSettled(this.#locks.values().map((lock) => lock.revoke()));
         await sayGoodbye(this.session.connection);
         await this.session.disconnect();
     }

@@ -7,6 +7,7 @@ const { Call, onAbort } = require("./call.js");
 const { now } = require("./clock.js");
 const { Connector } = require("./connector.js");
 const { RedmutexError, hasCode, unknownOption, withoutOption } = require("./protocol.js");
+const { Table } = require("./table.js");
 const { alarm, ref, sleep, unref } = require("./time.js");
 
 /** @import { Answer, Connection } from "./connection.js" */
@@ -18,8 +19,9 @@ const SLOW_RETRY_MS = 1000;
 
 class Session {
     #connector;
-    /** @type {Set<(reason: unknown) => void>} The functions that abort the open calls. */
-    #calls = new Set();
+    /** @type {Table<number, (reason: unknown) => void>} The functions that abort the open calls. */
+    #calls = new Table();
+    #lastCallId = 0;
     /** @type {RedmutexError | undefined} */
     #closed;
 
@@ -113,8 +115,9 @@ class Session {
             const call = new Call(now() + wait);
             // Send first, so that the daemon works while the rest is set up.
             const answered = this.request(format, accept, { call, patience, optional });
+            const id = ++this.#lastCallId;
             const end = () => {
-                if (this.#calls.delete(abort)) {
+                if (this.#calls.delete(id)) {
                     stopListening?.();
                     cancelAlarm();
                     unref();
@@ -136,7 +139,7 @@ class Session {
             };
             let cancelAlarm = alarm(call.deadline + this.timeout, timeOut, this.timeout);
             const stopListening = signal && onAbort(signal, abort);
-            this.#calls.add(abort);
+            this.#calls.set(id, abort);
             ref();
 
             answered.then((result) => {
@@ -179,7 +182,7 @@ class Session {
     /** Aborts the open calls, and rejects later ones. */
     refuseCalls() {
         this.#closed ??= new RedmutexError("closed", "the client is closed");
-        this.#calls.forEach((abort) => abort(this.#closed));
+        this.#calls.values().forEach((abort) => abort(this.#closed));
     }
 
     /** Waits until the daemon has answered everything that it can answer at once. */

@@ -3,14 +3,16 @@
 "use strict";
 
 const { now } = require("./clock.js");
+const { Table } = require("./table.js");
 // Not the globals: test runners replace those with fake timers, and jsdom with a browser's.
 const { clearTimeout, setImmediate, setTimeout } = require("./builtins.js").timers;
 
 const TICK_MS = 1000; // timers stop while the machine sleeps, so alarms check the clock this often
 const LATE_MS = 100; // a timer that is this late was held up by a blocked event loop, or by sleep
 
-/** @type {Set<{ time: number, callback: () => void, grace: number }>} */
-const alarms = new Set();
+/** @type {Table<number, { time: number, callback: () => void, grace: number }>} */
+const alarms = new Table();
+let lastAlarmId = 0;
 /** @type {NodeJS.Timeout | undefined} It is left running when an alarm is cancelled, so the next alarm can use it. */
 let timer;
 let timerDue = Infinity;
@@ -33,7 +35,7 @@ function startTimer(time) {
 function ring() {
     const time = now();
     let next = Infinity;
-    for (const entry of alarms) {
+    for (const [id, entry] of alarms) {
         if (entry.grace > 0 && time > entry.time + LATE_MS) {
             entry.time = time + entry.grace;
             entry.grace = 0;
@@ -41,7 +43,7 @@ function ring() {
         if (time < entry.time) {
             next = Math.min(next, entry.time);
         } else {
-            setImmediate(() => alarms.delete(entry) && entry.callback());
+            setImmediate(() => alarms.delete(id) && entry.callback());
         }
     }
     timer = undefined;
@@ -57,10 +59,10 @@ function ring() {
  * @param {number} grace If the alarm is late, postpone it once by this much: the daemon had no chance to answer.
  */
 function alarm(time, callback, grace = 0) {
-    const entry = { time, callback, grace };
-    alarms.add(entry);
+    const id = ++lastAlarmId;
+    alarms.set(id, { time, callback, grace });
     startTimer(time);
-    return () => void alarms.delete(entry);
+    return () => void alarms.delete(id);
 }
 
 /**
