@@ -51,6 +51,7 @@ const { warn } = require("./warning.js");
 
 const MAX_REPLY_BYTES = 4096;
 const READ_BYTES = 65536;
+const BATCH_BYTES = 1000;
 const BACKLOG_RETRY_MS = 50;
 
 /** @type {WeakMap<Error, Line>} For a refused ACQUIRE, what INFO would say, if the daemon has sent that along. */
@@ -76,6 +77,8 @@ class Connection {
     hasLeftWork = false;
     /** True once the daemon has replied to any request, including the JOB before a wait. */
     hasReplied = false;
+    /** True to send a full batch at once, so that the daemon and Redis work while the program prepares the next. */
+    sendsEarly = false;
     onClose = () => {};
 
     /**
@@ -212,15 +215,22 @@ class Connection {
     #write(text) {
         if (this.#output !== "") {
             this.#output += text;
+            if (this.sendsEarly && this.#output.length >= BATCH_BYTES) {
+                this.#flush();
+            }
         } else if (this.#requests.size === 0) {
             this.#send(text);
         } else {
             // If the daemon has exited, a write makes Node.js discard unread replies, and one of them may be a grant.
             this.#output = text;
-            afterInput(() => {
-                this.#send(this.#output);
-                this.#output = "";
-            });
+            afterInput(() => this.#flush());
+        }
+    }
+
+    #flush() {
+        if (this.#output !== "") {
+            this.#send(this.#output);
+            this.#output = "";
         }
     }
 

@@ -47,7 +47,9 @@ async function connectToUrlDaemon(url, attempt) {
     for (let attemptsLeft = START_ATTEMPTS; ; attemptsLeft--) {
         const path = await findSocket(url, attempt);
         try {
-            return planGoodbye(await Connection.open(path));
+            const connection = await Connection.open(path);
+            connection.sendsEarly = true; // a grant that is missed as this daemon exits could not be resumed anyway
+            return planGoodbye(connection);
         } catch (error) {
             if (attemptsLeft === 1 || !hasCode(error, "connect")) {
                 throw error;

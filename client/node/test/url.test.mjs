@@ -2,6 +2,7 @@
 // The first login and the goodbye, with a fake program. tests/url has the tests with a real URL daemon.
 import assert from "node:assert/strict";
 import fs from "node:fs";
+import net from "node:net";
 import { text } from "node:stream/consumers";
 import { now } from "../lib/clock.js";
 import { alarm } from "../lib/time.js";
@@ -147,4 +148,23 @@ test("a failed login is an outage, unlike an invalid URL or a missing daemon", a
         await assert.rejects(connect({ url: URL }).exists("a"), { code, isUnavailable });
     }
     await assert.rejects(connect("/nonexistent").exists("a"), { code: "connect", isUnavailable: false });
+});
+
+test("many concurrent requests go out in a few batches, and keep their order", async () => {
+    fakeProgram().answer(`socket ${(await startDaemon()).socket}`);
+    const client = connect({ url: URL });
+    await client.exists("a");
+    const numbers = [...Array(64).keys()];
+    const order = [];
+    const { write } = net.Socket.prototype;
+    let nWrites = 0;
+    net.Socket.prototype.write = function (...args) {
+        nWrites++;
+        return write.apply(this, args);
+    };
+    const calls = numbers.map((number) => client.lock("a", () => order.push(number)));
+    delete net.Socket.prototype.write;
+    await Promise.all(calls);
+    assert.deepEqual(order, numbers);
+    assert.ok(nWrites > 2 && nWrites < 8, `${nWrites} writes`);
 });
