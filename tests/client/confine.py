@@ -14,7 +14,12 @@ import sys
 from typing import Callable
 
 UNSUPPORTED = 125
-LOAD, JUMP_IF_EQUAL, FINISH, FAIL, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000  # of seccomp filters
+# For seccomp filters.
+LOAD = 0x20
+JUMP_IF_EQUAL = 0x15
+FINISH = 0x06
+FAIL = 0x50000
+ALLOW = 0x7FFF0000
 JUMP_IF_AT_LEAST = 0x35
 libc = ctypes.CDLL(None, use_errno=True)
 

@@ -216,7 +216,8 @@ import threading, time, redmutex
 def work(number):
     with redmutex.lock("a", wait=60):
         served.append(number)
-served, lost = [], threading.Event()
+served = []
+lost = threading.Event()
 threads = [threading.Thread(target=work, args=[number]) for number in range(5)]
 lock = redmutex.acquire("a", on_lost=lambda _: lost.set())
 for number, thread in enumerate(threads):

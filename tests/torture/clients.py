@@ -56,7 +56,8 @@ class Wish:
         if self.owner == "none":
             self.ttl, self.renew = chance.choice([1, 3]), None  # after a kill only the lease ends it
         if self.ttl == 1 and chance.random() < 0.05:
-            self.work, self.renew = 1.2, None  # the client works for longer than its lease
+            self.work = 1.2  # the client works for longer than its lease
+            self.renew = None
         self.extend = chance.random() < 0.05
         self.by_end_of_owner = self.owner == "pid" and chance.random() < 0.5
 
