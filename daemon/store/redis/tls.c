@@ -221,14 +221,21 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 		SSL_CTX_set_default_verify_dir(ctx); /* SSL_CERT_DIR, if that is set */
 		SSL_CTX_set_cert_verify_callback(ctx, verify_with_system_cb, tls);
 	} else if (tls->verifies && !SSL_CTX_load_verify_locations(ctx, ca, NULL)) {
-		what = "tls_ca", path = ca;
+		what = "tls_ca";
+		path = ca;
 	}
-	if (!what && cert && SSL_CTX_use_certificate_chain_file(ctx, cert) != 1)
-		what = "tls_cert", path = cert;
-	if (!what && key && SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1)
-		what = "tls_key", path = key;
-	if (!what && key && SSL_CTX_check_private_key(ctx) != 1)
-		what = "tls_key", path = key;
+	if (!what && cert && SSL_CTX_use_certificate_chain_file(ctx, cert) != 1) {
+		what = "tls_cert";
+		path = cert;
+	}
+	if (!what && key && SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1) {
+		what = "tls_key";
+		path = key;
+	}
+	if (!what && key && SSL_CTX_check_private_key(ctx) != 1) {
+		what = "tls_key";
+		path = key;
+	}
 	if (!what)
 		return ctx;
 	message_format(why, size, "cannot use %s '%s': %s", what, path,
