@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -82,7 +83,8 @@ static void reset_limits(void)
 		limit.rlim_cur = limit.rlim_max;
 		setrlimit(i, &limit);
 	}
-	sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){0});
+	/* musl's sched_setscheduler() always fails with ENOSYS. */
+	pthread_setschedparam(pthread_self(), SCHED_OTHER, &(struct sched_param){0});
 	setpriority(PRIO_PROCESS, 0, 0);
 	umask(077);
 }

@@ -136,6 +136,12 @@ class FirstCall(UrlCase):
         self.assertIn(text, self.command("status").stdout)
 
 
+class Scheduling(UrlCase):
+    def test_daemon_does_not_inherit_the_policy_of_its_first_client(self) -> None:
+        self.holder(before=["chrt", "--batch", "0"]).lock("a")
+        self.assertEqual([os.sched_getscheduler(pid) for pid in daemons()], [os.SCHED_OTHER])
+
+
 class NoServer(UrlCase):
     def test_first_call_of_each_client_gives_up(self) -> None:
         clients = ["command", "c", "c_loop", "python", "aio", *(["node"] if has_node() else [])]
