@@ -38,6 +38,7 @@ class Setup(NamedTuple):
     packages: bool  # for Python and Node.js, which a project may have pinned
     daemon: bool
     upgrade: bool = False
+    bundled: bool = False  # the packages contain the program of their release
 
 
 SETUPS = {
@@ -45,7 +46,8 @@ SETUPS = {
     "new_client": Setup(client=True, packages=True, daemon=False),
     "new_daemon": Setup(client=False, packages=False, daemon=True),
     "both_new": Setup(client=True, packages=True, daemon=True),
-    "old_packages": Setup(client=True, packages=False, daemon=True),
+    "old_packages": Setup(client=True, packages=False, daemon=True, bundled=True),
+    "old_packages_without_program": Setup(client=True, packages=False, daemon=True),
     "upgrade": Setup(client=False, packages=False, daemon=False, upgrade=True),
 }
 
@@ -72,6 +74,22 @@ def stage_old(installation: str) -> Path:
     prefix = STAGE / installation.replace("/", "_")
     if not prefix.exists():
         shutil.copytree(installation, prefix)
+    return prefix
+
+
+def stage_bundled(installation: Path, version: str) -> Path:
+    """Return a copy whose packages find their own program, as a wheel and an npm package do since 0.5.0."""
+    prefix = STAGE / f"bundled-{version}"
+    if prefix.exists():
+        return prefix
+    shutil.copytree(installation, prefix)
+    for link in (prefix / "python/redmutex/bin/redmutex", prefix / f"node/bin/redmutex-linux-{os.uname().machine}"):
+        link.parent.mkdir(parents=True, exist_ok=True)
+        link.symlink_to(prefix / "bin/redmutex")
+    # Before 0.7.0, the Python package looked for its program in the wheel's list of files.
+    record = prefix / f"python/redmutex-{version}.dist-info/RECORD"
+    record.parent.mkdir()
+    record.write_text("../bin/redmutex,,\n", "utf-8")
     return prefix
 
 
@@ -156,6 +174,8 @@ def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) ->
         test.skipTest("this needs openssl(1), and a daemon with TLS")
     new = stage_new()
     own = new if setup == SETUPS["both_new"] else stage_old(releases.prefix(version))
+    if setup.bundled:
+        own = stage_bundled(own, version)
     install(PREFIX, *(new if is_new else own for is_new in (setup.client, setup.packages, setup.daemon)))
     if setup.upgrade:
         install(NEXT, new, new, new)
@@ -186,7 +206,7 @@ def read_exceptions() -> set[tuple[str, str]]:
 def makes_a_difference(setup: str, program: Path) -> bool:
     if setup == "upgrade":
         return "machine upgrade" in program.read_text("utf-8")
-    return setup != "old_packages" or program.name.startswith(("python_", "node_"))
+    return not setup.startswith("old_packages") or program.name.startswith(("python_", "node_"))
 
 
 def case_of(program: Path, version: str, setup: Setup) -> Callable[[unittest.TestCase], None]:
