@@ -15,6 +15,12 @@ class Url(str):
     def __repr__(self) -> str:
         return "<URL>"  # error reports often show the values of variables
 
+    def unquoted(self) -> Url:
+        """Remove spaces, and the quotes that `docker --env-file` leaves in a value."""
+        text = self.strip()
+        is_quoted = text.startswith(('"', "'")) and text.endswith(text[0])
+        return Url(text[1:-1] if is_quoted else text)
+
 
 def daemon_address(path: Optional[str]) -> str:
     """The daemon to use: the path of its socket, "user" for the user daemon, or a Url."""
@@ -27,7 +33,7 @@ def daemon_address(path: Optional[str]) -> str:
 
 
 def is_in_memory(address: str) -> bool:
-    return isinstance(address, Url) and address.lstrip().lower().startswith("memory://")
+    return isinstance(address, Url) and address.unquoted().lower().startswith("memory://")
 
 
 def was_stopped(address: str) -> bool:

@@ -8,6 +8,7 @@ import math
 import re
 from urllib.parse import unquote
 
+from .._address import Url
 from .._errors import Invalid
 from .._options import SLOTS_MAX, TIME_MAX_MS, TTL_MIN_MS, to_ms
 
@@ -47,7 +48,7 @@ class UrlSettings:
 
     def __init__(self, url: str) -> None:
         self.sections = {"*": 1}  # the number of slots for each name or pattern
-        for parameter in re.findall(r"[?&]([^?&=\s]+)=([^&\s]*)", url):
+        for parameter in re.findall(r"[?&]([^?&=\s]+)=([^&\s]*)", Url(url).unquoted()):
             key, value = map(unquote, parameter)
             kind, _, pattern = key.partition(".")
             if kind == "slots":
