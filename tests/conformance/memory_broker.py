@@ -13,3 +13,10 @@ class MemoryBroker(world.Process):
         self.process = process = world.spawn([*argv, self.path, url], self.log)
         world.until("the broker", lambda: world.accepts(self.path) or process.poll() is not None)
         assert process.poll() is None, f"the broker has ended: {self.log_text()}"
+
+    def end(self) -> None:
+        """Let the program exit by itself, so that it can report its coverage."""
+        if self.process is not None:
+            self.process.terminate()
+            self.wait()
+        super().end()

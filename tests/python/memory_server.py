@@ -8,6 +8,7 @@ usage: memory_server.py SOCKET URL
 import asyncio
 import contextlib
 import os
+import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "client", "python"))
@@ -33,6 +34,7 @@ async def main(path: str, url: str) -> None:
                 peer.receive(line.decode("latin-1"))
         peer.close()
 
+    loop.add_signal_handler(signal.SIGTERM, os._exit, 0)
     await (await asyncio.start_unix_server(serve, path)).serve_forever()
 
 
