@@ -6,6 +6,7 @@ node_tests = \
 	client/node/test/locks.test.mjs \
 	client/node/test/memory.test.mjs \
 	client/node/test/once.test.mjs \
+	client/node/test/program.test.mjs \
 	client/node/test/reports.test.mjs \
 	client/node/test/runtimes.test.mjs \
 	client/node/test/url.test.mjs \

@@ -135,6 +135,9 @@ export function start([program, ...args], env = {}, stderr = "inherit") {
     child.readLine = lineReader(child.stdout);
     child.exited = once(child, "exit").then(([status, signal]) => status ?? signal);
     cleanups.push(() => child.kill("SIGKILL") && child.exited);
+    if (process.env.NODE_V8_COVERAGE && program === process.execPath) {
+        cleanups.push(() => Promise.race([child.exited, sleep(2000)])); // it saves its coverage when it exits
+    }
     return child;
 }
 

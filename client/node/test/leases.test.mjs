@@ -353,3 +353,22 @@ for (const [reason, event] of [["replaced", `EVENT LOST a ${TOKEN} replaced\n`],
         await released;
     });
 }
+
+test("a question about the lease is repeated after a limit", () => withClock(async (sleepFor) => {
+    const daemon = await scriptedDaemon();
+    const acquired = daemon.client.acquire("a");
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    const { signal } = await acquired;
+    sleepFor(300_000);
+    (await daemon.expect(/^INFO/))("ERR limit too many");
+    (await daemon.expect(/^INFO/))("OK ttl=600000");
+    assert.equal(signal.aborted, false);
+}));
+
+test("a release that fails after the end of the lease is a loss", () => withClock(async (sleepFor) => {
+    const daemon = await scriptedDaemon();
+    const locked = daemon.client.lock("a", () => sleepFor(700_000));
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    (await daemon.expect(/^RELEASE/))("ERR internal no memory");
+    await assert.rejects(locked, { code: "lost", reason: "expired" });
+}));

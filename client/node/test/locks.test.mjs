@@ -11,8 +11,8 @@ import { Worker } from "node:worker_threads";
 import * as redmutex from "../index.js";
 import { Backlog } from "../lib/backlog.js";
 import {
-    COMMAND, PACKAGE, TOKEN, aborted, connect, node, scriptedDaemon, start, startDaemon, test, until, waiters,
-    withClock,
+    COMMAND, PACKAGE, TOKEN, aborted, afterTest, connect, node, scriptedDaemon, start, startDaemon, temporaryDirectory,
+    test, until, waiters, withClock,
 } from "./harness.mjs";
 
 async function setUp() {
@@ -531,4 +531,45 @@ test("requests that have ended don't keep later ones in the client", () => {
         assert.equal(backlog.enter("a", 0, undefined, true), undefined);
         backlog.leave("a");
     }
+});
+
+test("a client takes either a socket's path or a URL", () => {
+    assert.throws(() => connect(6379), { code: "invalid", message: /must be a path/ });
+    assert.throws(() => connect("/nonexistent", { url: "memory://" }), { code: "invalid", message: /together/ });
+});
+
+test("another failure to connect is reported with its cause", async () => {
+    await assert.rejects(connect("/dev/null/sock").exists("a"), { code: "connect", message: /sock: ENOTDIR$/ });
+});
+
+test("clients wait while the daemon's backlog is full", async () => {
+    const path = `${temporaryDirectory()}/sock`;
+    const server = net.createServer((peer) => peer.once("data", () => peer.end("@1 OK true\n")));
+    server.listen({ path, backlog: 1 });
+    afterTest(() => server.close());
+    const answers = await Promise.all(Array.from({ length: 5 }, () => connect(path).exists("a")));
+    assert.deepEqual(answers, Array(5).fill(true));
+});
+
+test("lockAll() releases the fake locks of a subclass, and does not start if one is lost", async () => {
+    const client = connect("/nonexistent");
+    const released = [];
+    const signal = AbortSignal.abort(new RangeError());
+    client.acquire = async (name) => ({ signal, release: async () => released.push(name) });
+    await assert.rejects(client.lockAll(["a", "b"], assert.fail), RangeError);
+    assert.deepEqual(released, ["a", "b"]);
+});
+
+test("release() by token passes on an error other than a loss", async () => {
+    const daemon = await scriptedDaemon();
+    const released = daemon.client.release("a", TOKEN);
+    (await daemon.expect(/^RELEASE/))("ERR unavailable no answer");
+    await assert.rejects(released, { code: "unavailable" });
+});
+
+test("a token that looks like an option is a token", async () => {
+    const daemon = await scriptedDaemon();
+    const acquired = daemon.client.acquire("a");
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN.toLowerCase()} ttl=600000`);
+    assert.equal((await acquired).token, TOKEN.toLowerCase());
 });

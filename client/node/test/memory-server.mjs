@@ -15,3 +15,5 @@ net.createServer((socket) => {
     socket.on("error", () => undefined).on("close", () => stream.destroy());
     createInterface({ input: socket }).on("error", () => undefined).on("line", (line) => stream.write(`${line}\n`));
 }).listen(path);
+
+process.on("SIGTERM", () => process.exit()); // which saves the coverage

@@ -169,3 +169,9 @@ test("the highest priority is served first, and equal ones in order", async () =
     await Promise.all(turns);
     assert.deepEqual(order, [2, 1, 3, 0]);
 });
+
+test("the most specific pattern gives the number of slots", async () => {
+    const client = connect({ url: "memory://?slots.x*y*z=4&slots.x*=3&slots=2" });
+    const infos = await Promise.all(["x-y-z", "x-z", "z"].map((name) => client.info(name)));
+    assert.deepEqual(infos.map(({ slots }) => slots), [4, 3, 2]);
+});

@@ -139,3 +139,32 @@ test("EVENT BUSY saves the INFO after the next refusal, and only after that one"
     (await daemon.expect(/^INFO a$/))("OK locked=true holder=elsewhere host=web2");
     await assert.rejects(second, { message: "lock 'a' is held on web2" });
 });
+
+test("the error for a busy lock says as much as the daemon knows", async () => {
+    const daemon = await scriptedDaemon();
+    for (const [refusal, info, message] of [
+        ["busy", "OK holder=here uid=3999999999 holders=3", /held by uid 3999999999, shared by 3 holders$/],
+        ["busy", "OK holder=elsewhere silent=61000", /on another host, but its host has not renewed it for 1m1s$/],
+        ["busy", "OK holder=none", "cannot lock 'a': busy"],
+        ["busy", "OK slots=2 taken=0", "cannot lock 'a': busy"],
+        ["busy", "ERR limit too many", "cannot lock 'a': busy"],
+        ["a hash instead of a lock", "OK holder=elsewhere", "cannot lock 'a': a hash instead of a lock"],
+    ]) {
+        const tried = daemon.client.acquire("a", { wait: 0 });
+        (await daemon.expect(/^ACQUIRE/))(`ERR already_locked ${refusal}`);
+        (await daemon.expect(/^INFO/))(info);
+        await assert.rejects(tried, { code: "already_locked", message });
+    }
+});
+
+test("a warning of the daemon is passed on, with its hint on a line of its own", async () => {
+    const daemon = await scriptedDaemon();
+    const warnings = collectWarnings();
+    const asked = daemon.client.exists("a");
+    await daemon.send("\nEVENT WARNING a%20b keys%20may%20be%20evicted;%20hint:%20use%20noeviction\n");
+    (await daemon.expect(/^EXISTS/))("OK false");
+    await asked;
+    assert.deepEqual(warnings, ["lock 'a b': keys may be evicted\nhint: use noeviction"]);
+});
+
+test("subscribe() requires a function", () => assert.throws(() => subscribe({}), { code: "invalid" }));

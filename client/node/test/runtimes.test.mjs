@@ -96,3 +96,10 @@ test("a holder is shown as node, whatever Node.js calls its main thread", async 
         assert.equal(await child.readLine(), expected);
     }
 });
+
+test("locks work without getBuiltinModule(), as before Node.js 20.16", () => assertLocksWork(`
+    delete process.getBuiltinModule;`));
+
+test("locks work in a directory that has been removed", () => assertLocksWork(`
+    process.chdir(require("node:fs").mkdtempSync(require("node:os").tmpdir() + "/rmx"));
+    require("node:fs").rmdirSync(require("node:fs").readlinkSync("/proc/self/cwd"));`));

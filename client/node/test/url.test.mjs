@@ -168,3 +168,24 @@ test("many concurrent requests go out in a few batches, and keep their order", a
     assert.deepEqual(order, numbers);
     assert.ok(nWrites > 2 && nWrites < 8, `${nWrites} writes`);
 });
+
+test("a daemon that ignores the goodbye delays the exit only for a while, and causes a warning", async () => {
+    const { daemon, ended } = await startHolder("");
+    await daemon.expect(/^GOODBYE/);
+    const [status, errors] = await ended;
+    assert.equal(status, 0);
+    assert.match(errors, /the URL daemon does not reply/);
+});
+
+test("without access to the descriptor, the command shortens a lock that may still be used", async () => {
+    const script = 'require("fs").writeSync = () => { throw new Error("EBADF"); };';
+    const daemon = await startDaemon();
+    const program = fakeProgram();
+    program.answer(`socket ${daemon.socket}`);
+    const child = start(node(`await redmutex.acquire("a", { ttl: 600000 }); ${script}
+        process.on("exit", () => require("fs").readFileSync(0));`), { REDMUTEX_URL: URL });
+    const other = connect(daemon.socket);
+    await until(async () => (await other.info("a")).ttl <= 5000);
+    child.stdin.end();
+    assert.equal(await child.exited, 0);
+});

@@ -5,7 +5,10 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { examplesOf } from "./examples.mjs";
-import { COMMAND, PACKAGE, aborted, connect, enterOwnMachine, node, start, test, until, waiters } from "./harness.mjs";
+import {
+    COMMAND, PACKAGE, aborted, afterTest, collectWarnings, connect, enterOwnMachine, node, start, temporaryDirectory,
+    test, until, waiters,
+} from "./harness.mjs";
 
 enterOwnMachine();
 const DIRECTORY = `/tmp/redmutexd-${process.env.OWN_MACHINE_UID}`;
@@ -160,4 +163,20 @@ test("a program that is not a descendant of `redmutex run` nests only on request
     assert.deepEqual([await child.readLine(), await child.readLine()], ["already_locked", "nested"]);
     job.stdin.end();
     assert.equal(await job.exited, 0);
+});
+
+test("the command's warnings and refusals are passed on, and so is a daemon that it fails to start", async () => {
+    await killDaemon(connect("user", { reconnect: 0 }));
+    const program = `${temporaryDirectory()}/redmutex`;
+    const warnings = collectWarnings();
+    process.env.REDMUTEX_PROGRAM = program;
+    afterTest(() => delete process.env.REDMUTEX_PROGRAM);
+    for (const [script, code, message] of [
+        ["exit 77", "denied", /exited with status 77$/],
+        ["echo redmutex: old daemon >&2", "connect", /^cannot reach the user daemon/],
+    ]) {
+        fs.writeFileSync(program, `#!/bin/sh\n${script}`, { mode: 0o755 });
+        await assert.rejects(connect("user").exists("a"), { code, message });
+    }
+    assert.equal(warnings[0], "old daemon");
 });
