@@ -182,8 +182,8 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 	pthread_mutex_lock(&rm->mutex);
 }
 
-static int read_log(struct redmutex *rm, const char *name, bool all_hosts, redmutex_log_fn *fn,
-		    void *arg)
+int redmutex_log_with_gaps(redmutex_t *rm, const char *name, int all_hosts, redmutex_log_fn *fn,
+			   void *arg, int64_t *dropped_ms)
 {
 	struct log_reader reader = {.fn = fn, .arg = arg};
 	struct rm_ask ask = {
@@ -203,18 +203,20 @@ static int read_log(struct redmutex *rm, const char *name, bool all_hosts, redmu
 		ask.wait = &wait;
 		error = rm_submit(rm, &ask, NULL);
 		ask.before = wait.result.count;
+		if (error == 0 && dropped_ms != NULL)
+			*dropped_ms = wait.dropped_ms;
 	} while (error == 0 && ask.before > 0 && !reader.stopped);
 	return error;
 }
 
 int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
 {
-	return read_log(rm, name, false, fn, arg);
+	return redmutex_log_with_gaps(rm, name, false, fn, arg, NULL);
 }
 
 int redmutex_log_all_hosts(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
 {
-	return read_log(rm, name, true, fn, arg);
+	return redmutex_log_with_gaps(rm, name, true, fn, arg, NULL);
 }
 
 /* ---- the last success ---- */

@@ -87,6 +87,7 @@ struct rm_wait {
 	char text[RM_TEXT_SIZE];
 	struct redmutex_lock lock;
 	struct redmutex_info info;
+	int64_t dropped_ms; /* LOG */
 };
 
 /* The arguments of a public call: the request, and where its result goes. */

@@ -958,6 +958,16 @@ REDMUTEX_EXPORT int redmutex_log_all_hosts(redmutex_t *rm, const char *name, red
 					   void *arg);
 
 /*
+ * redmutex_log_with_gaps - like redmutex_log(), and report whether entries may be missing
+ * @all_hosts: 1 reads the shared history, like redmutex_log_all_hosts()
+ * @dropped_ms: out; entries that ended until this time since the Unix epoch may be missing, or 0
+ *
+ * Return: as redmutex_log_all_hosts(). Since: 0.8
+ */
+REDMUTEX_EXPORT int redmutex_log_with_gaps(redmutex_t *rm, const char *name, int all_hosts,
+					   redmutex_log_fn *fn, void *arg, int64_t *dropped_ms);
+
+/*
  * redmutex_last_success - find out when a job under this lock last ended with status 0
  * @age_ms: out; how long ago, or INT64_MAX if no success is recorded
  * @covered_ms: out; the age from which successes may have been dropped, or INT64_MAX

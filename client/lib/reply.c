@@ -74,6 +74,8 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		return read_grant(rm, call, reply, lock);
 	case VERB_LOG: /* where the next page begins; 0: this was the last one */
 		result->count = rm_reply_number(reply, MEMBER_BEFORE, 0);
+		if (call->ask.wait != NULL)
+			call->ask.wait->dropped_ms = rm_reply_number(reply, MEMBER_DROPPED, 0);
 		return true;
 	case VERB_EXISTS:
 		result->exists = reply->n_words > 0 && span_equals(reply->words[0], "true");

@@ -561,7 +561,7 @@ static int64_t age_ms(const struct history_entry *entry, int64_t now_ms)
  * The file does not record evictions. But a history that has evicted entries stays almost full, and
  * their users stay among the largest.
  */
-static int64_t covered_ms(const struct history *history, int64_t now_ms)
+int64_t history_covered_ms(const struct history *history, int64_t now_ms)
 {
 	const size_t slack = 2 * (size_t)HISTORY_LINE_MAX;
 	const struct history_user *largest = largest_user(history);
@@ -589,6 +589,6 @@ struct last_success history_last_success(const struct history *history, struct s
 			break;
 	return (struct last_success){
 		.age_ms = entry ? age_ms(entry, now_ms) : INT64_MAX,
-		.covered_ms = covered_ms(history, now_ms),
+		.covered_ms = history_covered_ms(history, now_ms),
 	};
 }

@@ -130,7 +130,8 @@ void history_settle(struct history *history, uint64_t lock_id, enum history_stat
 const struct history_entry *history_next(const struct history *history,
 					 const struct history_entry *newer);
 
-/* @now_ms: since the Unix epoch */
+/* The age from which entries may have been evicted, or INT64_MAX. @now_ms: since the Unix epoch */
+int64_t history_covered_ms(const struct history *history, int64_t now_ms);
 struct last_success history_last_success(const struct history *history, struct span name,
 					 int64_t now_ms);
 

@@ -16,6 +16,9 @@
 enum { TIE_BITS = 16 }; /* of the lock's id, which order entries that end in the same ms */
 #define TIME_MAX_MS (INT64_MAX >> (TIE_BITS + 1))
 
+#define GAP_PREFIX "0 ITEM % dropped"
+enum { GAP_LINE_MAX = 40 };
+
 /* The members that clients get. `max` limits a number, or the bytes of a text. */
 static const struct {
 	enum member member;
@@ -117,18 +120,90 @@ static void entry_deinit(struct shared_entry *entry)
 	free(entry->line);
 }
 
+/* ------------------------------------------------------------------ gaps */
+
+/* If the line notes a gap that ends after *@dropped_ms, raises that time. */
+static void read_gap(struct span line, int64_t *dropped_ms)
+{
+	if (span_equals(span_take_until(&line, '='), GAP_PREFIX))
+		number_parse(line, *dropped_ms, TIME_MAX_MS, dropped_ms);
+}
+
+/* history.lua has the same rule. */
+static bool is_failure(const struct reply *reply)
+{
+	const struct span result = reply_find(reply, MEMBER_RESULT);
+	const struct span status = reply_find(reply, MEMBER_STATUS);
+
+	if (!span_equals(result, "released"))
+		return !span_equals(result, "unknown");
+	return reply_find(reply, MEMBER_FAILED).len > 0 ||
+	       (status.len > 0 && !span_equals(status, "0"));
+}
+
+/* Return: true if the line is to be dropped. *@dropped_ms then covers it */
+static bool drop_line(struct span line, bool spares_failures, int64_t *dropped_ms)
+{
+	int64_t start_ms, held_ms;
+	struct reply reply;
+
+	read_gap(line, dropped_ms);
+	if (!history_take_lock_id(&line, "") || !reply_parse(line, &reply))
+		return true;
+	if (spares_failures && is_failure(&reply))
+		return false;
+	if (number_parse(reply_find(&reply, MEMBER_START), 0, TIME_MAX_MS, &start_ms) &&
+	    number_parse(reply_find(&reply, MEMBER_HELD), 0, TIME_MAX_MS, &held_ms) &&
+	    start_ms + held_ms > *dropped_ms)
+		*dropped_ms = start_ms + held_ms;
+	return true;
+}
+
+static size_t drop_oldest(char *lines, size_t max_len, bool spares_failures, int64_t *dropped_ms)
+{
+	struct span rest = span_of(lines);
+	size_t len = 0;
+
+	while (rest.len > 0 && len + rest.len > max_len) {
+		const struct span line = span_take_until(&rest, '\n');
+
+		if (drop_line(line, spares_failures, dropped_ms))
+			continue;
+		memmove(lines + len, line.at, line.len + 1);
+		len += line.len + 1;
+	}
+	memmove(lines + len, rest.at, rest.len);
+	len += rest.len;
+	lines[len] = '\0';
+	return len;
+}
+
+size_t shared_lines_trim(char *lines, size_t max_len)
+{
+	int64_t dropped_ms = 0;
+	size_t len;
+
+	drop_oldest(lines, max_len - GAP_LINE_MAX, true, &dropped_ms);
+	len = drop_oldest(lines, max_len - GAP_LINE_MAX, false, &dropped_ms);
+	if (dropped_ms > 0)
+		len += (size_t)sprintf(lines + len, "%s=%" PRId64 "\n", GAP_PREFIX, dropped_ms);
+	return len;
+}
+
 /* ------------------------------------------------------------------ lists */
 
 void shared_entries_parse(struct shared_entries *entries, struct span lines)
 {
 	while (lines.len > 0 && entries->n < SHARED_ENTRIES_MAX) {
+		const struct span line = span_take_until(&lines, '\n');
+
+		read_gap(line, &entries->dropped_ms);
 		if (entries->n == entries->size) {
 			entries->size = 2 * entries->size + 16;
 			entries->list =
 				xrealloc(entries->list, entries->size, sizeof(*entries->list));
 		}
-		entries->n +=
-			entry_parse(span_take_until(&lines, '\n'), &entries->list[entries->n]);
+		entries->n += entry_parse(line, &entries->list[entries->n]);
 	}
 }
 

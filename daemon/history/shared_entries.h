@@ -6,6 +6,10 @@
  * 16 hexadecimal digits, a space, and an ITEM line as in the reply to LOG. The line of a grant has
  * result=unknown, and the line of the lock's end replaces it. Anybody who can write to the store
  * can write lines, so they are not trusted. Readers skip unknown members.
+ *
+ * A line with the invalid name % is no entry. Release 0.7.0 keeps such lines, but skips them:
+ *
+ *	0 ITEM % dropped=TIME	entries that ended until then may have been dropped
  */
 #include "history/history.h"
 #include "proto/reply.h"
@@ -28,6 +32,7 @@ struct shared_entry {
 struct shared_entries {
 	struct shared_entry *list;
 	size_t n, size;
+	int64_t dropped_ms; /* entries that ended until then may be missing; 0: none is */
 };
 
 /* Writes a line for the store, without the command line. Return: its length, with the LF */
@@ -49,6 +54,12 @@ bool shared_entries_supersede(const struct shared_entries *entries,
  * @announced: the holder's description in the store; NULL: none
  */
 bool shared_entry_may_be_holder(const struct shared_entry *entry, const char *announced);
+
+/*
+ * Cuts a string of whole lines that is longer than @max_len bytes. Drops ordinary lines before
+ * failures, and older ones first, and adds a line that notes the gap. Return: the new length
+ */
+size_t shared_lines_trim(char *lines, size_t max_len);
 
 /* Combines the answers of all servers that were asked for a last success. */
 struct last_success shared_success_parse(struct span lines);

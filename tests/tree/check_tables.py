@@ -157,7 +157,7 @@ for member, word in described:
     )
 
 for member, word in rows_of_verbs(*MEMBERS, "LOG"):
-    if word != "before":  # the library turns the pages itself
+    if word not in ("before", "dropped"):  # these describe a page, not an entry
         expect(
             f"the member {word}= of LOG",
             "client/lib/history.c",
@@ -169,7 +169,7 @@ JSON_MANUAL = part("client/cli/redmutex.1", r"^\.Sh JSON OUTPUT", r"^\.Sh ")
 for subcommand, verbs, skipped, path in (
     ("info", ["INFO", "LIST"], NOT_IN_C_INFO | ABOUT_OWN_WAIT, "client/cli/json.c"),
     ("queue", ["QUEUE"], {"waiters", "waiters_elsewhere"}, "client/cli/commands/queue.c"),
-    ("log", ["LOG"], {"before", "succeeded", "covered"}, "client/cli/log_entry.c"),
+    ("log", ["LOG"], {"before", "dropped", "succeeded", "covered"}, "client/cli/log_entry.c"),
 ):
     source = read(path)
     for helper, home in (("job_json", "client/cli/job.c"), ("json_slots", "client/cli/json.c")):

@@ -65,8 +65,12 @@ class LogCase(UrlCase):
         world.until(f"the entries of {name}", lambda: len(self.results(name)) >= len(results))
         self.assertEqual(self.results(name), list(results))
 
-    def connect(self, url: str = URL) -> Client:
-        return Client(json.loads(self.command("status", "--json", url=url).stdout)["sockets"][0])
+    def connect(self, url: str = URL, **variables: Any) -> Client:
+        return Client(json.loads(self.command("status", "--json", url=url, **variables).stdout)["sockets"][0])
+
+    def fill(self, client: Client, prefix: str, options: str, n_names: int = 50) -> None:
+        client.cycle([f"{prefix}-{n}" for n in range(n_names)], options)
+        client.send("LOG none")  # sends the lines
 
     def start_job(self, *words: str, url: str = URL, host: str = "cron") -> Any:
         """Start a job in a container. It runs until the end of its input."""
@@ -134,9 +138,9 @@ class Jobs(LogCase):
 
     def test_entry_has_no_command_line_and_no_token(self) -> None:
         held = self.command("run", "a", "--", "sh", "-c", 'echo "$REDMUTEX_HELD"', "private").stdout
-        (line,) = self.redis.ask("ZRANGE", JOBS, 0, -1)
-        self.assertNotIn(b"private", line)
-        self.assertNotIn(held[-30:-10].encode(), line)
+        grant, end = self.redis.ask("ZRANGE", JOBS, 0, -1)
+        self.assertNotIn(b"private", grant + end)
+        self.assertNotIn(held[-30:-10].encode(), grant + end)
 
     def test_any_name_is_found_and_a_nested_job_adds_nothing(self) -> None:
         name = "a=b %é result=unknown"
@@ -205,8 +209,9 @@ class Size(LogCase):
         self.assertEqual(self.results("event-9999", url=URL), ["released"])
         self.assertEqual(self.results("nightly"), ["released"])
         self.assertEqual(sorted(int(entry["note"]) for entry in self.log("minutely")), list(range(1430, 1440)))
-        # Each write has one ZSCORE. After a burst, each of the two keys is written once a second.
-        writes = int(self.redis.ask("INFO", "commandstats").split(b"cmdstat_zscore:calls=")[1].split(b",")[0])
+        # Each write is one EVAL. After a burst, each of the two keys is written once a second.
+        writes = int(self.redis.ask("INFO", "commandstats").split(b"cmdstat_eval:calls=")[1].split(b",")[0])
+        writes -= 6  # the three queries have read both keys
         self.assertLess(writes, 2 * (25 + time.monotonic() - begun))
 
     def test_full_history_is_small_expires_and_is_listed_in_pages(self) -> None:
@@ -216,10 +221,75 @@ class Size(LogCase):
                 client.cycle([f"{options[0]}{batch}-{n}" for n in range(100)], options)
                 names = [entry["name"] for entry in self.log(url=URL)]
         self.assertEqual(len(names), len(set(names)))
-        self.assertEqual(len(names), self.redis.ask("ZCARD", JOBS) + self.redis.ask("ZCARD", LOCKS))
+        stored = {line.split()[2].decode() for key in (JOBS, LOCKS) for line in self.redis.ask("ZRANGE", key, 0, -1)}
+        self.assertEqual(set(names), stored - {"%"})
         for key in JOBS, LOCKS:
             self.assertIn(self.redis.ask("MEMORY", "USAGE", key, "SAMPLES", 0), range(64_000, 128_000))
             self.assertEqual(round(self.redis.ask("TTL", key) / 86400), 30)
+
+    def test_older_entries_are_dropped_before_the_newest_of_any_name(self) -> None:
+        self.command("run", "nightly", "--", "true")
+        self.assertEqual(self.command("log", "--since", "1h").stderr, "")
+        client = self.connect()
+        for _ in range(10):
+            self.fill(client, "other", "job=yes")
+        self.assertEqual(self.results("nightly"), ["released"])
+        self.assertIn("may be missing", self.command("log", "--since", "1h").stderr)
+        self.assertEqual(self.command("log", "--since", "2999-01-01").stderr, "")
+
+    def test_frequent_job_has_a_gap_of_its_own(self) -> None:
+        client = self.connect()
+        for _ in range(60):
+            self.fill(client, "frequent", "job=yes", n_names=1)
+        self.assertIn("may be missing", self.command("log", "--since", "1h", "frequent-0").stderr)
+        self.assertEqual(self.command("log", "--since", "1h", "-n", "3", "frequent-0").stderr, "")
+        self.assertEqual(self.command("log", "--since", "1h", "other").stderr, "")
+
+    def test_0_7_0_reads_and_writes_the_same_history(self) -> None:
+        path = f"{releases.prefix('0.7.0')}/bin"
+        old = self.connect(PATH=path)
+        new = self.connect()
+        self.assertIn("version=0.7.0", old.send("HELLO")[0])
+        for batch, client in enumerate([old] * 5 + [new, old] * 3):
+            self.fill(client, f"job-{batch}", "job=yes", n_names=110)
+            done = self.command("log", "--json", "--since", "1h")
+            self.assertEqual(json.loads(done.stdout), json.loads(self.command("log", "--json", PATH=path).stdout))
+            self.assertEqual(done.stdout.count(f'"job-{batch}-'), 110)
+            if batch >= 4:
+                self.assertIn("may be missing", done.stderr)
+
+    def test_failure_outlasts_a_burst_in_its_own_daemon(self) -> None:
+        client = self.connect()
+        for _ in range(30):  # later writes are paced
+            client.cycle(["first"], "hold=1 wait=forever")
+        token = client.send("ACQUIRE a hold=1")[0].split()[1]
+        client.send(f"RELEASE a {token} failed=yes")
+        self.fill(client, "event", f"hold=1 note={'x' * 250}", n_names=300)
+        self.assertEqual([entry["failed"] for entry in self.log("a")], [True])
+        self.assertIn("may be missing", self.command("log", "--since", "1h", "event-0").stderr)
+
+    def test_loss_outlasts_ordinary_releases(self) -> None:
+        self.holder(client="c").lock("a")
+        self.command("break", "a")
+        client = self.connect()
+        for batch in range(12):
+            self.fill(client, f"event-{batch}", "hold=1")
+        self.assertEqual((self.results("a"), self.results("event-0-0")), (["broken"], []))
+
+    def test_old_failures_leave_room_for_a_success(self) -> None:
+        client = self.connect()
+        client.send("JOB command=false status=1")
+        for batch in range(12):
+            if batch == 10:
+                self.command("run", "nightly", "--", "true")
+            self.fill(client, f"job-{batch}", "job=yes")
+        self.assertEqual(self.results("nightly"), ["released"])
+
+    def test_history_is_rarely_tidied_and_keeps_the_last_failure(self) -> None:
+        for status in [1] + [0] * 12:
+            self.command("run", "a", "-c", f"exit {status}", status=status)
+        self.assertNotRegex(self.redis.ask("INFO", "commandstats"), b"cmdstat_zrem:")
+        self.assertEqual([entry["status"] for entry in self.log("a")], [1] + [0] * 10)
 
     def test_url_turns_it_off(self) -> None:
         for parameter in "announce=no", "shared_history=no":
@@ -302,7 +372,8 @@ class Stores(LogCase):
         self.command("run", "b", "--", "true")
         self.connect().cycle(["b"], "hold=1")
         self.until_results("b", "released", "released")
-        self.assertLess(self.redis.ask("MEMORY", "USAGE", JOBS, "SAMPLES", 0), 10_000)
+        self.fill(self.connect(), "other", "job=yes", n_names=60)  # enough for a write that tidies the key
+        self.assertLess(self.redis.ask("MEMORY", "USAGE", JOBS, "SAMPLES", 0), 40_000)
 
 
 class Service(LogCase):

@@ -144,6 +144,7 @@ class Local(LogCase):
         for _ in range(8):
             client.cycle([f"job-{n}" for n in range(500)], f"job=yes note={'x' * 250}")
         self.check(UNKNOWN)
+        self.assertIn("may be missing", self.command("-s", self.daemon.path, "log", "a").stderr)
 
     def test_lock_in_redis_needs_the_shared_history(self) -> None:
         self.run_job("remote", "true")

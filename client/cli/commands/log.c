@@ -195,10 +195,30 @@ static void warn_if_unwritable(redmutex_t *rm, const char *key, const char *valu
 		print_error("warning: %s", printable(value).s);
 }
 
+static void warn_of_gaps(const struct log_selection *selection, int64_t dropped_ms)
+{
+	const struct redmutex_log_entry gap = {.start_ms = dropped_ms};
+	int64_t from_ms = selection->since_ms;
+
+	if (selection->n > 0 && (int64_t)selection->n == selection->max_entries) {
+		const struct redmutex_log_entry *oldest = &selection->entries[selection->n - 1];
+
+		from_ms = oldest->start_ms + oldest->held_ms;
+	}
+	/* A script that asks for no particular time expects the history to end somewhere. */
+	if (selection->since_ms == 0 && selection->n > 0 && !isatty(STDERR_FILENO))
+		return;
+	if (dropped_ms > from_ms)
+		print_error(
+			"warning: the history has a limited size; entries up to %s may be missing",
+			log_entry_start(&gap, true).s);
+}
+
 static int log_main(struct invocation *inv)
 {
 	struct log_selection selection = {0};
 	char *since = NULL;
+	int64_t dropped_ms = 0;
 	bool json = false, all_hosts = false;
 	const struct option_spec specs[] = {
 		OPT_STRING(0, "since", &since, "WHEN", "Show only entries newer than WHEN"),
@@ -219,12 +239,14 @@ static int log_main(struct invocation *inv)
 			    "2026-12-24, or 'yesterday'",
 			    visible(since).s);
 	connection_open_checked(&inv->conn);
-	error = (all_hosts ? redmutex_log_all_hosts : redmutex_log)(inv->conn.rm, inv->name,
-								    select_entry, &selection);
+	error = redmutex_log_with_gaps(inv->conn.rm, inv->name, all_hosts, select_entry, &selection,
+				       &dropped_ms);
 	if (error == 0 && json)
 		print_json(&selection);
 	else if (error == 0)
 		print_table(&selection);
+	if (error == 0)
+		warn_of_gaps(&selection, dropped_ms);
 	if (error == 0 && (all_hosts || inv->conn.url != NULL))
 		redmutex_status(inv->conn.rm, warn_if_unwritable, NULL);
 	selection_deinit(&selection);

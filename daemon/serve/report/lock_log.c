@@ -438,6 +438,15 @@ static void find_last_success(struct session *session, const struct request *req
 	}
 }
 
+static void write_gap(struct reply_writer *w, const struct history *history)
+{
+	const int64_t now_ms = wall_clock_ms();
+	const int64_t covered_ms = history_covered_ms(history, now_ms);
+
+	if (covered_ms < now_ms)
+		reply_member_number(w, MEMBER_DROPPED, now_ms - covered_ms);
+}
+
 void command_log(struct session *session, const struct request *request)
 {
 	const struct history *history = session->server->report.history;
@@ -471,5 +480,6 @@ void command_log(struct session *session, const struct request *request)
 	reply_number(&w, n);
 	if (entry)
 		reply_member_number(&w, MEMBER_BEFORE, (int64_t)entry->id);
+	write_gap(&w, history);
 	session_line_end(session, &w);
 }

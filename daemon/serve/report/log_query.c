@@ -89,6 +89,8 @@ static void write_page(const struct log_query *query)
 	reply_number(&w, n);
 	if (query->before)
 		reply_member_number(&w, MEMBER_BEFORE, query->before);
+	if (query->entries.dropped_ms)
+		reply_member_number(&w, MEMBER_DROPPED, query->entries.dropped_ms);
 	session_line_end(call->session, &w);
 	end_call(call);
 }

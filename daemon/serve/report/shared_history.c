@@ -12,9 +12,9 @@
 #include "util/alloc.h"
 
 enum {
-	/* A longer batch loses its older half. A key has no room for more. */
+	/* A longer batch loses half of its lines. A key has no room for more. */
 	SHARED_BATCH_BYTES = 65536,
-	/* The server reads the whole key for each write. So after a burst, writes are paced. */
+	/* The server may read the whole key for a write. So after a burst, writes are paced. */
 	BURST_WRITES = 20,
 };
 #define PACE_US SECOND_US
@@ -101,13 +101,8 @@ static void batch_append(struct batch *batch, const char *lines, size_t len)
 	batch->lines = xrealloc(batch->lines, batch->len + len + 1, 1);
 	*(char *)mempcpy(batch->lines + batch->len, lines, len) = '\0';
 	batch->len += len;
-	if (batch->len > SHARED_BATCH_BYTES) {
-		const char *kept =
-			strchr(batch->lines + batch->len - SHARED_BATCH_BYTES / 2, '\n') + 1;
-
-		batch->len = strlen(kept);
-		memmove(batch->lines, kept, batch->len + 1);
-	}
+	if (batch->len > SHARED_BATCH_BYTES)
+		batch->len = shared_lines_trim(batch->lines, SHARED_BATCH_BYTES / 2);
 }
 
 /* ------------------------------------------------------------------ sending */
