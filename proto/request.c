@@ -331,6 +331,7 @@ static const struct option_rule {
 	[OPTION_DONE] = {"only 'yes'", FIELD(is_done), {NULL, "yes"}},
 	[OPTION_REST] = {"only 'no'", FIELD(no_cooldown), {NULL, "no"}},
 	[OPTION_LOST] = {"only 'yes'", FIELD(is_lost), {NULL, "yes"}},
+	[OPTION_UNUSED] = {"only 'yes'", FIELD(is_unused), {NULL, "yes"}},
 	[OPTION_FAILED] = {"only 'yes'", FIELD(has_failed), {NULL, "yes"}},
 	[OPTION_RELEASE] = {"yes or no", FIELD(keeps_locks), {"yes", "no"}},
 	[OPTION_FORCE] = {"only 'yes'", FIELD(is_forced), {NULL, "yes"}},

@@ -43,6 +43,7 @@ struct request {
 	bool is_done;	  /* RELEASE: done=yes */
 	bool is_lost;	  /* RELEASE: lost=yes */
 	bool has_failed;  /* RELEASE: failed=yes */
+	bool is_unused;	  /* RELEASE: unused=yes */
 	bool keeps_locks; /* GOODBYE: release=no */
 	bool is_forced;	  /* BREAK: force=yes */
 	int64_t slot;	  /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */

@@ -135,7 +135,8 @@ static void send_request(struct lock_wait *wait)
 
 void lock_wait_undo(struct lock_wait *wait)
 {
-	const struct redmutex_release_options options = {.size = sizeof(options), .no_rest = true};
+	const struct redmutex_release_options options = {
+		.size = sizeof(options), .no_rest = true, .unused = !wait->has_job};
 
 	wait->exchange.held = false;
 	redmutex_release_with(wait->conn->rm, wait->name, wait->exchange.lock.lock, &options);

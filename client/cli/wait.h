@@ -25,6 +25,7 @@ struct lock_wait {
 	void (*on_delay)(void *arg); /* called whenever the line is refreshed; may be NULL */
 	void *arg;
 
+	bool has_job;		  /* the history keeps the lock even if its command cannot start */
 	struct exchange exchange; /* has the lock, or the error or signal that ended the wait */
 
 	struct waiting_line line;

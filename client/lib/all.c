@@ -23,7 +23,8 @@ static int compare(const void *a, const void *b)
 
 static void give_back(struct redmutex *rm, const struct wanted *wanted, size_t n)
 {
-	const struct redmutex_release_options unused = {.size = sizeof(unused), .no_rest = 1};
+	const struct redmutex_release_options unused = {
+		.size = sizeof(unused), .no_rest = 1, .unused = 1};
 
 	while (n-- > 0)
 		if (redmutex_check(rm, wanted[n].lock->lock, NULL) == 0)

@@ -37,6 +37,7 @@ static int submit_release(struct redmutex *rm, struct rm_ask ask,
 				  "options must be initialized with REDMUTEX_RELEASE_OPTIONS_INIT");
 	ask.verb = VERB_RELEASE;
 	ask.no_rest = options.no_rest != 0;
+	ask.is_unused = options.unused != 0;
 	ask.is_done = options.done != 0;
 	return rm_submit(rm, &ask, id);
 }

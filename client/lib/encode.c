@@ -153,6 +153,7 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.options.take = options->take == 1 ? 0 : options->take, /* older daemons lack it */
 		.no_cooldown = ask->no_rest,
 		.is_done = ask->is_done,
+		.is_unused = ask->is_unused,
 		.is_lost = ask->is_lost,
 		.slot = ask->slot,
 		.is_forced = ask->is_forced,
@@ -175,9 +176,9 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 GIVEN(SLOT, ask->slot != 0) | GIVEN(PLACE, ask->place != 0) |
 			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			 GIVEN(BEFORE, ask->before != 0) | GIVEN(PID, ask->pid != 0) |
-			 GIVEN(LOST, ask->is_lost) | GIVEN(DONE, ask->is_done) |
-			 GIVEN(SUCCESS, ask->last_success) | GIVEN(SLOTS, ask->verb == VERB_SLOTS) |
-			 GIVEN(FORCE, ask->is_forced);
+			 GIVEN(UNUSED, ask->is_unused) | GIVEN(LOST, ask->is_lost) |
+			 GIVEN(DONE, ask->is_done) | GIVEN(SUCCESS, ask->last_success) |
+			 GIVEN(SLOTS, ask->verb == VERB_SLOTS) | GIVEN(FORCE, ask->is_forced);
 #undef GIVEN
 }
 
@@ -190,7 +191,8 @@ static uint64_t optional_options(const struct request *request)
 {
 	const uint64_t always = OPTION_BIT(OPTION_STOPPABLE) | OPTION_BIT(OPTION_SINCE) |
 				OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_REST) |
-				OPTION_BIT(OPTION_DONE) | OPTION_BIT(OPTION_PID);
+				OPTION_BIT(OPTION_UNUSED) | OPTION_BIT(OPTION_DONE) |
+				OPTION_BIT(OPTION_PID);
 
 	return rm_nesting_is_needed(request) ? always : always | RM_NESTING_OPTIONS;
 }

@@ -99,7 +99,7 @@ struct rm_ask {
 	const char *target;				/* CANCEL: a tag */
 	int64_t slot;					/* BREAK; 0: all */
 	bool is_forced;					/* BREAK */
-	bool no_rest, is_done, is_lost;			/* RELEASE */
+	bool no_rest, is_done, is_lost, is_unused;	/* RELEASE */
 	int64_t place;					/* QUEUE: the first place to list */
 	bool last_success;				/* LOG */
 	bool all_hosts;					/* LIST, QUEUE */

@@ -301,12 +301,13 @@ struct redmutex_acquire_options {
 /* Options for redmutex_release_with(). Since: 0.2 */
 struct redmutex_release_options {
 	size_t size;
-	int no_rest;  /* 1 skips the cooldown, for when the work never started */
-	int64_t done; /* 1 reports success, for a lock with once_ms. Since: 0.8 */
+	int no_rest;	/* 1 skips the cooldown, for when the work never started */
+	int64_t done;	/* 1 reports success, for a lock with once_ms. Since: 0.8 */
+	int64_t unused; /* 1 omits the lock from the history. Since: 0.8 */
 };
 #define REDMUTEX_RELEASE_OPTIONS_INIT                                                              \
 	{                                                                                          \
-		sizeof(struct redmutex_release_options), 0, 0                                      \
+		sizeof(struct redmutex_release_options), 0, 0, 0                                   \
 	}
 
 /* A granted lock. Since: 0.1 */

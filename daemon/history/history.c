@@ -474,6 +474,22 @@ void history_begin(struct history *history, const struct history_record *record)
 	append(history, line, len);
 }
 
+static size_t write_end(char *line, size_t size, uint64_t lock_id)
+{
+	return (size_t)snprintf(line, size, "END %016" PRIx64 "\n", lock_id);
+}
+
+void history_discard(struct history *history, uint64_t lock_id)
+{
+	struct history_entry *begun = begun_find(history, lock_id);
+	char line[HISTORY_LINE_MAX];
+
+	if (!begun)
+		return;
+	remove_entry(history, begun);
+	append(history, line, write_end(line, sizeof(line), lock_id));
+}
+
 void history_add(struct history *history, const struct history_record *record)
 {
 	struct history_entry *begun = begun_find(history, record->lock_id), *entry;
@@ -481,8 +497,7 @@ void history_add(struct history *history, const struct history_record *record)
 	size_t at = 0, len;
 
 	if (begun)
-		at = (size_t)snprintf(lines, sizeof(lines), "END %016" PRIx64 "\n",
-				      record->lock_id);
+		at = write_end(lines, sizeof(lines), record->lock_id);
 	len = write_item(lines + at, sizeof(lines) - at, record, begun);
 	entry = entry_parse((struct span){lines + at, len - 1});
 	if (!entry)

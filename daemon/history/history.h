@@ -10,7 +10,7 @@
  *
  *	ITEM name ...		a finished lock
  *	BEGIN id ITEM name ...	a lock was granted; this is its entry if its end remains unknown
- *	END id			discard that entry, since an ITEM follows
+ *	END id			discard that entry; an ITEM follows, unless the lock was never used
  *
  * Release 0.5.0 skips the last two. When the history is full, the user with the most bytes loses
  * their oldest entry. So a flood cannot reduce another user to less than an equal share.
@@ -49,7 +49,7 @@ struct history_record {
 	/* Only for the shared history, where `user` replaces the uid. */
 	const char *host, *user, *comm;
 	int64_t ttl_ms;
-	bool is_job, is_shared;
+	bool is_job, is_shared, is_unused;
 };
 
 enum history_state {
@@ -120,6 +120,8 @@ void history_begin(struct history *history, const struct history_record *record)
 void history_add(struct history *history, const struct history_record *record);
 /* Like history_add(), but replaces any entry that it has made of this lock, keeping its command. */
 void history_correct(struct history *history, const struct history_record *record);
+/* Removes the entry that history_begin() has added, if any. */
+void history_discard(struct history *history, uint64_t lock_id);
 
 /* True if history_begin() was called for the lock, perhaps by an earlier process. */
 bool history_has_begun(const struct history *history, const char *token);

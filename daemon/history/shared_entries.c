@@ -16,6 +16,7 @@
 enum { TIE_BITS = 16 }; /* of the lock's id, which order entries that end in the same ms */
 #define TIME_MAX_MS (INT64_MAX >> (TIE_BITS + 1))
 
+#define UNUSED_ITEM "ITEM % unused"
 #define GAP_PREFIX "0 ITEM % dropped"
 enum { GAP_LINE_MAX = 40 };
 
@@ -41,6 +42,8 @@ size_t shared_entry_format(const struct history_record *record, char line[PROTO_
 	const size_t len = (size_t)sprintf(line, "%016" PRIx64 " ", record->lock_id);
 	struct reply_writer w;
 
+	if (record->is_unused)
+		return len + (size_t)sprintf(line + len, "%s\n", UNUSED_ITEM);
 	history_write_public(&w, line + len, HISTORY_LINE_MAX, record);
 	if (strcmp(record->result, "unknown") == 0) {
 		reply_member_number(&w, MEMBER_TTL, record->ttl_ms);
@@ -90,6 +93,10 @@ static bool entry_parse(struct span line, struct shared_entry *entry)
 	char decoded[PROTO_NAME_MAX + 1];
 	struct reply reply;
 
+	if (lock_id && span_equals(line, UNUSED_ITEM)) {
+		*entry = (struct shared_entry){.lock_id = lock_id, .is_unused = true};
+		return true;
+	}
 	if (!lock_id || line.len >= HISTORY_LINE_MAX || !reply_parse(line, &reply) ||
 	    reply.kind != REPLY_ITEM || reply.n_words != 1 ||
 	    !name_decode(&reply.words[0], decoded))
@@ -136,7 +143,7 @@ static bool is_failure(const struct reply *reply)
 	const struct span status = reply_find(reply, MEMBER_STATUS);
 
 	if (!span_equals(result, "released"))
-		return !span_equals(result, "unknown");
+		return result.len > 0 && !span_equals(result, "unknown");
 	return reply_find(reply, MEMBER_FAILED).len > 0 ||
 	       (status.len > 0 && !span_equals(status, "0"));
 }
@@ -240,6 +247,8 @@ void shared_entries_sort(struct shared_entries *entries)
 	}
 	entries->n = n;
 	qsort(list, n, sizeof(*list), compare_newest_first);
+	while (entries->n > 0 && list[entries->n - 1].is_unused)
+		entries->n--;
 }
 
 void shared_entries_deinit(struct shared_entries *entries)

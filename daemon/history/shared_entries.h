@@ -10,6 +10,7 @@
  * A line with the invalid name % is no entry. Release 0.7.0 keeps such lines, but skips them:
  *
  *	0 ITEM % dropped=TIME	entries that ended until then may have been dropped
+ *	ID ITEM % unused	the lock was never used, so the line of its grant is void
  */
 #include "history/history.h"
 #include "proto/reply.h"
@@ -24,9 +25,10 @@ struct shared_entry {
 	int64_t ttl_ms;	  /* the lease */
 	unsigned slot_no; /* from 1 on */
 	bool is_shared;
-	bool is_open; /* no end was recorded */
-	char *name;   /* decoded */
-	char *line;   /* the ITEM line with its valid members, without an LF */
+	bool is_unused; /* only lock_id is set; sorting removes all entries of this lock */
+	bool is_open;	/* no end was recorded */
+	char *name;	/* decoded */
+	char *line;	/* the ITEM line with its valid members, without an LF */
 };
 
 struct shared_entries {

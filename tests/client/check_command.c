@@ -292,7 +292,7 @@ START_TEST(a_lock_that_comes_too_late_goes_back_without_a_rest)
 						    "< CANCEL *",
 						    "> $2 OK " LOCK " ttl=900",
 						    "> $1 ERR syntax none is open",
-						    "< RELEASE m " LOCK " rest=no",
+						    "< RELEASE m " LOCK " rest=no unused=yes",
 						    "> $1 OK",
 						    "EOF",
 						    NULL};

@@ -142,15 +142,16 @@ START_TEST(several_are_acquired_in_the_order_of_their_names_or_not_at_all)
 		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 		struct redmutex_lock locks[3] = {REDMUTEX_LOCK_INIT, REDMUTEX_LOCK_INIT,
 						 REDMUTEX_LOCK_INIT};
-		redmutex_t *rm = start(STEPS(
-			"< ACQUIRE a wait=*", "> $1 OK " LOCK_A " ttl=3600000",
-			"< ACQUIRE b wait=*", "> $1 OK " LOCK_B " ttl=3600000",
-			"< ACQUIRE c wait=*", "> $1 OK x ttl=3600000", "< ACQUIRE a",
-			"> $1 OK " LOCK_A " ttl=3600000", "< ACQUIRE b",
-			"> $1 ERR already_locked by another one", "< RELEASE a " LOCK_A " rest=no",
-			"> $1 OK", "< ACQUIRE a", "> $1 OK " LOCK_C " ttl=3600000", "< ACQUIRE b",
-			"> EVENT LOST a " LOCK_C " broken", "> $1 OK " LOCK_B " ttl=3600000",
-			"< RELEASE b " LOCK_B " rest=no", "> $1 OK"));
+		redmutex_t *rm = start(
+			STEPS("< ACQUIRE a wait=*", "> $1 OK " LOCK_A " ttl=3600000",
+			      "< ACQUIRE b wait=*", "> $1 OK " LOCK_B " ttl=3600000",
+			      "< ACQUIRE c wait=*", "> $1 OK x ttl=3600000", "< ACQUIRE a",
+			      "> $1 OK " LOCK_A " ttl=3600000", "< ACQUIRE b",
+			      "> $1 ERR already_locked by another one",
+			      "< RELEASE a " LOCK_A " rest=no unused=yes", "> $1 OK", "< ACQUIRE a",
+			      "> $1 OK " LOCK_C " ttl=3600000", "< ACQUIRE b",
+			      "> EVENT LOST a " LOCK_C " broken", "> $1 OK " LOCK_B " ttl=3600000",
+			      "< RELEASE b " LOCK_B " rest=no unused=yes", "> $1 OK"));
 
 		options.wait_ms = 4000;
 		ck_assert_int_eq(redmutex_acquire_all(rm, names, 3, &options, locks), 0);

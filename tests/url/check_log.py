@@ -168,6 +168,57 @@ class Jobs(LogCase):
         self.assertRegex(self.command("log").stdout, r"lost \(replaced\) +cat +its key has disappeared")
 
 
+class Unused(LogCase):
+    """The first lock of a `run a,b` that does not get the second."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.redis.ask("SET", key_of("b"), "busy", "EX", 600)
+
+    def test_refusals_neither_appear_nor_displace_a_job(self) -> None:
+        self.command("run", "a", "--", "true")
+        jobs = self.log("a")
+        for _ in range(12):
+            self.command("run", "-n", "-E", "0", "a,b", "--", "true", before=CONTAINER)
+        self.assertEqual([json.loads(self.command("info", "--json", "a").stdout)["last_job"]], jobs)
+        self.assertEqual((self.log("a"), self.log()), (jobs, jobs))
+        old = self.command("log", "--json", PATH=f"{releases.prefix('0.7.0')}/bin")
+        self.assertEqual(json.loads(old.stdout), jobs)
+
+    def test_grant_is_removed_after_a_long_wait(self) -> None:
+        job = subprocess.Popen(["redmutex", "run", "a,b", "--", "true"], env=environment(URL))
+        world.until("the entry of the grant", lambda: self.redis.ask("EXISTS", JOBS))
+        self.fill(self.connect(), "other", "job=yes", n_names=20)
+        job.terminate()
+        job.wait()
+        self.assertNotIn(b" ITEM a ", b"".join(self.redis.ask("ZRANGE", JOBS, 0, -1)))
+
+    def test_member_of_a_quorum_that_has_only_the_grant(self) -> None:
+        second = self.server(7002)
+        url = " ".join(f"redis://127.0.0.1:{port}" for port in (PORT, 7002, 7003))
+        client = self.connect(url)
+        token = client.send("ACQUIRE a job=yes", "LOG a")[0].split()[1]
+        (grant,) = second.ask("ZRANGE", JOBS, 0, -1)
+        client.send(f"RELEASE a {token} rest=no unused=yes", "LOG a")
+        second.ask("DEL", JOBS)
+        second.ask("ZADD", JOBS, 1, grant.decode())
+        self.assertEqual(self.results("a", url), [])
+
+    def test_command_that_cannot_start_is_a_job(self) -> None:
+        with open("/tmp/script", "w", encoding="utf-8") as script:
+            script.write("#!/no/such/shell\n")
+        os.chmod(script.name, 0o755)
+        self.command("run", "a,c", "--", script.name, status=127)
+        self.assertEqual([entry["status"] for entry in self.log()], [127, 127])
+
+    def test_local_history_omits_it_after_a_restart_too(self) -> None:
+        daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n")
+        self.command("-s", daemon.path, "run", "-n", "-E", "0", "a,b", "--", "true")
+        daemon.stop()
+        daemon.start()
+        self.assertEqual(self.command("-s", daemon.path, "log").stdout, "")
+
+
 @for_clients(["c", "python", "node"])
 class Libraries(LogCase):
     def test_loss_in_an_outage_is_recorded_when_redis_returns(self) -> None:

@@ -494,6 +494,8 @@ static bool start(struct guard *guard)
 	for (unsigned i = 0; i < run->n_locks; i++)
 		if (!acquire(guard, &run->locks[i]))
 			return false;
+	for (unsigned i = 0; i < run->n_locks; i++)
+		run->locks[i].has_job = true;
 	if (run->options.verbose)
 		print_notice("getting the lock%s took %.6f seconds", run->n_locks > 1 ? "s" : "",
 			     (double)(redmutex_now_us() - run->options.begun_us) / 1e6);

@@ -239,6 +239,13 @@ void lock_log_disconnected(const struct session *session)
 			begin(session, lock);
 }
 
+static bool is_unused(const struct server *server, const struct lock *lock)
+{
+	const struct request *release = release_of(server, lock);
+
+	return release && release->is_unused;
+}
+
 static bool is_notable(const struct server *server, const struct lock *lock)
 {
 	return lock->job || lock->waited_ms >= NOTABLE_MS ||
@@ -266,7 +273,10 @@ static void note_end(struct server *server, const struct lock *lock, const struc
 	}
 	if (session && session->job.has_status)
 		record.status = (int)session->job.status;
-	if (is_local)
+	record.is_unused = !lost && is_unused(server, lock);
+	if (is_local && record.is_unused)
+		history_discard(server->report.history, record.lock_id);
+	else if (is_local)
 		history_add(server->report.history, &record);
 	if (is_shared)
 		share(server, lock->mutex, session_of(lock), &record);

@@ -18,16 +18,31 @@ if top.err then
   redis.call('DEL', key)
 end
 
+-- Removes the grants of unused locks from the newest lines, since release 0.7.0 would show them as
+-- jobs without an end. Returns false if one of them is not there.
+local function remove_grants(unused, n_lines)
+  for _, line in ipairs(redis.call('ZREVRANGE', key, 0, n_lines)) do
+    if unused[line:sub(1, 16)] and line:find(' result=unknown', 1, true) then
+      redis.call('ZREM', key, line)
+      unused[line:sub(1, 16)] = nil
+    end
+  end
+  return not next(unused)
+end
+
 if not is_read then
-  local before, bytes, new = tonumber(top[2]) or 0, 0, {}
+  local before, bytes, new, unused = tonumber(top[2]) or 0, 0, {}, {}
   for line in added:gmatch('[^\n]+') do
     bytes = bytes + size(line)
     new[#new + 1] = before + bytes
     new[#new + 1] = line
+    if line:sub(17) == ' ITEM % unused' then unused[line:sub(1, 16)] = true end
   end
   redis.call('ZADD', key, unpack(new))
   redis.call('PEXPIRE', key, '2592000000')
-  if before % STEP + bytes < STEP then return {0, '', ''} end
+  if before % STEP + bytes < STEP and (not next(unused) or remove_grants(unused, #new + 20)) then
+    return {0, '', ''}
+  end
 end
 
 local lines = redis.call('ZREVRANGE', key, 0, 1999)
@@ -49,7 +64,7 @@ for i = #lines, 1, -1 do
     dropped = math.max(dropped, tonumber(lines[i]:match('=(%d+)')) or 0)
   elseif id and #lines[i] < LINE_MAX and not has(i, '\0') then
     ids[i] = id
-    names[i] = (wanted == '' or name == wanted) and name
+    names[i] = (wanted == '' or name == wanted or name == '%') and name
     if not (valid[id] and has(i, ' result=unknown')) then valid[id] = i end
     total = total + size(lines[i])
   end
