@@ -903,6 +903,7 @@ REDMUTEX_EXPORT int redmutex_set_job_pid(redmutex_t *rm, int64_t pid);
  *
  * If such a process waits for one of those locks, it then gets REDMUTEX_EDEADLOCK at once, instead
  * of when its time is up. This does not block. Daemons before 0.7.0 ignore it.
+ * If they outlive the command, call this again after redmutex_set_job() has set the status.
  *
  * Return: 0 or an error. Since: 0.7
  */

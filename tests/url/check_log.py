@@ -117,6 +117,18 @@ class Jobs(LogCase):
             self.until_results(name, "unknown")
         self.assertTrue(self.is_held("hold"))
 
+    def test_status_is_recorded_if_a_background_child_dies_with_the_container(self) -> None:
+        self.command("run", "a,b", "-c", "sleep 600 & exit 4", before=CONTAINER, status=4)
+        self.assertEqual([(entry["result"], entry["status"]) for entry in self.log()], [("owner_ended", 4)] * 2)
+        self.assertIn(" exit 4 ", self.command("log", "a").stdout)
+
+    def test_job_whose_background_child_ends_has_one_entry(self) -> None:
+        child = self.command("run", "a", "-c", "sleep 600 >&- 2>&- & echo $!; exit 4", status=4).stdout
+        self.assertGreater(self.redis.ask("TTL", key_of("a")), 5)
+        os.kill(int(child), signal.SIGTERM)
+        world.until("the release", lambda: self.results("a") == ["released"])
+        self.assertEqual(self.log()[0]["status"], 4)
+
     def test_later_holder_is_not_taken_for_a_killed_job(self) -> None:
         kill_containers(self.start_job("a", url=SHORT))
         holder = self.holder(client="c")

@@ -55,6 +55,12 @@ class Shared(LogCase):
             for name in words.split()[-1].split(","):
                 self.check(OK, name)
 
+    def test_background_child_that_dies_with_the_container(self) -> None:
+        service = world.Daemon(f"[mutex *]\nurl = {URL}\nshared_history = yes\n[mutex local]\nurl = local:\n")
+        for name, words in ("a", []), ("b", ["-s", service.path]), ("local", ["-s", service.path]):
+            self.command(*words, "run", name, "-c", "sleep 600 &", before=CONTAINER)
+            self.command("-s", service.path, "check", "--max-age", "1h", name)
+
     def test_once_counts_the_run_but_not_a_skip(self) -> None:
         self.command("run", "--once", "1h", "a", "--", "true")
         self.check(OK)

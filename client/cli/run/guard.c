@@ -72,6 +72,12 @@ static int exited_with(int code)
 	return code << 8;
 }
 
+/* Return: the exit status that a shell reports for @status from waitpid(2). */
+static int exit_status_of(int status)
+{
+	return WIFSIGNALED(status) ? EXIT_SIGNAL + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
 static void report(int front_fd, enum guard_event event, int value)
 {
 	const struct guard_report message = {event, value};
@@ -408,6 +414,7 @@ static void detach(struct guard *guard)
 	    !leftovers_report_work(run))
 		return;
 	check_success(guard);
+	record_early_exit(run, exit_status_of(guard->status));
 	report(guard->front.fd, GUARD_DETACHED, guard->status);
 	kill(run->front, SIGCHLD);
 	close(guard->front.fd);
@@ -599,8 +606,7 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	if (guard.aborting)
 		guard.status = exited_with(EXIT_LOST);
 	check_success(&guard);
-	record_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
-						  : WEXITSTATUS(guard.status));
+	record_job(run, exit_status_of(guard.status));
 	had_slots = run->locks[0].exchange.lock.slot_mask != 0;
 	release(&guard);
 	if (guard.reason[0] != '\0')

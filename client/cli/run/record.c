@@ -92,3 +92,20 @@ void record_job(const struct run *run, int status)
 	if (command != NULL)
 		redmutex_set_job(run->conn->rm, command, directory, status);
 }
+
+static int stop_reading(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+{
+	(void)rm, (void)entry, (void)arg;
+	return 1;
+}
+
+void record_early_exit(const struct run *run, int status)
+{
+	record_job(run, status);
+	redmutex_set_job_background(run->conn->rm);
+	redmutex_flush(run->conn->rm);
+	/* A container ends with `run`, and kills the URL daemon. Reading the history waits until
+	 * the entry is written. A goodbye would wait too, but would also shorten the leases. */
+	if (run->conn->url != NULL)
+		redmutex_log(run->conn->rm, run->locks[0].name, stop_reading, NULL);
+}

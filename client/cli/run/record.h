@@ -13,4 +13,7 @@ const char *record_default_note(const char *program, const char *shell_text);
 /* record_job - describe the command. @status: the exit status of `run`; -1: not yet known */
 void record_job(const struct run *run, int status);
 
+/* record_early_exit - report the @status of a `run` whose background processes keep its locks */
+void record_early_exit(const struct run *run, int status);
+
 #endif

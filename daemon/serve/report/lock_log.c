@@ -162,6 +162,18 @@ static void share(struct server *server, const struct mutex *mutex, struct sessi
 		session->has_shared_lines = true;
 }
 
+/* If the record is that of a successful job, notes the time in the shared history. */
+static void share_success(struct session *session, const struct mutex *mutex,
+			  const struct history_record *record, int64_t ended_us)
+{
+	if (!record->is_job || record->status != 0 || record->has_failed ||
+	    !shared_history_covers(mutex_section(mutex)))
+		return;
+	shared_history_add_success(session->server->report.shared_history, mutex_section(mutex),
+				   record->name, ended_us);
+	session->has_shared_lines = true;
+}
+
 /* Gives a record to the holder's RELEASE, which may yet find that the lock was lost. */
 static void await_release(const struct lock *lock)
 {
@@ -203,17 +215,11 @@ static void note_late_loss(struct call *call)
 void lock_log_released(struct call *call)
 {
 	const struct released_lock *released = call->released;
-	const struct history_record *record = &released->record;
-	const struct section *section = mutex_section(call->mutex);
-	const bool is_success = record->is_job && record->status == 0 && !record->has_failed;
 
-	if (call->request.outcome == OUTCOME_UNLOCK_FAIL) {
+	if (call->request.outcome == OUTCOME_UNLOCK_FAIL)
 		note_late_loss(call);
-	} else if (is_success && released->is_shareable && shared_history_covers(section)) {
-		shared_history_add_success(call->session->server->report.shared_history, section,
-					   record->name, released->ended_us);
-		call->session->has_shared_lines = true;
-	}
+	else if (released->is_shareable)
+		share_success(call->session, call->mutex, &released->record, released->ended_us);
 }
 
 void lock_log_granted(struct session *session, const struct lock *lock)
@@ -280,6 +286,8 @@ static void note_end(struct server *server, const struct lock *lock, const struc
 		history_add(server->report.history, &record);
 	if (is_shared)
 		share(server, lock->mutex, session_of(lock), &record);
+	if (is_shared && session && !lost && lock->owner->gone)
+		share_success(session_of(lock), lock->mutex, &record, server_now_us(server));
 }
 
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost)
@@ -333,6 +341,27 @@ static void mask_secrets(char **command)
 	*command = xstrdup(masked);
 }
 
+/*
+ * The command has ended, and background processes keep its locks. Their container may end now, and
+ * kill this daemon, so the status is shared at once. The real end of a lock replaces its entry.
+ */
+static void share_early_exit(struct session *session)
+{
+	const struct lock *lock;
+
+	TAILQ_FOREACH (lock, &session->holder.owned, owned_entry) {
+		struct history_record record;
+
+		if (lock->dead || !is_shared_from_grant(lock))
+			continue;
+		record = record_of(session->server, lock, NULL);
+		record.result = "owner_ended";
+		record.status = (int)session->job.status;
+		share(session->server, lock->mutex, session, &record);
+		share_success(session, lock->mutex, &record, server_now_us(session->server));
+	}
+}
+
 void command_job(struct session *session, const struct request *request)
 {
 	const bool keeps_status = request_has(request, OPTION_CHILD) ||
@@ -352,6 +381,8 @@ void command_job(struct session *session, const struct request *request)
 	}
 	if (request_has(request, OPTION_BACKGROUND))
 		job->covers_background = request->background;
+	if (request->background && job->has_status && session->server->env.is_for_url)
+		share_early_exit(session);
 	if (request_has(request, OPTION_STOPPED))
 		job->is_stopped = request->stopped;
 	if (request_has(request, OPTION_CHILD)) {
