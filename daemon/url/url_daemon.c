@@ -23,6 +23,7 @@
 #include "process/random.h"
 #include "process/signals.h"
 #include "proto/error_texts.h"
+#include "serve/report/shared_history.h"
 #include "serve/state.h"
 #include "server.h"
 #include "store/open.h"
@@ -87,7 +88,9 @@ static bool is_needed(const struct url_daemon *daemon)
 	if (server->n_sessions > 0 || server->holders.owners || is_logging_in)
 		return true;
 	/* Detached locks stay in the store. Only EXTEND needs their daemon. */
-	return !daemon->is_terminating && has_locks(server);
+	if (daemon->is_terminating)
+		return false;
+	return has_locks(server) || shared_history_has_backlog(server->report.shared_history);
 }
 
 static void stop(struct url_daemon *daemon)

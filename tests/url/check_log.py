@@ -129,6 +129,22 @@ class Jobs(LogCase):
         world.until("the release", lambda: self.results("a") == ["released"])
         self.assertEqual(self.log()[0]["status"], 4)
 
+    def test_job_that_an_outage_stops_is_recorded_after_the_idle_time(self) -> None:
+        argv = ["redmutex", "run", "a", "--", "sleep", "600"]
+        job = subprocess.Popen(argv, env=environment(SHORT), stderr=subprocess.DEVNULL)
+        world.until("the entry of the grant", lambda: self.redis.ask("EXISTS", JOBS))
+        bystander = self.holder(READER, client="c")
+        bystander.lock("b")
+        bystander.release()
+        pid = json.loads(self.command("status", "--json", url=READER).stdout)["pid"]
+        self.redis.ask("SAVE")
+        self.redis.kill()
+        self.assertEqual(job.wait(), 76)
+        bystander.exit()
+        world.until("the exit of a daemon that became idle later", lambda: pid not in daemons())
+        self.redis.start()
+        world.until("the end of the job", lambda: self.results("a") == ["unavailable"])
+
     def test_later_holder_is_not_taken_for_a_killed_job(self) -> None:
         kill_containers(self.start_job("a", url=SHORT))
         holder = self.holder(client="c")

@@ -19,6 +19,7 @@ enum {
 };
 #define PACE_US SECOND_US
 #define RETRY_US (5 * SECOND_US)
+#define BACKLOG_WAIT_US (3600 * SECOND_US)
 
 struct batch {
 	struct shared_history *log;
@@ -39,6 +40,7 @@ struct shared_history {
 	struct event timer;
 	int64_t due_us;	  /* of the timer; CLOCK_NEVER: it is not set */
 	int64_t paced_us; /* when the writes so far would be done, at one in PACE_US */
+	int64_t added_us; /* of the latest line */
 	bool has_new;	  /* a queued line has never been sent */
 };
 
@@ -208,6 +210,7 @@ static void queue_line(struct shared_history *log, const struct section *section
 	}
 	batch_append(batch, line, len);
 	log->has_new = true;
+	log->added_us = server_now_us(log->server);
 	send_by(log,
 		log->server->phase == SERVER_RUNNING ? log->paced_us - BURST_WRITES * PACE_US : 0);
 }
@@ -244,6 +247,12 @@ void shared_history_flush(struct shared_history *log)
 bool shared_history_is_writing(const struct shared_history *log)
 {
 	return log->has_new || !LIST_EMPTY(&log->sent);
+}
+
+bool shared_history_has_backlog(const struct shared_history *log)
+{
+	return (!LIST_EMPTY(&log->queued) || !LIST_EMPTY(&log->sent)) &&
+	       server_now_us(log->server) < log->added_us + BACKLOG_WAIT_US;
 }
 
 bool shared_history_delays_exit(struct session *session)

@@ -38,6 +38,8 @@ void shared_history_add_success(struct shared_history *log, const struct section
 void shared_history_flush(struct shared_history *log);
 /* True while lines are due or on their way. Lines that wait for a retry don't count. */
 bool shared_history_is_writing(const struct shared_history *log);
+/* True while any line is unwritten, as in an outage, for up to an hour after the latest one. */
+bool shared_history_has_backlog(const struct shared_history *log);
 /*
  * For a client that is about to exit: sends the lines of its locks.
  * Return: true until the store has answered, which takes at most one command timeout.
