@@ -83,6 +83,16 @@ AC_COMPILE_IFELSE([AC_LANG_PROGRAM],
 CFLAGS=$user_CFLAGS
 AC_SUBST([WARNING_CFLAGS])
 
+# With -flto, gcc's partial link gives intermediate code, in which objcopy cannot hide symbols.
+AC_MSG_CHECKING([whether the compiler supports -flinker-output=nolto-rel])
+CFLAGS="$CFLAGS -w -flinker-output=nolto-rel"
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM],
+	[AC_MSG_RESULT([yes])
+	PARTIAL_LINK_FLAGS=-flinker-output=nolto-rel],
+	[AC_MSG_RESULT([no])])
+CFLAGS=$user_CFLAGS
+AC_SUBST([PARTIAL_LINK_FLAGS])
+
 # These two options append to the user's flags, after the checks that they would disturb.
 AC_ARG_ENABLE([werror],
 	[AS_HELP_STRING([--enable-werror], [treat compiler warnings as errors])],

@@ -99,7 +99,8 @@ client_redmutex_single_SOURCES = client/single.c
 client_redmutex_single_LDADD = client/single-command.o client/libsingle-daemon.a $(daemon_libs)
 # The command becomes one object that exports only its main(), so its names can't clash with the daemon's.
 client/single-command.o: client/libsingle-command.a
-	$(AM_V_GEN)$(CC) -r -nostdlib -o $@.tmp -Wl,--whole-archive client/libsingle-command.a && \
+	$(AM_V_GEN)$(CC) $(CFLAGS) $(PARTIAL_LINK_FLAGS) -r -nostdlib -o $@.tmp \
+		-Wl,--whole-archive client/libsingle-command.a && \
 		`$(CC) -print-prog-name=objcopy` --keep-global-symbol=redmutex_main $@.tmp $@ && rm $@.tmp
 
 man_MANS += client/cli/redmutex.1 client/lib/libredmutex.3
