@@ -22,7 +22,7 @@ c_files()
 	find proto common daemon client tests bench -name '*.[ch]' ! -path 'tests/data/programs-*' | sort
 }
 
-# run_tests VARIABLE=VALUE...
+# run_tests VARIABLE=VALUE... [WRAPPER...]
 run_tests()
 {
 	(cd "$src" && env "$@" .ci/in-empty-tmp scripts/test)
@@ -60,20 +60,24 @@ sanitized_rest()
 	SANITIZED_EXCEPT='^tests/(sim|fuzz)/' sanitized_tests '\.(py|sh)$'
 }
 
+# conda_install PREFIX PACKAGE...: installs them again after a month, so that a "newest" version does not get old
+conda_install()
+{
+	command -v micromamba >/dev/null || skip "micromamba is not installed"
+	[ -z "$(find "$1/installed" -mtime -30 2>/dev/null)" ] || return 0
+	rm -rf "$1"
+	micromamba create -q -y -p "$1" --override-channels -c conda-forge "${@:2}"
+	touch "$1/installed"
+}
+
 other_pythons()
 {
 	local spec prefix tests
 
-	command -v micromamba >/dev/null || skip "micromamba is not installed"
 	tests=$(cd "$src" && echo tests/python/check_*.py)
 	for spec in python=3.9 python=3.13 python; do
 		prefix=$cache_dir/pythons/${spec/=/-}
-		# A cached "newest" version must not get old.
-		if [ -z "$(find "$prefix/installed" -mtime -30 2>/dev/null)" ]; then
-			rm -rf "$prefix"
-			micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$spec"
-			touch "$prefix/installed"
-		fi
+		conda_install "$prefix" "$spec"
 		# Its other programs must not hide those of the system.
 		mkdir -p "$prefix/path"
 		ln -sf "$prefix/bin/python3" "$prefix/path/python3"
@@ -240,6 +244,38 @@ clang_build()
 	grep -l conftest "$ci"/cdb/*.json | xargs rm -f
 }
 
+# Compiles everything with the system's headers and libraries, except those of OpenSSL. Many warnings need -O2.
+newest_gcc()
+{
+	local prefix=$cache_dir/newest-gcc multiarch
+
+	[ "$(uname -m)" = x86_64 ] || skip "this needs an x86_64 machine"
+	conda_install "$prefix" gcc_impl_linux-64 'openssl>=4'
+	multiarch=$(gcc -print-multiarch)
+	mkdir -p "$ci/newest"
+	cd "$ci/newest"
+	"$src/configure" -q --enable-werror --disable-static --disable-dependency-tracking CFLAGS=-O2 \
+		CC="$prefix/bin/x86_64-conda-linux-gnu-gcc --sysroot=/ -B/usr/lib/$multiarch" \
+		CPPFLAGS="-idirafter /usr/include/$multiarch" LDFLAGS="-Wl,-rpath-link,/usr/lib/$multiarch" \
+		TLS_CFLAGS="-I$prefix/include" TLS_LIBS="$prefix/lib/libssl.so $prefix/lib/libcrypto.so"
+	make -s -k -j"$(jobs_here)" check TESTS=
+}
+
+# As pip and npm build it: with Alpine's tools, and Fedora's flags.
+build_program()
+{
+	local tool
+
+	deps_install 'busybox cmd busybox'
+	mkdir -p "$ci/busybox"
+	for tool in find mktemp tar; do
+		ln -s "$(command -v busybox)" "$ci/busybox/$tool"
+	done
+	PATH=$ci/busybox:$PATH CFLAGS='-O2 -flto' "$src/scripts/program" "$ci/program"
+	"$ci/program" --version
+	"$ci/program" daemon --version
+}
+
 check_shell()
 {
 	local files
@@ -376,6 +412,22 @@ build_x86_64()
 build_aarch64()
 {
 	build_static aarch64
+}
+
+# Most users run the static file, so it takes the place of both programs of the build. The mounts end with the tests.
+test_shipped()
+{
+	local tests file=("$ci"/static/redmutex-*-linux-x86_64)
+
+	[ "$(uname -m)" = x86_64 ] || skip "this needs an x86_64 machine"
+	unshare --mount true || skip "this needs root"
+	cd "$src"
+	tests=$(find tests/url -name 'check_*.py' ! -name check_gvisor.py | sort | paste -sd' ')
+	# shellcheck disable=SC2016 # for the inner shell
+	run_tests "${gcc_settings[@]}" CHECK_TESTS="$tests $(echo tests/serve/check_{crash,faults,hosts,login,store,tls.py})" \
+		unshare --mount sh -ec 'mount --bind "$0" "$BUILD_DIR/client/redmutex"
+			mount --bind "$0" "$BUILD_DIR/daemon/redmutexd"
+			exec "$@"' "${file[0]}"
 }
 
 prepare_machines()
