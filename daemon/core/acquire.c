@@ -731,7 +731,7 @@ static bool awaits_comparison(const struct mutex *mutex, const struct lock_reque
 			      queue->n_tries < mutex->section->settings.max_waiters;
 
 	return has_room && queue_n_waiting(queue) == 0 &&
-	       mutex_doubts_locks(mutex, request->arrived_us);
+	       mutex_has_unchecked_lock(mutex, request->arrived_us);
 }
 
 /* Do clients of this daemon hold the mutex, so that a try fails without a command? */

@@ -90,8 +90,8 @@ static bool can_share_look(const struct task *task, const struct lock_request *r
 void inspect_start(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = mutex->pending->inspection;
-	const bool is_in_doubt =
-		request->kind == REQUEST_EXISTS && mutex_doubts_locks(mutex, request->arrived_us);
+	const bool must_check = request->kind == REQUEST_EXISTS &&
+				mutex_has_unchecked_lock(mutex, request->arrived_us);
 
 	if (request->scans) {
 		scan_start(mutex, request);
@@ -103,7 +103,7 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	/* Release a lingering shared claim first: a LOOK would take it for another host's lock. */
 	mutex_stop_keeping(mutex, true);
 	mutex_proceed(mutex);
-	if ((!is_in_doubt && answer_from_here(mutex, request)) ||
+	if ((!must_check && answer_from_here(mutex, request)) ||
 	    request_exceeds_limit(mutex, request))
 		return;
 	if (!task || !can_share_look(task, request))

@@ -426,7 +426,7 @@ static void subscription(struct mutex *mutex)
 		mutex_try_again(mutex);
 	if (mutex->pending->n_wait_requests > 0)
 		mutex_pending(mutex)->wait_check_us = 0;
-	if (mutex->pending->queue.n > 0 || mutex_doubts_locks(mutex, CLOCK_NEVER))
+	if (mutex->pending->queue.n > 0 || mutex_has_unchecked_lock(mutex, CLOCK_NEVER))
 		mutex_check_by(mutex, 0);
 	/* Passing a lock locally sends no command, so ask the store whether other hosts wait. */
 	if (settings_want_internal(&mutex->section->settings) && !mutex->pending->wait.attempt)

@@ -191,7 +191,7 @@ static int64_t extension_due_us(const struct slot *slot)
 }
 
 /* While the store fails, a lock counts as held, so that a try is still refused at once. */
-static bool is_in_doubt(const struct slot *slot, int64_t since_us)
+static bool is_unchecked(const struct slot *slot, int64_t since_us)
 {
 	const struct lock *lock = TAILQ_FIRST(&slot->locks);
 
@@ -206,12 +206,12 @@ static bool is_in_doubt(const struct slot *slot, int64_t since_us)
 	       !CORE_MISTAKE(detached_lock_trusted);
 }
 
-bool mutex_doubts_locks(const struct mutex *mutex, int64_t since_us)
+bool mutex_has_unchecked_lock(const struct mutex *mutex, int64_t since_us)
 {
 	const struct slot *slot;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		if (is_in_doubt(slot, since_us))
+		if (is_unchecked(slot, since_us))
 			return true;
 	return false;
 }
@@ -222,7 +222,7 @@ static int64_t check_interval_us(const struct slot *slot)
 	int64_t interval_us =
 		min_us(slot->claim.lease.ttl_us / 3, slot->check_soon ? SOON_US : CHECK_US);
 
-	if (first_try && is_in_doubt(slot, first_try->arrived_us))
+	if (first_try && is_unchecked(slot, first_try->arrived_us))
 		return 0;
 	if (slot->claim.shared) {
 		interval_us = min_us(interval_us, slot->min_ttl_us / 3);

@@ -27,7 +27,7 @@ void mutex_check_old(struct mutex *mutex);
  * True if a lock was last compared with the store before since_us. Its key may have been deleted or
  * released on another host, so only the store can tell whether it is still held.
  */
-bool mutex_doubts_locks(const struct mutex *mutex, int64_t since_us);
+bool mutex_has_unchecked_lock(const struct mutex *mutex, int64_t since_us);
 /* Compares all slots with the store soon, since a message does not say which one was released. */
 void mutex_check_soon(struct mutex *mutex);
 /* Handles the answer to a renewal or comparison, and frees the task. */
