@@ -87,6 +87,16 @@ void cleanup_record_cooldown(struct mutex *mutex, struct claim *claim, const cha
 	outlast_cooldown(task);
 }
 
+bool cleanup_has_cooldown(const struct mutex *mutex)
+{
+	const struct task *task;
+
+	TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
+		if (is_outlasting_cooldown(task))
+			return true;
+	return false;
+}
+
 void cleanup_check_cooldowns(struct mutex *mutex)
 {
 	struct task *task;

@@ -15,6 +15,8 @@ struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64
  * would forget that cooldown in a restart.
  */
 void cleanup_record_cooldown(struct mutex *mutex, struct claim *claim, const char *cooldown);
+/* True while such a cooldown lasts, also if it is one slot's, or an earlier daemon began it. */
+bool cleanup_has_cooldown(const struct mutex *mutex);
 /* After a BREAK: drops the journal entries of the cooldowns that the store no longer has. */
 void cleanup_check_cooldowns(struct mutex *mutex);
 /* Starts a cleanup for a claim that an earlier process of this daemon left behind. */

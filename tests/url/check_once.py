@@ -274,6 +274,7 @@ class Restarts(OnceCase):
             end()
             daemon.start()
             self.assert_skips(self.job(daemon, "-n"))
+            self.assertRegex(self.at(daemon, "list").stdout, r"\na +done ")
 
 
 class Failure(OnceCase):

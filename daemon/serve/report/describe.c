@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "common/process.h"
+#include "core/cleanup.h"
 #include "core/placeholder.h"
 #include "core/take.h"
 #include "proto/line.h"
@@ -25,7 +26,8 @@ enum { QUEUE_ITEMS_MAX = 200 }; /* the most waiters that one reply to QUEUE list
 bool describe_in_use(const struct mutex *mutex)
 {
 	return !mutex_section(mutex)->family || mutex_state(mutex) != MUTEX_FREE ||
-	       mutex_n_waiters(mutex) > 0 || mutex_is_cooling_down(mutex);
+	       mutex_n_waiters(mutex) > 0 || mutex_is_cooling_down(mutex) ||
+	       cleanup_has_cooldown(mutex);
 }
 
 static void write_head(struct reply_writer *w, const char *locked, const char *holder,
