@@ -504,6 +504,19 @@ test_node_tools()
 	srcdir=$src "$src/tests/node/tools.sh"
 }
 
+newest_node()
+{
+	local prefix=$cache_dir/newest-node
+
+	conda_install "$prefix" nodejs
+	# Its other programs must not hide those of the system.
+	mkdir -p "$prefix/path"
+	ln -sf "$prefix"/bin/{node,npx} "$prefix/path"
+	"$prefix/path/node" --version
+	cd "$ci/gcc"
+	PATH=$prefix/path:$PATH "$src/tests/node/coverage.sh"
+}
+
 test_gvisor()
 {
 	cd "$ci/gcc"
