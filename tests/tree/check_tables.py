@@ -1,17 +1,16 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Each row of proto/*.def also has its place in clients, manuals, completions and tests.
 
 If an option of ACQUIRE, a member of a reply, an error or a verb was forgotten somewhere, this test names the
-file. It covers the C library, the command, Python and Node.js. Reads the sources in $srcdir.
+file. It covers the C library, the command, Python and Node.js.
 """
 
 import os
 import re
-import sys
-from glob import glob
+import unittest
+from pathlib import Path
 
-SRCDIR = os.environ.get("srcdir", ".")
+from world import SRCDIR
 
 # The options of ACQUIRE that have other names elsewhere: the member of struct request, the field of struct
 # redmutex_acquire_options, the argument of Python's lock(), and the option of redmutex(1).
@@ -42,7 +41,6 @@ OTHER_MEMBER_NAMES = {
 NOT_IN_C_INFO = {"family", "depth"}
 # Members of INFO about the connection's own waiting ACQUIRE, which `redmutex info` never has.
 ABOUT_OWN_WAIT = {"place", "ahead_elsewhere", "blocker"}
-faults = []
 
 
 def read(path):
@@ -50,10 +48,8 @@ def read(path):
         return file.read()
 
 
-def expect(what, path, pattern, text=None):
-    """Reports the file unless it, or the given part of it, matches the pattern."""
-    if not re.search(pattern, read(path) if text is None else text, re.MULTILINE):
-        faults.append(f"{path} lacks {what}: nothing matches {pattern}")
+def read_all(*patterns):
+    return "".join(read(path) for pattern in patterns for path in Path(SRCDIR).glob(pattern))
 
 
 def part(path, begin, end):
@@ -76,150 +72,177 @@ def camel_case(word):
     return re.sub(r"_(.)", lambda match: match[1].upper(), word)
 
 
-simulated = "".join(
-    read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c", "tests/sim/machine.c"]
-)
-python = "".join(read(path) for path in glob("client/python/redmutex/**/*.py", root_dir=SRCDIR, recursive=True))
-node = "".join(read(path) for path in glob("client/node/lib/*.js", root_dir=SRCDIR))
-typed_sources = "".join(read(path) for path in glob("client/cli/**/*.c", root_dir=SRCDIR, recursive=True))
+simulated = read_all("tests/core/*.c", "tests/sim/client.c", "tests/sim/machine.c")
+python = read_all("client/python/redmutex/**/*.py")
+node = read_all("client/node/lib/*.js")
+typed_sources = read_all("client/cli/**/*.c")
 words = dict(rows("proto/options.def", "OPTION"))
 options = read("proto/options.def")
 taken = re.findall(r"^OPTION\((\w+),.*IN\(ACQUIRE\)", options, re.MULTILINE)
-for option in taken:
-    word = words[option]
-    what = f"the option {word}= of ACQUIRE"
-    request, field, argument, typed = OTHER_NAMES.get(word, [word] * 4)
-    expect(what, "proto/PROTOCOL.md", rf"^\| `{word}=`", part("proto/PROTOCOL.md", "^### ACQUIRE", "^### "))
-    expect(what, "proto/request.c", rf"\[OPTION_{option}\] = ")
-    if word in AUTOMATIC:
-        continue
-    if not re.search(rf"\b{request};", read("proto/lock_options.h")):
-        expect(what, "daemon/serve/verbs.c", rf"request->{request}\b")
-        expect(what, "client/lib/encode.c", rf"GIVEN\({option},")
-    expect(
-        what,
-        "client/lib/redmutex.h",
-        rf"\b{field};",
-        part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"),
-    )
-    expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
-    expect(what, "client/lib/encode.c", rf"(options|call)->{field}\b")
-    expect(what, "client/cli/wait_options.c", rf'OPT_\w+\([^,]+, "{typed}"', typed_sources)
-    expect(what, "client/python/redmutex", rf"^class LockOptions:(\n(    .*)?)*?\n    {argument}: ", python)
-    expect(what, "client/python/redmutex", f'"{word}"', python)
-    expect(what, "doc/python.md", rf"^\| `{argument}=")
-    if word not in NOT_IN_NODE:
-        expect(
-            what,
-            "client/node/index.d.ts",
-            rf"^    {argument}\?: ",
-            part("client/node/index.d.ts", r"^export interface LockOptions ", r"^\}"),
-        )
-        expect(what, "client/node/lib", rf"^ +{word}: ", node)
-        expect(what, "doc/node.md", rf"`{argument}: ")
-    expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")
-    expect(what, "tests/core or tests/sim/client.c", rf"[.>]{request.removesuffix('_ms')}(_us|_ms)? = ", simulated)
-
-# The options of all verbs, in the form of each request and in the transcripts for daemons.
-transcripts = "".join(read(f"tests/conformance/transcripts/daemon-{name}") for name in ("lines", "locks", "order"))
-for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULTILINE):
-    word = words[option]
-    for verb in re.findall(r"IN\((\w+)\)", verbs):
-        page = part("proto/PROTOCOL.md", f"^### {verb}$", "^##")
-        expect(f"the option {word}= of {verb}", "proto/PROTOCOL.md", rf"^ {{4}}.*[ \[]{word}=", page)
-        expect(
-            f"the option {word}= of {verb}",
-            "tests/conformance/transcripts",
-            rf"> (@\S+ )?{verb} .*\b{word}=",
-            transcripts,
-        )
-
 MEMBERS = ("proto/members.def", "MEMBER")
 described = rows_of_verbs(*MEMBERS, "INFO", "LIST", "QUEUE")
-for member, word in described:
-    what = f"the member {word}= of a reply"
-    field, _, attribute = OTHER_MEMBER_NAMES.get(word, [word] * 3)
-    if word not in NOT_IN_C_INFO:
-        expect(what, "client/lib/decode.c", rf"\bMEMBER_{member}\b")
-        expect(
-            what,
-            "client/lib/redmutex.h",
-            rf"\b{field}(_ms)?[;[]",
-            part("client/lib/redmutex.h", r"^struct redmutex_info \{", r"^\}"),
-        )
-    expect(what, "client/python/redmutex/_info.py", rf"^    {attribute}: ")
-    expect(what, "client/node/lib/info.js", rf"^    {word}: |\boptions\.{word}\b")
-    expect(
-        what,
-        "client/node/index.d.ts",
-        rf"^    {camel_case(attribute)}\??: ",
-        part("client/node/index.d.ts", r"^export interface Info ", r"^\}"),
-    )
-
-for member, word in rows_of_verbs(*MEMBERS, "LOG"):
-    if word not in ("before", "dropped"):  # these describe a page, not an entry
-        expect(
-            f"the member {word}= of LOG",
-            "client/lib/history.c",
-            r"rm_reply_slot_mask" if word.startswith("slot") else rf"\bMEMBER_{member}\b",
-        )
-
-# --json of each subcommand: the verbs whose members it shows, those that it leaves out, and its source.
 JSON_MANUAL = part("client/cli/redmutex.1", r"^\.Sh JSON OUTPUT", r"^\.Sh ")
-for subcommand, verbs, skipped, path in (
-    ("info", ["INFO", "LIST"], NOT_IN_C_INFO | ABOUT_OWN_WAIT, "client/cli/json.c"),
-    ("queue", ["QUEUE"], {"waiters", "waiters_elsewhere"}, "client/cli/commands/queue.c"),
-    ("log", ["LOG"], {"before", "dropped", "succeeded", "covered"}, "client/cli/log_entry.c"),
-):
-    source = read(path)
-    for helper, home in (("job_json", "client/cli/job.c"), ("json_slots", "client/cli/json.c")):
-        source += part(home, rf"^void {helper}\(", r"^\}") if f"\t{helper}(" in source or subcommand == "info" else ""
-    entry = JSON_MANUAL.partition(f"\n.It Cm {subcommand}\n")[2].partition("\n.It ")[0]
-    for _, word in rows_of_verbs(*MEMBERS, *verbs):
-        key = OTHER_MEMBER_NAMES.get(word, [word] * 3)[1]
-        if word not in skipped:
-            expect(f"the member {word}= in `{subcommand} --json`", path, rf'"{key}(_ms)?\\?"', source)
-            expect(
-                f"the member {word}= in `{subcommand} --json`",
-                "client/cli/redmutex.1",
-                rf"^\.Li .*\b{key}(_ms)?\b",
-                entry,
+errors = rows("proto/errors.def", "ERROR") + rows("client/lib/errors.def", "ERROR")
+callable_verbs = [verb for verb, _ in rows("proto/verbs.def", "VERB") if verb not in SILENT]
+
+
+class Tables(unittest.TestCase):
+    def expect(self, what, path, pattern, text=None):
+        """Reports the file unless it, or the given part of it, matches the pattern."""
+        if not re.search(pattern, read(path) if text is None else text, re.MULTILINE):
+            with self.subTest(path):
+                self.fail(f"{path} lacks {what}: nothing matches {pattern}")
+
+    def test_options_of_acquire(self):
+        for option in taken:
+            word = words[option]
+            what = f"the option {word}= of ACQUIRE"
+            request, field, argument, typed = OTHER_NAMES.get(word, [word] * 4)
+            self.expect(
+                what, "proto/PROTOCOL.md", rf"^\| `{word}=`", part("proto/PROTOCOL.md", "^### ACQUIRE", "^### ")
+            )
+            self.expect(what, "proto/request.c", rf"\[OPTION_{option}\] = ")
+            if word in AUTOMATIC:
+                continue
+            if not re.search(rf"\b{request};", read("proto/lock_options.h")):
+                self.expect(what, "daemon/serve/verbs.c", rf"request->{request}\b")
+                self.expect(what, "client/lib/encode.c", rf"GIVEN\({option},")
+            self.expect(
+                what,
+                "client/lib/redmutex.h",
+                rf"\b{field};",
+                part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"),
+            )
+            self.expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
+            self.expect(what, "client/lib/encode.c", rf"(options|call)->{field}\b")
+            self.expect(what, "client/cli/wait_options.c", rf'OPT_\w+\([^,]+, "{typed}"', typed_sources)
+            self.expect(
+                what, "client/python/redmutex", rf"^class LockOptions:(\n(    .*)?)*?\n    {argument}: ", python
+            )
+            self.expect(what, "client/python/redmutex", f'"{word}"', python)
+            self.expect(what, "doc/python.md", rf"^\| `{argument}=")
+            if word not in NOT_IN_NODE:
+                self.expect(
+                    what,
+                    "client/node/index.d.ts",
+                    rf"^    {argument}\?: ",
+                    part("client/node/index.d.ts", r"^export interface LockOptions ", r"^\}"),
+                )
+                self.expect(what, "client/node/lib", rf"^ +{word}: ", node)
+                self.expect(what, "doc/node.md", rf"`{argument}: ")
+            self.expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")
+            self.expect(
+                what, "tests/core or tests/sim/client.c", rf"[.>]{request.removesuffix('_ms')}(_us|_ms)? = ", simulated
             )
 
-# The table has to say so if the daemon writes a member into these replies. renew= is only for other hosts.
-sent_members = set(re.findall(r"\bMEMBER_(\w+)", read("daemon/serve/report/describe.c")))
-for member in sent_members - {"RENEW"} - dict(described).keys():
-    faults.append(f"proto/members.def lacks IN(INFO) or IN(QUEUE) for {member}, which describe.c writes")
+    def test_options_of_all_verbs(self):
+        # The options of all verbs, in the form of each request and in the transcripts for daemons.
+        transcripts = "".join(
+            read(f"tests/conformance/transcripts/daemon-{name}") for name in ("lines", "locks", "order")
+        )
+        for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULTILINE):
+            word = words[option]
+            for verb in re.findall(r"IN\((\w+)\)", verbs):
+                page = part("proto/PROTOCOL.md", f"^### {verb}$", "^##")
+                self.expect(f"the option {word}= of {verb}", "proto/PROTOCOL.md", rf"^ {{4}}.*[ \[]{word}=", page)
+                self.expect(
+                    f"the option {word}= of {verb}",
+                    "tests/conformance/transcripts",
+                    rf"> (@\S+ )?{verb} .*\b{word}=",
+                    transcripts,
+                )
 
-# The phrases that never change, in the files that cannot include their header.
-phrases = dict(re.findall(r'^#define PROTO_TEXT_(\w+) "(.*)"', read("proto/error_texts.h"), re.MULTILINE))
-for path, source in (("client/python/redmutex", python), ("client/node/lib", node)):
-    expect("the phrase for an unknown option", path, phrases["UNKNOWN_OPTION"], source)
-expect("the phrase for an enclosing lock", "proto/errors.def", f'"deadlock", "{phrases["ENCLOSED"]}"')
+    def test_members(self):
+        for member, word in described:
+            what = f"the member {word}= of a reply"
+            field, _, attribute = OTHER_MEMBER_NAMES.get(word, [word] * 3)
+            if word not in NOT_IN_C_INFO:
+                self.expect(what, "client/lib/decode.c", rf"\bMEMBER_{member}\b")
+                self.expect(
+                    what,
+                    "client/lib/redmutex.h",
+                    rf"\b{field}(_ms)?[;[]",
+                    part("client/lib/redmutex.h", r"^struct redmutex_info \{", r"^\}"),
+                )
+            self.expect(what, "client/python/redmutex/_info.py", rf"^    {attribute}: ")
+            self.expect(what, "client/node/lib/info.js", rf"^    {word}: |\boptions\.{word}\b")
+            self.expect(
+                what,
+                "client/node/index.d.ts",
+                rf"^    {camel_case(attribute)}\??: ",
+                part("client/node/index.d.ts", r"^export interface Info ", r"^\}"),
+            )
 
-errors = rows("proto/errors.def", "ERROR") + rows("client/lib/errors.def", "ERROR")
-for error, _ in errors:
-    expect(f"the error {error}", "client/lib/libredmutex.3", rf"^\.It Dv REDMUTEX_E{error}$")
-for _, word in rows("proto/errors.def", "ERROR"):
-    expect(f"the error {word}", "client/python/redmutex/_errors.py", f'"{word}"')
-    expect(f"the error {word}", "client/node/lib/protocol.js", f'"{word}"')
-    expect(f"the error {word}", "client/node/index.d.ts", f'"{word}"')
-outcomes = read("proto/errors.def") + read("client/lib/errors.def")
-for status in sorted(set(re.findall(r", (\d+)\)$", outcomes, re.MULTILINE))):
-    expect(
-        f"the exit status {status}",
-        "client/cli/redmutex.1",
-        rf"^\.It {status}$",
-        part("client/cli/redmutex.1", r"^\.Sh EXIT STATUS", r"^\.Sh "),
-    )
+    def test_members_of_log(self):
+        for member, word in rows_of_verbs(*MEMBERS, "LOG"):
+            if word not in ("before", "dropped"):  # these describe a page, not an entry
+                self.expect(
+                    f"the member {word}= of LOG",
+                    "client/lib/history.c",
+                    r"rm_reply_slot_mask" if word.startswith("slot") else rf"\bMEMBER_{member}\b",
+                )
 
-callable_verbs = [verb for verb, _ in rows("proto/verbs.def", "VERB") if verb not in SILENT]
-for verb in callable_verbs:
-    expect(f"the verb {verb}", "client/lib/calls.c", rf"\.verb = VERB_{verb}\b")
-    expect(f"the verb {verb}", "client/python/redmutex", f'"{verb}"', python)
-    if verb not in NOT_IN_NODE:
-        expect(f"the verb {verb}", "client/node/lib", f'"{verb}"', node)
+    def test_json(self):
+        # --json of each subcommand: the verbs whose members it shows, those that it leaves out, and its source.
+        for subcommand, verbs, skipped, path in (
+            ("info", ["INFO", "LIST"], NOT_IN_C_INFO | ABOUT_OWN_WAIT, "client/cli/json.c"),
+            ("queue", ["QUEUE"], {"waiters", "waiters_elsewhere"}, "client/cli/commands/queue.c"),
+            ("log", ["LOG"], {"before", "dropped", "succeeded", "covered"}, "client/cli/log_entry.c"),
+        ):
+            source = read(path)
+            for helper, home in (("job_json", "client/cli/job.c"), ("json_slots", "client/cli/json.c")):
+                source += (
+                    part(home, rf"^void {helper}\(", r"^\}") if f"\t{helper}(" in source or subcommand == "info" else ""
+                )
+            entry = JSON_MANUAL.partition(f"\n.It Cm {subcommand}\n")[2].partition("\n.It ")[0]
+            for _, word in rows_of_verbs(*MEMBERS, *verbs):
+                key = OTHER_MEMBER_NAMES.get(word, [word] * 3)[1]
+                if word not in skipped:
+                    self.expect(f"the member {word}= in `{subcommand} --json`", path, rf'"{key}(_ms)?\\?"', source)
+                    self.expect(
+                        f"the member {word}= in `{subcommand} --json`",
+                        "client/cli/redmutex.1",
+                        rf"^\.Li .*\b{key}(_ms)?\b",
+                        entry,
+                    )
 
-print(f"{len(taken)} options of ACQUIRE, {len(described)} members, {len(errors)} errors, {len(callable_verbs)} verbs")
-assert len(taken) >= 8 and len(described) >= 30 and len(errors) >= 20 and len(callable_verbs) >= 10
-sys.exit("\n".join(faults) or 0)
+    def test_members_that_the_daemon_sends(self):
+        # The table has to say so if the daemon writes a member into these replies. renew= is only for other hosts.
+        sent_members = set(re.findall(r"\bMEMBER_(\w+)", read("daemon/serve/report/describe.c")))
+        for member in sent_members - {"RENEW"} - dict(described).keys():
+            self.fail(f"proto/members.def lacks IN(INFO) or IN(QUEUE) for {member}, which describe.c writes")
+
+    def test_phrases(self):
+        # The phrases that never change, in the files that cannot include their header.
+        phrases = dict(re.findall(r'^#define PROTO_TEXT_(\w+) "(.*)"', read("proto/error_texts.h"), re.MULTILINE))
+        for path, source in (("client/python/redmutex", python), ("client/node/lib", node)):
+            self.expect("the phrase for an unknown option", path, phrases["UNKNOWN_OPTION"], source)
+        self.expect("the phrase for an enclosing lock", "proto/errors.def", f'"deadlock", "{phrases["ENCLOSED"]}"')
+
+    def test_errors(self):
+        for error, _ in errors:
+            self.expect(f"the error {error}", "client/lib/libredmutex.3", rf"^\.It Dv REDMUTEX_E{error}$")
+        for _, word in rows("proto/errors.def", "ERROR"):
+            self.expect(f"the error {word}", "client/python/redmutex/_errors.py", f'"{word}"')
+            self.expect(f"the error {word}", "client/node/lib/protocol.js", f'"{word}"')
+            self.expect(f"the error {word}", "client/node/index.d.ts", f'"{word}"')
+
+    def test_exit_statuses(self):
+        outcomes = read("proto/errors.def") + read("client/lib/errors.def")
+        for status in sorted(set(re.findall(r", (\d+)\)$", outcomes, re.MULTILINE))):
+            self.expect(
+                f"the exit status {status}",
+                "client/cli/redmutex.1",
+                rf"^\.It {status}$",
+                part("client/cli/redmutex.1", r"^\.Sh EXIT STATUS", r"^\.Sh "),
+            )
+
+    def test_verbs(self):
+        for verb in callable_verbs:
+            self.expect(f"the verb {verb}", "client/lib/calls.c", rf"\.verb = VERB_{verb}\b")
+            self.expect(f"the verb {verb}", "client/python/redmutex", f'"{verb}"', python)
+            if verb not in NOT_IN_NODE:
+                self.expect(f"the verb {verb}", "client/node/lib", f'"{verb}"', node)
+
+    def test_tables_were_read(self):
+        assert len(taken) >= 8 and len(described) >= 30 and len(errors) >= 20 and len(callable_verbs) >= 10

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """How each client chooses a URL, and what its first call does."""
 
@@ -7,7 +6,7 @@ import os
 import shutil
 import subprocess
 
-from url_case import CONTAINER, PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
+from url_case import CONTAINER, PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, world
 from versions import has_node, need_channel_rules
 
 TLS_PORT = 7002
@@ -174,7 +173,3 @@ class Init(UrlCase):
             self.assertEqual(holder.ask("lock a 0"), "error 69")
         processes = glob.glob(f"/proc/{holder.process.pid}/root/proc/[0-9]*")
         self.assertEqual([os.path.basename(path) for path in processes], ["1"])
-
-
-if __name__ == "__main__":
-    main()
