@@ -17,7 +17,9 @@ from versions import NO_NODE, has_node
 
 HERE = Path(world.SRCDIR, "tests/compat")
 DATA = Path(world.SRCDIR, "tests/data")
-PREFIX, NEXT, WORK = Path("/tmp/prefix"), Path("/tmp/next"), Path("/tmp/work")
+PREFIX = Path("/tmp/prefix")
+NEXT = Path("/tmp/next")
+WORK = Path("/tmp/work")
 STAGE = Path("/mnt/stage")  # copies that every user can read, and that outlast a test
 INTERPRETERS = {".sh": "bash", ".py": "python3", ".mjs": "node"}
 ENVIRONMENT = {

@@ -19,7 +19,8 @@ from redmutex._memory.settings import UrlSettings
 
 
 async def main(path: str, url: str) -> None:
-    broker, loop = Broker(), asyncio.get_running_loop()
+    broker = Broker()
+    loop = asyncio.get_running_loop()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         def write(line: bytes) -> None:

@@ -20,7 +20,8 @@ class FirstCall(UrlCase):
         """Return the path of its self-signed certificate."""
         if shutil.which("openssl") is None:
             self.skipTest("openssl is not installed")
-        certificate, key = f"{self.redis.directory}/cert.pem", f"{self.redis.directory}/key.pem"
+        certificate = f"{self.redis.directory}/cert.pem"
+        key = f"{self.redis.directory}/key.pem"
         request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost"
         files = ["-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", certificate]
         subprocess.run([*request.split(), *files], check=True, capture_output=True)
@@ -125,7 +126,8 @@ class FirstCall(UrlCase):
         self.assert_warns_once("Pub/Sub")
 
     def assert_warns_once(self, text: str) -> None:
-        first, second = self.holder(), self.holder()
+        first = self.holder()
+        second = self.holder()
         for holder in (first, first, second):
             holder.lock("a")
             holder.release()
