@@ -18,6 +18,7 @@ struct store_env {
 	struct entropy *entropy;
 	char daemon_id[33]; /* random hex digits, by which a daemon recognises its messages */
 	bool is_for_url;    /* this is a URL daemon */
+	bool is_logging_in; /* its first login is not over */
 	/* Called first in each callback from the loop, to run the core's timers. May be NULL. */
 	void (*tick)(void *arg);
 	void *arg;
@@ -32,7 +33,7 @@ static inline void store_env_tick(const struct store_env *env)
 		env->tick(env->arg);
 }
 
-/* To be called when the look-up of a host takes long, or a server asks its clients to wait. */
+/* To be called when a look-up or a handshake takes long, or a server asks its clients to wait. */
 static inline void store_env_note_delay(const struct store_env *env)
 {
 	if (env->delayed_us)

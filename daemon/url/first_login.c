@@ -27,6 +27,7 @@ static void start_timer(struct event *timer, int ms)
 void first_login_stop(struct first_login *login)
 {
 	login->is_over = true;
+	login->server->store_env.is_logging_in = false;
 	evtimer_del(&login->retry);
 	evtimer_del(&login->finish);
 }
@@ -91,6 +92,7 @@ void first_login_start(struct first_login *login, struct server *server)
 	free(key);
 	login->usual_us =
 		max_us(USUAL_MS, mutex->store.connect_timeout_ms + AFTER_CONNECT_MS) * MS_US;
+	server->store_env.is_logging_in = true;
 	server->store_env.delayed_us = &login->delayed_us;
 	snprintf(login->failure, sizeof(login->failure), "%s: no reply", login->store->name);
 	evtimer_assign(&login->retry, server->base, retry_cb, login);

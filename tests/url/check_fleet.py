@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
+import time
 
 from url_case import PORT, URL, Peer, UrlCase, key_of, world
 
@@ -143,3 +145,46 @@ class RefusedTry(UrlCase):
             self.assertEqual(holder.ask("lock a 0"), "error 75")
             self.assertIn(b"total_commands_processed:8\r", self.redis.ask("INFO", "stats"))  # with RESETSTAT
             self.assertIn("theirs", holder.errors())
+
+
+class SlowServer(UrlCase):
+    """Each reply takes longer than connect_timeout_ms."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.delay_s = 0.0
+        self.url = f"redis://127.0.0.1:{Proxy(self.redis, rewrite=self.delay).port}?connect_timeout_ms=50"
+
+    def delay(self, reply: bytes) -> bytes:
+        time.sleep(self.delay_s)
+        return reply
+
+    def crowd(self) -> None:
+        for _ in range(200):
+            client = socket.create_connection(("127.0.0.1", PORT))
+            self.addCleanup(client.close)
+
+    def n_logins(self) -> int:
+        return int(self.redis.ask("INFO", "commandstats").split(b"cmdstat_multi:calls=")[1].split(b",")[0])
+
+    def test_first_login_is_not_abandoned(self) -> None:
+        self.delay_s = 0.2
+        self.command("ping", "--wait", "30", url=f"{self.url}&command_timeout_ms=30000")
+        self.assertEqual(self.n_logins(), 1)
+
+    def test_crowded_server_gets_more_time_after_a_timeout(self) -> None:
+        self.crowd()
+        peer = Peer(self.url)
+        self.delay_s = 0.2
+        self.redis.ask("CLIENT", "KILL", "TYPE", "normal")
+        self.assertRegex(peer.ask("ACQUIRE a wait=forever"), "^OK")
+
+    def test_holder_gets_several_attempts_within_its_lease(self) -> None:
+        self.crowd()
+        peer = Peer(f"{self.url}&listen_for_loss=no")
+        self.assertRegex(peer.ask("ACQUIRE a wait=forever ttl=3000 renew=yes"), "^OK")
+        self.delay_s = 30
+        self.redis.ask("CLIENT", "KILL", "TYPE", "normal")
+        while "EVENT LOST" not in peer.stream.readline():
+            pass
+        self.assertGreater(self.n_logins(), 5)

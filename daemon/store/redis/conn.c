@@ -206,8 +206,12 @@ static void conn_fail_by_tls(struct conn *conn)
  */
 static void conn_note_progress(struct conn *conn)
 {
-	if (!conn->established && conn->n_steps++ < STEPS_MAX)
-		timer_in_us(&conn->timer, conn->timeout_ms * MS_US);
+	if (conn->established || conn->n_steps++ >= STEPS_MAX)
+		return;
+	if (conn->is_overdue)
+		store_env_note_delay(conn->env);
+	conn->step_ms = conn->timeout_ms;
+	timer_in_us(&conn->timer, conn->timeout_ms * MS_US);
 }
 
 static void conn_set_open(struct conn *conn)
@@ -395,6 +399,7 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 	assert(conn->state == CONN_CLOSED);
 	conn->timeout_ms = timeout_ms;
 	conn->n_steps = 0;
+	conn->is_overdue = false;
 	conn->lasting = false;
 	conn->first = address->first ? *address->first : (struct sockaddr_storage){0};
 	conn->tls = address->tls;
@@ -413,6 +418,8 @@ void conn_established(struct conn *conn)
 	conn->established = true;
 	conn->established_us = clock_now_us(conn->env->clock);
 	conn->shun = false;
+	if (!conn->is_overdue)
+		conn->patience_ms = 0;
 	event_del(&conn->timer);
 }
 
@@ -446,7 +453,7 @@ static const char *conn_scheme_hint(const struct conn *conn)
 	return "";
 }
 
-static void conn_time_out(struct conn *conn)
+void conn_describe_timeout(const struct conn *conn, char *text, size_t size)
 {
 	static const char *const missing[] = {
 		[CONN_RESOLVING] = "cannot resolve the host name",
@@ -455,9 +462,45 @@ static void conn_time_out(struct conn *conn)
 		[CONN_OPEN] = "connected, but no reply",
 	};
 
-	conn_fail(conn, "%s within %lld ms%s", missing[conn->state], (long long)conn->timeout_ms,
-		  conn->state == CONN_RESOLVING ? ": no reply from the name server"
-						: conn_scheme_hint(conn));
+	snprintf(text, size, "%s within %lld ms%s", missing[conn->state],
+		 (long long)conn->timeout_ms,
+		 conn->state == CONN_RESOLVING ? ": no reply from the name server"
+					       : conn_scheme_hint(conn));
+}
+
+/* Return: how long a step may take once the server has accepted the connection. */
+static int64_t conn_patience_ms(struct conn *conn)
+{
+	const bool has_alternative = conn->addresses && conn->addresses->n > 1;
+	const int64_t max_ms =
+		conn->class->max_patience_ms ? conn->class->max_patience_ms(conn) : 0;
+
+	/* A client waits for the first login, and a new connection would only queue behind others.
+	 */
+	if (conn->env->is_logging_in && !has_alternative)
+		return max_ms;
+	return min_us(conn->patience_ms, max_ms);
+}
+
+static void conn_time_out(struct conn *conn)
+{
+	char why[WHY_SIZE];
+
+	if (conn->state > CONN_CONNECTING) {
+		const int64_t more_ms =
+			min_us(conn_patience_ms(conn) - conn->step_ms, conn->timeout_ms);
+
+		if (more_ms > 0) {
+			conn->is_overdue = true;
+			conn->step_ms += more_ms;
+			timer_in_us(&conn->timer, more_ms * MS_US);
+			return;
+		}
+		conn->patience_ms = backoff_spread_ms(
+			conn->env->entropy, min_us(4 * conn->step_ms, CONN_PATIENCE_MAX_MS));
+	}
+	conn_describe_timeout(conn, why, sizeof(why));
+	conn_fail(conn, "%s", why);
 }
 
 static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)

@@ -53,8 +53,15 @@ struct conn_class {
 	void (*closed)(struct conn *conn, const char *why);
 	/* The time that was given to conn_wake_in() is over. */
 	void (*woken)(struct conn *conn);
+	/*
+	 * Return: how long the owner can wait for a server that has accepted the connection, but is
+	 * late with a step of the handshake. NULL: only for the timeout of conn_open().
+	 */
+	int64_t (*max_patience_ms)(struct conn *conn);
 	int64_t first_pause_ms, max_pause_ms; /* for conn_next_pause_ms() */
 };
+
+enum { CONN_PATIENCE_MAX_MS = 8000 };
 
 enum conn_state {
 	CONN_CLOSED,
@@ -78,6 +85,14 @@ struct conn {
 	bool logs_in;	     /* the next reply answers AUTH */
 	int64_t timeout_ms, established_us, pause_ms;
 	unsigned n_steps; /* how often the server has answered before conn_established() */
+	/*
+	 * A server works on a handshake even if the daemon abandons it. Hundreds of daemons that
+	 * retry with the same timeout would keep it too busy to finish any. So after a timeout, the
+	 * steps of the next attempt may take patience_ms.
+	 */
+	int64_t patience_ms;
+	int64_t step_ms; /* how long the current step will have taken when the timer fires */
+	bool is_overdue; /* a step of this attempt has taken longer than timeout_ms */
 	struct resolver resolver;
 	struct addresses *addresses; /* the host's IP addresses; owned */
 	size_t next_address;	     /* index of the next address to try; it wraps around */
@@ -113,6 +128,8 @@ void conn_deinit(struct conn *conn);
 void conn_open(struct conn *conn, const struct conn_address *address, int64_t timeout_ms);
 /* To be called when the owner's handshake is over. Stops the timeout of conn_open(). */
 void conn_established(struct conn *conn);
+/* Says which step of an open attempt to connect has exceeded the timeout. */
+void conn_describe_timeout(const struct conn *conn, char *text, size_t size);
 /* Writes conn->out, with one write(2) if the kernel takes all of it. May call closed(). */
 void conn_flush(struct conn *conn);
 /*

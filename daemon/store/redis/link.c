@@ -23,6 +23,9 @@ enum {
 	IDLE_AFTER_US = 1000000,
 	/* Upper limit of link_tick_ms(), so that a waiting op usually does not time out. */
 	TICK_MAX_MS = 500,
+	/* The time that a busy server may need for the handshake of each of its clients. */
+	PATIENCE_PER_CLIENT_MS = 50,
+	ATTEMPTS_PER_LEASE = 10,
 };
 
 static struct link *link_of(struct conn *conn)
@@ -54,6 +57,22 @@ static void link_retry_in(struct link *link, int64_t ms)
 int64_t link_tick_ms(const struct link_setup *setup)
 {
 	return backoff_random_ms(setup->env->entropy, min_us(setup->n_clients, TICK_MAX_MS));
+}
+
+int64_t link_max_patience_ms(const struct link_setup *setup)
+{
+	if (setup->n_clients <= 0 ||
+	    setup->n_clients > CONN_PATIENCE_MAX_MS / PATIENCE_PER_CLIENT_MS)
+		return CONN_PATIENCE_MAX_MS;
+	return setup->n_clients * PATIENCE_PER_CLIENT_MS;
+}
+
+static int64_t link_patience_ms(struct conn *conn)
+{
+	const struct link *link = link_of(conn);
+	const int64_t max_ms = link_max_patience_ms(link->setup);
+
+	return link->lease_ms ? min_us(link->lease_ms / ATTEMPTS_PER_LEASE, max_ms) : max_ms;
 }
 
 void link_hurry(struct link *link)
@@ -208,6 +227,7 @@ static void link_set_up(struct link *link)
 {
 	conn_established(&link->conn);
 	link->state = LINK_UP;
+	link->lease_ms = 0;
 	link->origin_until_us = 0;
 	link->probe_publish_us = 0;
 	link->probe_loss_us = 0;
@@ -326,6 +346,7 @@ static const struct conn_class link_conn_class = {
 	.reply = link_reply,
 	.closed = link_closed,
 	.woken = link_woken,
+	.max_patience_ms = link_patience_ms,
 	.first_pause_ms = LINK_FIRST_PAUSE_MS,
 	.max_pause_ms = LINK_MAX_PAUSE_MS,
 };

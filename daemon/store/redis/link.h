@@ -127,6 +127,11 @@ struct link_setup {
  * connection in a millisecond.
  */
 int64_t link_tick_ms(const struct link_setup *setup);
+/*
+ * Return: a value for conn_class.max_patience_ms(). A silent server that has few clients is not
+ * busy with their handshakes. It hangs, and another connection may reach its successor.
+ */
+int64_t link_max_patience_ms(const struct link_setup *setup);
 
 enum link_state {
 	LINK_DOWN,	 /* no connection; waits until the next attempt */
@@ -159,8 +164,9 @@ struct link {
 	int64_t down_since_us;
 	int64_t failing_since_us; /* first failure since the link was last up, if `failed` */
 	int64_t retry_us;	  /* the time of the next attempt to connect, if LINK_DOWN */
-	int64_t tick_ms;	  /* random extra pause before the next attempt to connect */
-	uint32_t origin;	  /* token for store_fence.origin, until origin_until_us */
+	int64_t lease_ms; /* the shortest ttl of the EXTENDs since the link was last up; 0: none */
+	int64_t tick_ms;  /* random extra pause before the next attempt to connect */
+	uint32_t origin;  /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;
 	int64_t probe_publish_us; /* when to test PUBLISH (again); CLOCK_NEVER: it works */
 	int64_t probe_loss_us;	  /* the same for the loss channel */

@@ -104,6 +104,10 @@ void link_submit(struct link *link, struct store_op *op)
 		TAILQ_INSERT_HEAD(&link->waiting, op, entry);
 	if (!evtimer_pending(&link->deadline_timer, NULL) || link->wake_us > op->deadline_us)
 		link_wake_at(link, op->deadline_us);
+	if (link->state == LINK_UP)
+		return;
+	if (op->verb == STORE_EXTEND && (!link->lease_ms || op->ttl_ms < link->lease_ms))
+		link->lease_ms = op->ttl_ms;
 	link_hurry(link);
 }
 
@@ -164,6 +168,8 @@ static bool link_refuse_late(struct link *link, int64_t until_us)
 
 		if (link->failed)
 			snprintf(text, sizeof(text), "%s", link->last_failure);
+		else if (link->state == LINK_CONNECTING && link->conn.is_overdue)
+			conn_describe_timeout(&link->conn, text, sizeof(text));
 		else if (link->state == LINK_UP && setup->wait_replicas > 0)
 			snprintf(text, sizeof(text),
 				 "all connections (pool_size = %u) have been waiting for replicas "

@@ -540,11 +540,17 @@ static void watcher_closed(struct conn *conn, const char *why)
 	watcher_set_down(watcher_of(conn));
 }
 
+static int64_t watcher_patience_ms(struct conn *conn)
+{
+	return link_max_patience_ms(watcher_of(conn)->setup);
+}
+
 static const struct conn_class watcher_conn_class = {
 	.opened = watcher_opened,
 	.reply = watcher_reply,
 	.closed = watcher_closed,
 	.woken = watcher_woken,
+	.max_patience_ms = watcher_patience_ms,
 	.first_pause_ms = LINK_FIRST_PAUSE_MS,
 	.max_pause_ms = LINK_MAX_PAUSE_MS,
 };
