@@ -4,16 +4,28 @@
 from __future__ import annotations
 
 import os
+import re
 import socket
 import subprocess
 import time
 
-from url_case import PORT, URL, Peer, UrlCase, key_of, world
+from url_case import PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, world
 
 from mocks import Proxy
 from versions import has_node
 
 PATIENT_URL = f"{URL}?command_timeout_ms=30000"
+
+
+def crowd(case: UrlCase, port: int = PORT) -> None:
+    """Give the server many clients, as a fleet would."""
+    for _ in range(300):
+        case.addCleanup(socket.create_connection(("127.0.0.1", port)).close)
+
+
+def statistic(server: world.Redis, pattern: str) -> int:
+    """Return the number after this pattern in INFO, or 0."""
+    return sum(map(int, re.findall(rf"{pattern}(\d+)", server.ask("INFO", "all").decode())))
 
 
 class Budgets(UrlCase):
@@ -77,15 +89,15 @@ class ShortCounter(UrlCase):
 class Cluster(UrlCase):
     """The first of two nodes has all locks."""
 
-    URL = f"redis://127.0.0.1:{PORT + 1}?command_timeout_ms=30000&slots.gpu=2"
+    URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT + 1}?command_timeout_ms=30000&slots.gpu=2"
 
     def setUp(self) -> None:
         super().setUp()
-        self.node, other = (self.server(PORT + n, "--cluster-enabled", "yes") for n in (1, 2))
+        self.node, self.other = (self.server(PORT + n, "--cluster-enabled", "yes") for n in (1, 2))
         self.node.ask("CLUSTER", "ADDSLOTS", *range(1, 16384))
-        other.ask("CLUSTER", "ADDSLOTS", 0)
-        other.ask("CLUSTER", "MEET", "127.0.0.1", PORT + 1)
-        for node in (self.node, other):
+        self.other.ask("CLUSTER", "ADDSLOTS", 0)
+        self.other.ask("CLUSTER", "MEET", "127.0.0.1", PORT + 1)
+        for node in (self.node, self.other):
             world.until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
         self.peer = Peer(self.URL)
 
@@ -107,13 +119,22 @@ class Cluster(UrlCase):
         self.node.ask("ZADD", f"{{{key_of('a')}}}:host-queue", 1, "elsewhere")
         self.assertTrue(self.is_published(f"a {token}"))
 
+    def test_crowded_node_gets_few_connections_while_another_is_down(self) -> None:
+        crowd(self, PORT + 1)
+        self.node.ask("CLIENT", "KILL", "USER", "app")
+        self.lock("a")
+        self.node.ask("CONFIG", "RESETSTAT")
+        self.other.kill()
+        world.until("six maps", lambda: statistic(self.node, r"cmdstat_cluster\S*?:calls=") >= 6)
+        self.assertLess(statistic(self.node, "cmdstat_auth:calls="), 4)
+
     def test_waiters_of_0_7_0_are_woken(self) -> None:
         old = os.environ.get("REDMUTEX_0_7")
         if not old:
             self.skipTest("REDMUTEX_0_7 is not set")
         for verb, name, *rest in (["wait", "a"], ["run", "b", "--", "true"]):
             token = self.lock(name)
-            waiter = subprocess.Popen([f"{old}/bin/redmutex", "--url", f"{self.URL}&fence=yes", verb, name, *rest])
+            waiter = subprocess.Popen([f"{old}/bin/redmutex", verb, name, *rest], env=environment(self.URL))
             world.until("the waiter", lambda: self.node.ask("PUBSUB", "NUMSUB", f"{{{key_of(name)}}}:free")[1])
             self.assertTrue(self.is_published(f"{name} {token}"))
             self.assertEqual(waiter.wait(world.WAIT_S), 0)
@@ -159,32 +180,24 @@ class SlowServer(UrlCase):
         time.sleep(self.delay_s)
         return reply
 
-    def crowd(self) -> None:
-        for _ in range(200):
-            client = socket.create_connection(("127.0.0.1", PORT))
-            self.addCleanup(client.close)
-
-    def n_logins(self) -> int:
-        return int(self.redis.ask("INFO", "commandstats").split(b"cmdstat_multi:calls=")[1].split(b",")[0])
-
     def test_first_login_is_not_abandoned(self) -> None:
         self.delay_s = 0.2
         self.command("ping", "--wait", "30", url=f"{self.url}&command_timeout_ms=30000")
-        self.assertEqual(self.n_logins(), 1)
+        self.assertEqual(statistic(self.redis, "cmdstat_multi:calls="), 1)
 
     def test_crowded_server_gets_more_time_after_a_timeout(self) -> None:
-        self.crowd()
+        crowd(self)
         peer = Peer(self.url)
         self.delay_s = 0.2
         self.redis.ask("CLIENT", "KILL", "TYPE", "normal")
         self.assertRegex(peer.ask("ACQUIRE a wait=forever"), "^OK")
 
     def test_holder_gets_several_attempts_within_its_lease(self) -> None:
-        self.crowd()
+        crowd(self)
         peer = Peer(f"{self.url}&listen_for_loss=no")
         self.assertRegex(peer.ask("ACQUIRE a wait=forever ttl=3000 renew=yes"), "^OK")
         self.delay_s = 30
         self.redis.ask("CLIENT", "KILL", "TYPE", "normal")
         while "EVENT LOST" not in peer.stream.readline():
             pass
-        self.assertGreater(self.n_logins(), 5)
+        self.assertGreater(statistic(self.redis, "cmdstat_multi:calls="), 5)

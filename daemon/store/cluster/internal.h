@@ -95,6 +95,8 @@ struct cluster {
 	struct conn scout;
 	struct url_host asked; /* the node that was asked last for the map; owned */
 	unsigned n_rounds, n_asked;
+	int64_t reuse_ms; /* for this long, further rounds may use the connection to `asked` */
+	bool is_wanted;	  /* cluster_refresh() has been called since the last round */
 	bool in_round;
 	int64_t round_ended_us;
 	bool known; /* a map has been received */

@@ -14,6 +14,13 @@
 
 #include "store/message.h"
 
+/*
+ * While a node is down, each daemon asks up to ten times a second. With hundreds of daemons, a new
+ * connection each time would overload the other nodes. So the connection to a node with many
+ * clients is reused, but not for long, since that node may have an outdated map.
+ */
+enum { REUSE_PER_CLIENT_MS = 10, REUSE_MAX_MS = 3000 };
+
 /* CRC16 with polynomial 0x1021, start value 0, most significant bit first; four bits at a time. */
 static uint16_t crc16(const char *bytes, size_t len)
 {
@@ -46,8 +53,10 @@ void cluster_refresh(struct cluster *cluster)
 {
 	int64_t ms = REFRESH_SOON_MS - (cluster_now_us(cluster) - cluster->round_ended_us) / 1000;
 
-	if (!cluster->in_round && !cluster->ending)
-		conn_wake_in(&cluster->scout, ms);
+	if (cluster->in_round || cluster->ending)
+		return;
+	cluster->is_wanted = true;
+	conn_wake_in(&cluster->scout, ms);
 }
 
 /*
@@ -61,14 +70,20 @@ static bool cluster_choose(struct cluster *cluster)
 
 	free(cluster->asked.host);
 	cluster->asked.host = NULL;
+	cluster->reuse_ms = 0;
 	while (!cluster->asked.host && cluster->n_asked < n) {
 		unsigned skip = (cluster->n_rounds + cluster->n_asked++) % cluster->n_nodes;
 
 		node = LIST_FIRST(&cluster->nodes);
 		while (skip-- > 0)
 			node = LIST_NEXT(node, entry);
-		if (redis_is_up(node->store))
-			cluster->asked = (struct url_host){xstrdup(node->host), node->port};
+		if (!redis_is_up(node->store))
+			continue;
+		cluster->asked = (struct url_host){xstrdup(node->host), node->port};
+		if (cluster->is_wanted)
+			cluster->reuse_ms = REUSE_PER_CLIENT_MS *
+					    min_us(max_us(redis_n_clients(node->store), 0),
+						   REUSE_MAX_MS / REUSE_PER_CLIENT_MS);
 	}
 	if (!cluster->asked.host && cluster->n_asked < n + cluster->url.n_hosts) {
 		cluster->asked = cluster->url.hosts[cluster->n_asked++ - n];
@@ -97,6 +112,24 @@ static void cluster_refuse_homeless(struct cluster *cluster)
 	}
 }
 
+static int64_t scout_reuse_left_ms(const struct cluster *cluster)
+{
+	const struct conn *scout = &cluster->scout;
+
+	if (!scout->established)
+		return 0;
+	return cluster->reuse_ms - (cluster_now_us(cluster) - scout->established_us) / MS_US;
+}
+
+/* Closes the connection between two rounds, and sets the timer for the next one. */
+static void scout_rest(struct cluster *cluster)
+{
+	conn_close(&cluster->scout);
+	conn_wake_in(&cluster->scout, *cluster->failure ? ROUND_RETRY_MS : REFRESH_INTERVAL_MS);
+	if (cluster->is_wanted)
+		cluster_refresh(cluster);
+}
+
 /* Ends a round of asking for the map, whether a node has sent it or not. */
 static void cluster_end_round(struct cluster *cluster)
 {
@@ -104,7 +137,11 @@ static void cluster_end_round(struct cluster *cluster)
 
 	cluster->in_round = false;
 	cluster->round_ended_us = cluster_now_us(cluster);
-	conn_wake_in(&cluster->scout, *cluster->failure ? ROUND_RETRY_MS : REFRESH_INTERVAL_MS);
+	cluster->is_wanted = false;
+	if (scout_reuse_left_ms(cluster) > REFRESH_SOON_MS)
+		conn_wake_in(&cluster->scout, scout_reuse_left_ms(cluster));
+	else
+		scout_rest(cluster);
 	if (!*cluster->failure)
 		log_throttle_end(&cluster->log_throttle);
 	else if (log_throttle_note(&cluster->log_throttle, cluster->failure,
@@ -170,6 +207,7 @@ static void cluster_not_told(struct cluster *cluster, const char *error, bool la
 {
 	char reason[LINK_TEXT_SIZE];
 
+	conn_close(&cluster->scout);
 	server_error_with_hint(error, reason, sizeof(reason));
 	message_format(cluster->failure, sizeof(cluster->failure),
 		       "cannot get the hash slot map from node %s:%d: %s", cluster->asked.host,
@@ -190,8 +228,9 @@ static void scout_reply(struct conn *conn, const redisReply *reply)
 {
 	struct cluster *cluster = container_of(conn, struct cluster, scout);
 
-	conn_close(conn);
-	if (reply->type == REDIS_REPLY_ERROR) {
+	if (!cluster->in_round) {
+		scout_rest(cluster);
+	} else if (reply->type == REDIS_REPLY_ERROR) {
 		cluster_not_told(cluster, reply->str, server_error_is_lasting(reply->str));
 	} else if (reply->type != REDIS_REPLY_ARRAY) {
 		cluster_not_told(cluster, "invalid reply to CLUSTER SLOTS", false);
@@ -199,6 +238,8 @@ static void scout_reply(struct conn *conn, const redisReply *reply)
 		cluster_not_told(cluster, "the node has no hash slots; it has not joined a cluster",
 				 false);
 	} else {
+		if (!conn->established)
+			conn_established(conn);
 		cluster->failure[0] = '\0';
 		cluster->lasting = false;
 		cluster_map(cluster, reply);
@@ -208,7 +249,31 @@ static void scout_reply(struct conn *conn, const redisReply *reply)
 
 static void scout_closed(struct conn *conn, const char *why)
 {
-	cluster_not_told(container_of(conn, struct cluster, scout), why, conn->lasting);
+	struct cluster *cluster = container_of(conn, struct cluster, scout);
+
+	if (cluster->in_round)
+		cluster_not_told(cluster, why, conn->lasting);
+	else
+		scout_rest(cluster);
+}
+
+/* Handles the timer of a connection that has stayed open after a round. */
+static void scout_continue(struct cluster *cluster)
+{
+	struct conn *conn = &cluster->scout;
+	const int64_t timeout_ms = cluster->settings.connect_timeout_ms;
+
+	if (cluster->in_round) {
+		conn_fail(conn, "no reply within %lld ms", (long long)timeout_ms);
+	} else if (cluster->is_wanted) {
+		cluster->in_round = true;
+		cluster->n_asked = 0;
+		conn_wake_in(conn, timeout_ms);
+		scout_opened(conn);
+		conn_flush(conn);
+	} else {
+		scout_rest(cluster);
+	}
 }
 
 static void scout_woken(struct conn *conn)
@@ -216,6 +281,10 @@ static void scout_woken(struct conn *conn)
 	struct cluster *cluster = container_of(conn, struct cluster, scout);
 	struct conn_address address = {.tls = cluster->tls};
 
+	if (conn->established) {
+		scout_continue(cluster);
+		return;
+	}
 	if (!cluster->in_round) {
 		cluster->in_round = true;
 		cluster->n_rounds++;

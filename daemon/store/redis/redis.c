@@ -547,6 +547,11 @@ void redis_detect_cluster(struct store *store, redis_cluster_fn *open_cluster)
 	redis_of(store)->setup.detects_cluster = true;
 }
 
+int64_t redis_n_clients(struct store *store)
+{
+	return redis_of(store)->setup.n_clients;
+}
+
 struct watcher *redis_watcher(struct store *store)
 {
 	return &redis_of(store)->watcher;
