@@ -12,7 +12,9 @@
 #include "util/alloc.h"
 
 enum {
-	BACKOFF_LASTING_MS = 2000,
+	/* After a failure such as a wrong password, the pause grows with the outage. */
+	LASTING_PAUSE_MIN_MS = 2000,
+	LASTING_PAUSE_MAX_MS = 10000,
 	/*
 	 * If an op waits, the link connects again after ASKED_PAUSE_US. After a long outage, the
 	 * pause is 1/ASKED_SHARE of the outage, so that many daemons don't keep the server busy.
@@ -94,9 +96,12 @@ static void link_retry_later(struct link *link)
 {
 	struct entropy *entropy = link->setup->env->entropy;
 	const int64_t pause_ms = conn_next_pause_ms(&link->conn);
+	const int64_t outage_ms = (link->down_since_us - link->failing_since_us) / MS_US;
+	const int64_t lasting_ms =
+		min_us(max_us(outage_ms / ASKED_SHARE, LASTING_PAUSE_MIN_MS), LASTING_PAUSE_MAX_MS);
 
 	link->tick_ms = link_tick_ms(link->setup);
-	link_retry_in(link, link->lasting ? backoff_spread_ms(entropy, BACKOFF_LASTING_MS)
+	link_retry_in(link, link->lasting ? backoff_spread_ms(entropy, lasting_ms)
 					  : pause_ms + link->tick_ms);
 }
 
