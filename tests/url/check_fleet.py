@@ -159,11 +159,11 @@ class RefusedTry(UrlCase):
 
     def test_libraries_name_the_holder_with_seven_commands(self) -> None:
         self.command("acquire", "--detach", "--note", "theirs", "a")
-        for client in ["node"] if has_node() else []:
+        for client in ["python", "aio", *(["node"] if has_node() else [])]:
             holder = self.holder(PATIENT_URL, client=client)
             self.assertEqual(holder.ask("ping"), "ok")
             self.redis.ask("CONFIG", "RESETSTAT")
-            self.assertEqual(holder.ask("lock a 0"), "error 75")
+            self.assertEqual(holder.ask("lock a 0"), "error 1")
             self.assertIn(b"total_commands_processed:8\r", self.redis.ask("INFO", "stats"))  # with RESETSTAT
             self.assertIn("theirs", holder.errors())
 
