@@ -34,18 +34,32 @@ class Failover(UrlCase):
             ("", ["--shared"]),
             ("slots=2", []),
             ("announce=no", []),
+            ("pool_size=2", []),
             ("announce=no&fence=no", []),
         ]
         urls = [f"redis://primary.test:{PORT}/{db}?{PATIENT}&{keys}" for db, (keys, _) in enumerate(tries)]
         for url in urls:
             self.holder(url, client="c").lock("keeps the daemon")
             self.command("run", "a", "--", "true", url=url)
-        world.until("the spare links", lambda: self.redis.ask("CLIENT", "LIST").count(b"cmd=exec") >= len(urls))
+        world.until("the spare link", lambda: b"cmd=exec" in self.redis.ask("CLIENT", "LIST"))
         self.fail_over("127.0.0.2")
         for db, (url, (_, options)) in enumerate(zip(urls, tries)):
             exists = ["redis-cli", "-s", self.new_master.path, "-n", str(db), "EXISTS", key_of("a")]
             self.assertEqual(self.command("run", "-n", *options, "a", "--", *exists, url=url).stdout, "1\n")
         world.until("the end of all old links", lambda: b"redmutexd" not in self.redis.ask("CLIENT", "LIST"))
+
+    def test_holder_with_one_connection_keeps_its_lock_if_the_old_master_hangs(self) -> None:
+        self.redis.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        holder = self.holder(f"redis://primary.test:{PORT}", client="c")
+        holder.lock("a")
+        self.new_master.ask("REPLICAOF", "127.0.0.1", PORT)
+        until_says(self.new_master, b"master_link_status:up", "INFO")
+        self.redis.ask("CLIENT", "PAUSE", 10 * WAIT_MS)
+        self.new_master.ask("REPLICAOF", "NO", "ONE")
+        self.hosts["primary.test"] = ["127.0.0.2"]
+        self.holder(f"redis://primary.test:{PORT}", client="c").lock("b")
+        holder.release()
+        self.assertEqual([self.new_master.ask("EXISTS", key_of(name)) for name in "ab"], [0, 1])
 
     def test_name_may_still_list_the_old_master_first(self) -> None:
         holder = self.holder(f"redis://primary.test:{PORT}?{PATIENT}", client="c")
