@@ -170,7 +170,18 @@ static int once(redmutex_t *rm, char **words)
 
 static int release(redmutex_t *rm, char **words)
 {
-	return done(redmutex_release(rm, words[1], words[2]));
+	const int error = redmutex_release(rm, words[1], words[2]);
+	const char *text;
+	char reason[32];
+
+	if (error != REDMUTEX_EUNLOCK_FAIL)
+		return done(error);
+	redmutex_check(rm, words[2], NULL);
+	text = strstr(redmutex_error_text(rm), "was lost: ");
+	if (text == NULL || sscanf(text, "was lost: %31[a-z]", reason) != 1)
+		return error;
+	printf("err unlock_fail reason=%s\n", reason);
+	return 0;
 }
 
 static int wait_until_free(redmutex_t *rm, char **words)

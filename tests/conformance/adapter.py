@@ -135,5 +135,7 @@ for line in sys.stdin:
     named = dict(word.split("=", 1) for word in words[1:] if word not in plain)
     try:
         say(COMMANDS[words[0]](*plain, **named))
+    except redmutex.LockLost as error:
+        say(f"err {error.code} reason={error.reason}")
     except redmutex.Error as error:
         say(f"err {error.code}")

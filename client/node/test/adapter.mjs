@@ -68,6 +68,6 @@ for await (const line of createInterface({ input: process.stdin })) {
         if (!(error instanceof RedmutexError)) {
             throw error;
         }
-        console.log(`err ${error.code === "lost" ? "unlock_fail" : error.code}`);
+        console.log(error.code === "lost" ? `err unlock_fail reason=${error.reason}` : `err ${error.code}`);
     }
 }
