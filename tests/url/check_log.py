@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """The history that hosts share through Redis."""
 
@@ -12,7 +11,7 @@ import subprocess
 import time
 from typing import Any
 
-from url_case import CONTAINER, PORT, URL, UrlCase, daemons, environment, for_clients, key_of, main, world
+from url_case import CONTAINER, PORT, PYTHON, URL, UrlCase, daemons, environment, for_clients, key_of, world
 from versions import need_channel_rules
 from connection import Connection
 import releases
@@ -239,6 +238,12 @@ class Unused(LogCase):
         self.command("run", "a,c", "--", script.name, status=127)
         self.assertEqual([entry["status"] for entry in self.log()], [127, 127])
 
+    def test_service_of_0_7_0_still_skips_the_cooldown(self) -> None:
+        old = ["sh", "-c", f'exec {releases.prefix("0.7.0")}/sbin/redmutexd "$@"']
+        service = world.Daemon(f"[mutex *]\nurl = {URL}\n", before=old)
+        self.command("-s", service.path, "run", "-n", "--hold", "1m", "a,b", "--", "true", status=1)
+        self.assertFalse(self.is_held("a"))
+
     def test_local_history_omits_it_after_a_restart_too(self) -> None:
         daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n")
         self.command("-s", daemon.path, "run", "-n", "-E", "0", "a,b", "--", "true")
@@ -266,6 +271,41 @@ class Libraries(LogCase):
         self.assertEqual(self.command("list", url=READER).stdout.split()[-1], program)
         self.command("break", "a")
         self.assertEqual(self.command("log").stdout.split()[-3:], ["lost", "(broken)", program])
+
+
+@for_clients(["python", "node"])
+class Blocks(LogCase):
+    def run_failing(self, python: str, node: str) -> str:
+        """Run the client's program in a container. Return its standard error."""
+        if self.client == "python":
+            argv = [PYTHON, "-c", f"from redmutex import lock, lock_all\n{python}"]
+        else:
+            argv = ["node", "-e", f"const {{ lock, lockAll }} = require('redmutex'); {node}"]
+        done = subprocess.run([*CONTAINER, *argv], env=environment(URL), capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        return done.stderr
+
+    def test_block_that_raises_is_shown_as_failed(self) -> None:
+        self.run_failing("with lock('a', hold=60): missing()", "lock('a', { hold: 60000 }, () => missing())")
+        self.assertEqual([(entry["result"], entry["failed"]) for entry in self.log()], [("released", True)])
+        self.assertIn(" failed ", self.command("log").stdout)
+        self.assertIn("Result: failed", self.command("info", "a").stdout)
+
+    def test_refused_group_leaves_no_entry(self) -> None:
+        self.redis.ask("SET", key_of("b"), "busy", "EX", 600)
+        self.run_failing(
+            "with lock_all('a', 'b', hold=60, wait=0): pass", "lockAll(['a', 'b'], { hold: 60000, wait: 0 }, () => {})"
+        )
+        self.assertTrue(self.redis.ask("EXISTS", LOCKS))
+        self.assertEqual(self.log(), [])
+
+    def test_error_and_history_agree_on_a_loss_that_only_the_release_finds(self) -> None:
+        holder = self.holder()
+        holder.lock("a")
+        self.redis.ask("FLUSHALL")
+        self.assertRegex(holder.ask("release"), "^error")
+        self.assertIn("replaced", holder.errors())
+        self.until_results("a", "replaced")
 
 
 class Size(LogCase):
@@ -382,6 +422,7 @@ class Stores(LogCase):
         running = self.command("run", name, "--", "redmutex", "log", "--json", name, url=url, before=CONTAINER)
         self.assertEqual(json.loads(running.stdout), [])
         self.assertEqual(self.results(name, url), ["released"])
+        self.command("check", "--max-age", "1h", name, url=url)
         self.assertNotIn("history", self.command("status", url=url).stdout)
 
     def test_exact_name_is_listed_without_a_scan(self) -> None:
@@ -522,7 +563,3 @@ class Service(LogCase):
         self.assertRegex(client.hear(), "@1 ERR unavailable .*upgraded")
         self.assertEqual(client.send("@1 LOG * hosts=all\n@2 PING"), ["@2 OK"])
         self.assertEqual(self.daemon.stop(), 0)
-
-
-if __name__ == "__main__":
-    main()

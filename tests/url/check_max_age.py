@@ -94,6 +94,12 @@ class Shared(LogCase):
         self.command("run", "a", "--", "/bin/true", PATH=f"{releases.prefix('0.7.0')}/bin")
         self.check(CRITICAL)
 
+    def test_service_of_0_7_0_cannot_answer(self) -> None:
+        old = ["sh", "-c", f'exec {releases.prefix("0.7.0")}/sbin/redmutexd "$@"']
+        service = world.Daemon("[mutex *]\nurl = local:\n", before=old)
+        done = self.command("-s", service.path, "check", "--max-age", "1h", "a", status=UNKNOWN)
+        self.assertIn("too old", done.stdout)
+
     def test_any_name_is_found_and_other_limits_still_apply(self) -> None:
         name = "a=b %é"
         self.command("run", name, "--", "true")
