@@ -130,11 +130,17 @@ class Judge:
             if event == "overlap":
                 self.check_overlap(job, report)
             elif event != "granted" and not job.may_fail(report):
-                raise Violation(f"a lock was lost or refused without need in {job}")
+                raise Violation(f"a lock was lost or refused without need in {self.with_others(job, report)}")
             self.counts[event] += 1
 
     def check_overlap(self, job: Job, report: Any) -> None:
-        if not any(other.may_explain(report) for other in self.jobs):
-            present = [other for other in self.jobs if other.start_time <= report["time"] <= other.end_time]
-            others = [str(other) for other in present if other is not job]
-            raise Violation("\n".join([f"two holders of {report['name']} in {job}", *others]))
+        victim = next((other for other in self.jobs if other.may_explain(report)), None)
+        if not victim:
+            raise Violation(f"two holders of {report['name']} in {self.with_others(job, report)}")
+        cause = "a restart without a state file" if victim.may_be_forgotten() else "a kill"
+        print(f"allowed: two holders of {report['name']}, after {cause} in job {victim.number}", flush=True)
+
+    def with_others(self, job: Job, report: Any) -> str:
+        """Describe the job, and all others that ran at the time of its report."""
+        present = [other for other in self.jobs if other.start_time <= report["time"] <= other.end_time]
+        return "\n".join([str(job), *(str(other) for other in present if other is not job)])
