@@ -117,6 +117,7 @@ void background_start(const char *path, char *const *argv)
 	}
 	close(fds[0]);
 	ready_fd = fds[1];
+	log_to_both(); /* a client shows standard error only if the start fails */
 	leave_caller();
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);

@@ -38,6 +38,7 @@ static const struct {
 static enum log_level wanted_level = LOG_LEVEL_INFO;
 static bool is_serving;
 static bool is_stamped;	    /* nobody else adds the time and the name to a line */
+static bool is_copied;	    /* standard error also gets the lines for journald */
 static int journal_fd = -1; /* a socket for journald; -1: write to standard error */
 
 void log_set_level(enum log_level level)
@@ -71,6 +72,13 @@ void log_to_journal(void)
 {
 	if (journal_fd < 0)
 		journal_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	is_copied = false;
+}
+
+void log_to_both(void)
+{
+	log_to_journal();
+	is_copied = true;
 }
 
 int log_to_file(const char *path)
@@ -200,7 +208,7 @@ void log_write(enum log_level level, const struct log_about *about, const char *
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
 	len = strlen(text);
-	if (journal_fd < 0 || !journal_write(level, about, text, len))
+	if (journal_fd < 0 || !journal_write(level, about, text, len) || is_copied)
 		stderr_write(level, text, len);
 	errno = saved;
 }

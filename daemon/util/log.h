@@ -14,6 +14,8 @@ enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_D
 void log_open(void);
 /* Sends all further lines to journald if it runs, wherever standard error goes. */
 void log_to_journal(void);
+/* Sends lines both to journald and to standard error, until log_to_journal() is called. */
+void log_to_both(void);
 /* Appends all further lines to a file, each with the time. Return: 0, or a negative errno */
 int log_to_file(const char *path);
 /*

@@ -240,6 +240,13 @@ class Homes(User):
         self.user("run", "gpu", "--", "true")
         self.assertNotIn(warning, self.user("status", "--json")[0])
 
+    def test_recovery_is_logged(self):
+        journald = Journald()
+        self.addCleanup(journald.close)
+        self.hold("gpu")
+        end_daemons()
+        until("the result of the recovery", lambda: "1 still held" in journald.text())
+
     def test_daemon_still_logs_and_warns_after_an_upgrade(self):
         journald = Journald()
         self.addCleanup(journald.close)
