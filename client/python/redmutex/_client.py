@@ -22,7 +22,6 @@ else:
     redmutex = sys.modules[__package__]
 
 F = TypeVar("F", bound=Callable[..., Any])
-H = TypeVar("H", bound="Blocks")
 
 
 class Lost(BaseLost):
@@ -72,7 +71,7 @@ class Blocks(Held):
         """
         run_blocking(held.release(self._states, rest))
 
-    def __enter__(self: H) -> H:
+    def __enter__(self: T) -> T:
         held.enter_block(self._states, Caller(), Block(sys._getframe().f_back))
         return self
 

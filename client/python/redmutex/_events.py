@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Listeners, with which an application counts and times its locks."""
 
-from __future__ import annotations
-
+# No postponed annotations here: NamedTuple would compile them, which slows down the import.
 import contextlib
 from typing import Callable, Literal, NamedTuple, Optional, TypeVar
 

@@ -84,14 +84,14 @@ FOREIGN_ARGUMENTS = {
     "expire": "use ttl= to limit how long the lock is held",
 }
 
-_NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+")  # no control characters or surrogates
-_WORD = re.compile(r"[!-~]{1,128}")
+# Compiling a pattern is slow, so usual names avoid it.
+_NAME = r"[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+"  # no control characters or surrogates
 
 
 def checked_name(name: str, what: str = "lock name") -> str:
     if not isinstance(name, str):
         raise Invalid(f"invalid {what} {name!r}: expected a str, not {type(name).__name__}")
-    if not _NAME.fullmatch(name) or len(name.encode()) > NAME_MAX:
+    if not (name.isprintable() or re.fullmatch(_NAME, name)) or not 0 < len(name.encode()) <= NAME_MAX:
         raise Invalid(f"invalid {what} {name!r}: expected 1 to {NAME_MAX} bytes of UTF-8 without control characters")
     return name
 
@@ -108,7 +108,7 @@ def checked_names(names: Sequence[str]) -> list[str]:
 
 
 def checked_token(token: str) -> str:
-    if not _WORD.fullmatch(token):
+    if not re.fullmatch("[!-~]{1,128}", token):
         raise Invalid("invalid lock token")
     return token
 

@@ -15,8 +15,6 @@ TOKEN_LENGTH = 44  # 43 characters of base64, and "="
 KEY_CHARACTERS = "abcdefghijklmnopqrstuvwxyz_"
 
 _UNSAFE_IN_VALUE = re.compile(r"[^!-$&-~]+")
-_UNSAFE_IN_NAME = re.compile(r"[^!-$&-<>-~]+")  # "=" too
-_ESCAPE = re.compile(rb"%([0-9A-Fa-f]{2})")
 
 
 def _escape(match: re.Match[str]) -> str:
@@ -29,11 +27,11 @@ def percent_encode(text: str) -> str:
 
 @functools.lru_cache(maxsize=256)
 def encode_name(name: str) -> str:
-    return _UNSAFE_IN_NAME.sub(_escape, name)
+    return percent_encode(name).replace("=", "%3D")
 
 
 def percent_decode(text: str) -> str:
-    raw = _ESCAPE.sub(lambda match: bytes([int(match[1], 16)]), text.encode("ascii", "replace"))
+    raw = re.sub(rb"%([0-9A-Fa-f]{2})", lambda match: bytes([int(match[1], 16)]), text.encode("ascii", "replace"))
     return raw.decode("utf-8", "replace")
 
 

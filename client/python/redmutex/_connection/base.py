@@ -11,7 +11,7 @@ import threading
 import weakref
 from abc import ABC, abstractmethod
 from collections import deque
-from typing import Any, Callable, ClassVar, Coroutine, Iterator, NamedTuple, Optional, TypeVar
+from typing import Any, Callable, ClassVar, Coroutine, Iterator, Optional, TypeVar
 
 from .._address import Url
 from .._clock import now_ns
@@ -29,11 +29,12 @@ BATCH_MAX = 8  # requests in one write; with more, the daemon would be idle whil
 LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
 
 
-class Failure(NamedTuple):
+class Failure:
     """Why an attempt to connect has failed."""
 
-    error: Error
-    is_out_of_time: bool  #: it took all of its caller's wait, so that a longer wait might have helped
+    def __init__(self, error: Error, is_out_of_time: bool) -> None:
+        self.error = error
+        self.is_out_of_time = is_out_of_time  #: it took all of its caller's wait, so a longer wait might have helped
 
 
 Attempt = Callable[[], Coroutine[Any, Any, Optional[Failure]]]

@@ -7,7 +7,7 @@ import contextlib
 import copy
 import math
 import sys
-from typing import Mapping, NamedTuple, Optional, Protocol, Sequence
+from typing import Mapping, Optional, Protocol, Sequence
 
 from .._address import Url, daemon_address, is_in_memory, was_stopped
 from .._clock import monotonic
@@ -264,11 +264,12 @@ class Channel:
 # ---- opening the transport, and starting its daemon if clients do that
 
 
-class Target(NamedTuple):
-    address: str
-    timeout: float  #: how long to wait while the daemon's backlog is full
-    wait: Optional[float]  #: how long the caller would wait for a lock, which can extend a login
-    is_first: bool  #: the client has never been connected
+class Target:
+    def __init__(self, address: str, timeout: float, wait: Optional[float], is_first: bool) -> None:
+        self.address = address
+        self.timeout = timeout  #: how long to wait while the daemon's backlog is full
+        self.wait = wait  #: how long the caller would wait for a lock, which can extend a login
+        self.is_first = is_first  #: the client has never been connected
 
 
 if sys.platform == "linux":

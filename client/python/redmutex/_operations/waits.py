@@ -133,8 +133,7 @@ def warn_if_still_held(locks: Sequence[LockState], seconds: float) -> None:
 
 PARENTS_MAX = 8
 LONGEST_TAG = "9" * 20
-
-_ENTRY = re.compile(r"([A-Za-z0-9+/]{43}=):(.+)")
+ENTRY = r"([A-Za-z0-9+/]{43}=):(.+)"
 
 
 def add_parents(call: Call) -> None:
@@ -142,7 +141,7 @@ def add_parents(call: Call) -> None:
     held = os.environ.get("REDMUTEX_HELD")
     if not held:
         return
-    entries = filter(None, map(_ENTRY.fullmatch, reversed(held.split())))
+    entries = filter(None, map(re.compile(ENTRY).fullmatch, reversed(held.split())))
     tokens = [entry[1] for entry in entries if percent_decode(entry[2]) == call.words[0]]
     if tokens:
         used = len(request_line(call.tag, call.verb, call.words, call.options) + f"{LONGEST_TAG} parent=".encode())
