@@ -81,7 +81,12 @@ class UserDaemon(Base):
             self.assertIn("AlreadyLocked", self.output(*nests(name, ", wait=0.1, nested=True")))
 
     def test_task_nests(self):
-        program = "import asyncio, redmutex.aio\nprint(asyncio.run(redmutex.aio.acquire('a')).name)"
+        program = """
+import asyncio, redmutex.aio
+async def main():
+    print((await redmutex.aio.acquire("a")).name)
+asyncio.run(main())
+"""
         self.assertEqual(self.under_run(*PYTHON, program), "a\n")
 
     def test_threads_take_turns_and_shared_blocks_nest(self):
