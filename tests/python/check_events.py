@@ -215,6 +215,15 @@ class Listeners(Base):
 
 
 class WithDaemon(unittest.TestCase):
+    def test_history_shows_a_block_that_raised_but_no_refused_group(self) -> None:
+        with world.Daemon("[mutex *]\nurl = local:\n") as daemon, redmutex.Client(daemon.path) as client:
+            with self.assertRaises(KeyError), client.lock("b"):
+                self.assertFalse(client.lock_all("a", "b").acquire(timeout=1.1))  # shorter locks are never recorded
+                raise KeyError
+            log = subprocess.check_output([f"{world.BUILD}/client/redmutex", "-s", daemon.path, "log"], text=True)
+        self.assertRegex(log, " b .* failed ")
+        self.assertNotIn(" a ", log)
+
     @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
     def test_release_that_finds_a_loss_has_the_reason_of_the_daemon(self) -> None:
         with world.Redis() as redis, world.Daemon(f"[mutex a]\nurl = {redis.url}\nkey = a\n") as daemon:
