@@ -70,7 +70,9 @@ class FirstLogin(UrlCase):
         old = os.environ.get("REDMUTEX_0_6")
         if not old:
             self.skipTest("REDMUTEX_0_6 is not set")
-        pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd"), (f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd")]
+        pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd")]
+        if not os.path.samefile(f"{world.BUILD}/client/redmutex", world.DAEMON):  # the static file is its own daemon
+            pairs.append((f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd"))
         failing = []
         for number, programs in enumerate(pairs):
             directory = f"{self.redis.directory}/{number}"
