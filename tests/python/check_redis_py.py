@@ -8,8 +8,10 @@ import re
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
 import own_machine
+import versions
 import world
 from world import SRCDIR, WAIT_S
 
@@ -80,6 +82,11 @@ def setUpModule() -> None:
     own_machine.require()  # a client may start a user daemon
 
 
+def run_shell(command: str, url: str) -> str:
+    env = {"PATH": f"{world.BUILD}/client:{os.environ['PATH']}", "REDMUTEX_URL": url}
+    return subprocess.check_output(command, shell=True, env=env, text=True, timeout=WAIT_S)
+
+
 @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
 class Examples(unittest.TestCase):
     def assert_halves_exclude_each_other(self, module: str, receiver: str, setup: str) -> None:
@@ -114,6 +121,25 @@ class Examples(unittest.TestCase):
         with world.Redis() as redis:
             printed = run_recipe("locked", FASTAPI_REQUESTS, redis.url, world.python_with("fastapi, httpx"))
         self.assertEqual(printed, ["100"])
+
+    def test_the_check_of_the_key_finds_a_hidden_prefix(self) -> None:
+        (check,) = re.findall(r"(?m)^redmutex exists order-42 .*", Path(SRCDIR, "doc/coming-from.md").read_text())
+        with world.Redis() as redis:
+            redis.ask("SET", "app:lock:order-42", "0f3a", "PX", 600_000)
+            self.assertIn("NOT shared", run_shell(check, redis.url + "?key=lock:{name}"))
+            self.assertEqual(run_shell(check, redis.url + "?key=app:lock:{name}"), "")
+
+    def test_a_lock_survives_a_change_of_the_password_file(self) -> None:
+        with world.Redis() as redis:
+            file = Path(redis.directory, "password")
+            file.touch(0o600)
+            file.write_text("old")
+            redis.ask("ACL", "SETUSER", "app", "on", ">old", *versions.all_permissions())
+            admin = f"redis-cli -s {redis.path}"
+            job = f"echo new >{file} && {admin} ACL SETUSER app resetpass '>new' && {admin} CLIENT KILL USER app"
+            url = f"unix://app@{redis.path}?password_file={file}"
+            printed = run_shell(f'redmutex run outer -c "{job} && redmutex run -w 30 inner echo locked"', url)
+        self.assertRegex(printed, r"^OK\n[1-9]\nlocked\n$")
 
 
 class LockObject(unittest.TestCase):
