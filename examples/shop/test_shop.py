@@ -27,7 +27,7 @@ def orders() -> Iterator[mock.Mock]:
 
 
 def test_a_busy_order_asks_for_a_retry(locks: Broker, orders: mock.Mock) -> None:
-    with locks.hold("order-7"):
+    with locks.hold("order-7", skip_waits=True):
         assert client.post("/orders/7/label").status_code == 503
     orders.claim.assert_not_called()
 
