@@ -19,22 +19,13 @@ from typing import Any
 
 import pytest
 
-RUN = Path(__file__).resolve().with_name("run")
+TESTS = Path(__file__).resolve().parent
 EXIT_TIMEOUT_S = 60
 
-# These files need built packages, downloads or much time. They run only if they are named, as in .ci/run.
-collect_ignore = [
-    "data",
-    "machines/check_single.py",
-    "packages/check_bundlers.py",
-    "packages/check_images.py",
-    "packages/check_installers.py",
-    "packages/check_other_system.py",
-    "packages/check_packages.py",
-    "packages/check_publishing.py",
-    "packages/check_windows.py",
-    "url/check_gvisor.py",
-]
+# The files that `make check` leaves out need built packages, downloads or much time. They run only if they are named.
+MAKEFILES = "".join(path.read_text("utf-8") for path in TESTS.glob("*/local.mk"))
+collect_ignore = [path for path in TESTS.glob("*/check_*.py") if str(path.relative_to(TESTS)) not in MAKEFILES]
+collect_ignore.append(TESTS / "data")
 
 
 class Worker:
@@ -47,7 +38,7 @@ class Worker:
             fd = other_end.fileno()
             # Some tests stop a process, which gets SIGHUP if its group is orphaned. A new group has pytest as a parent.
             self.process = subprocess.Popen(
-                [sys.executable, RUN, f"--serve={fd}", file],
+                [sys.executable, TESTS / "run", f"--serve={fd}", file],
                 stdin=subprocess.DEVNULL,
                 pass_fds=[fd],
                 preexec_fn=os.setpgrp,

@@ -70,6 +70,7 @@ class Runners(unittest.TestCase):
             *support,
         ):
             shutil.copy(Path(world.SRCDIR, name), self.top / name)
+        (self.top / "tests/sample/local.mk").write_text(f"TESTS += {SAMPLE}\n", "utf-8")
 
     def run_with(self, source: str, *argv: str, status: int) -> str:
         (self.top / SAMPLE).write_text(f"import os, unittest\n{source}", "utf-8")
@@ -92,7 +93,9 @@ class Runners(unittest.TestCase):
         failed = dict.fromkeys(("first", "second", "exits", "fails", "subtests"), "FAILED")
         self.assertEqual(self.pytest(OUTCOMES, status=1), {**failed, "passes": "PASSED", "skips": "SKIPPED"})
 
-    def test_pytest_runs_one_test(self) -> None:
+    def test_pytest_runs_a_file_outside_of_make_check_only_by_name(self) -> None:
+        (self.top / "tests/sample/local.mk").unlink()
+        self.assertEqual(self.pytest(OUTCOMES, status=5), {})
         self.assertEqual(self.pytest(OUTCOMES, f"{SAMPLE}::Mixed::test_passes", status=0), {"passes": "PASSED"})
 
     def test_pytest_reports_errors_outside_of_tests(self) -> None:
