@@ -6,7 +6,6 @@ Without that, it would meet the daemon of whoever runs the test. All processes e
 tests/run enters the namespaces for each file that imports this module. Other programs call enter().
 """
 
-import functools
 import glob
 import os
 import shutil
@@ -90,7 +89,6 @@ def enter():
     os.execvp("unshare", [*UNSHARE, "sh", "-c", ENTER, "-", *places, *again])
 
 
-@functools.cache
 def make_homes():
     require()
     with open("/mnt/passwd", "w", encoding="utf-8") as passwd:

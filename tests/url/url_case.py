@@ -36,8 +36,6 @@ import unittest
 import warnings
 from typing import Any, Callable, Optional, Sequence
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 import world
 from versions import NO_NODE, all_permissions, has_node
@@ -276,10 +274,3 @@ def for_clients(clients: Sequence[str] = tuple(HOLDERS)) -> Callable[[type], Non
             setattr(sys.modules[tests.__module__], name, type(name, (tests,), {"client": client}))
 
     return define
-
-
-def main() -> None:
-    own_machine.enter()
-    result = unittest.main(verbosity=2, exit=False, warnings="ignore").result
-    is_all_skipped = len(result.skipped) >= result.testsRun > 0
-    sys.exit(1 if not result.wasSuccessful() else world.SKIPPED if is_all_skipped else 0)
