@@ -352,6 +352,7 @@ static const struct option_rule {
 	[OPTION_JOB] = {"yes, no, pidfd or pid:<n>, where n is a process id", .parse = job_parse,
 			.format = job_format},
 	[OPTION_PLACE] = {"a positive number", FIELD(place), .min = 1, .max = INT32_MAX},
+	[OPTION_GAPS] = {"only 'yes'", FIELD(wants_gaps), {NULL, "yes"}},
 	[OPTION_SUCCESS] = {"only 'yes'", FIELD(last_success), {NULL, "yes"}},
 	[OPTION_HOSTS] = {"'all' or 'this'", FIELD(all_hosts), {"this", "all"}},
 	[OPTION_SLOTS] = {"a number from 1 to 64", FIELD(n_slots), .min = 1,

@@ -49,6 +49,7 @@ struct request {
 	int64_t slot;	  /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	  /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
 	bool last_success;	  /* LOG: success=yes */
+	bool wants_gaps;	  /* LOG: gaps=yes */
 	bool all_hosts;		  /* LIST, QUEUE: hosts=all */
 	int64_t n_slots;	  /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t before;		  /* LOG: only entries before this one; 0 when not given */

@@ -162,6 +162,7 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.action = span_of(ask->action),
 		.n_slots = ask->n_slots,
 		.before = ask->before,
+		.wants_gaps = ask->wants_gaps,
 		.last_success = ask->last_success,
 	};
 	request->options.id = rm->refuses_id ? 0 : call->request_id;
@@ -177,8 +178,9 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			 GIVEN(BEFORE, ask->before != 0) | GIVEN(PID, ask->pid != 0) |
 			 GIVEN(UNUSED, ask->is_unused) | GIVEN(LOST, ask->is_lost) |
-			 GIVEN(DONE, ask->is_done) | GIVEN(SUCCESS, ask->last_success) |
-			 GIVEN(SLOTS, ask->verb == VERB_SLOTS) | GIVEN(FORCE, ask->is_forced);
+			 GIVEN(DONE, ask->is_done) | GIVEN(GAPS, ask->wants_gaps) |
+			 GIVEN(SUCCESS, ask->last_success) | GIVEN(SLOTS, ask->verb == VERB_SLOTS) |
+			 GIVEN(FORCE, ask->is_forced);
 #undef GIVEN
 }
 
@@ -191,8 +193,8 @@ static uint64_t optional_options(const struct request *request)
 {
 	const uint64_t always = OPTION_BIT(OPTION_STOPPABLE) | OPTION_BIT(OPTION_SINCE) |
 				OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_REST) |
-				OPTION_BIT(OPTION_UNUSED) | OPTION_BIT(OPTION_DONE) |
-				OPTION_BIT(OPTION_PID);
+				OPTION_BIT(OPTION_UNUSED) | OPTION_BIT(OPTION_GAPS) |
+				OPTION_BIT(OPTION_DONE) | OPTION_BIT(OPTION_PID);
 
 	return rm_nesting_is_needed(request) ? always : always | RM_NESTING_OPTIONS;
 }

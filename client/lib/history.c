@@ -190,6 +190,7 @@ int redmutex_log_with_gaps(redmutex_t *rm, const char *name, int all_hosts, redm
 		.verb = VERB_LOG,
 		.name = name != NULL ? name : "*",
 		.all_hosts = all_hosts,
+		.wants_gaps = dropped_ms != NULL,
 		.reply_item = read_entry,
 		.arg = &reader,
 	};

@@ -101,7 +101,7 @@ struct rm_ask {
 	bool is_forced;					/* BREAK */
 	bool no_rest, is_done, is_lost, is_unused;	/* RELEASE */
 	int64_t place;					/* QUEUE: the first place to list */
-	bool last_success;				/* LOG */
+	bool last_success, wants_gaps;			/* LOG */
 	bool all_hosts;					/* LIST, QUEUE */
 	int64_t pid;					/* DEQUEUE; 0: any */
 	const char *action;				/* DAEMON; a constant */

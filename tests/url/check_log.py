@@ -243,6 +243,7 @@ class Unused(LogCase):
         service = world.Daemon(f"[mutex *]\nurl = {URL}\n", before=old)
         self.command("-s", service.path, "run", "-n", "--hold", "1m", "a,b", "--", "true", status=1)
         self.assertFalse(self.is_held("a"))
+        self.assertIn(" released ", self.command("-s", service.path, "log", "--since", "1h").stdout)
 
     def test_local_history_omits_it_after_a_restart_too(self) -> None:
         daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n")

@@ -521,6 +521,7 @@ void command_log(struct session *session, const struct request *request)
 	reply_number(&w, n);
 	if (entry)
 		reply_member_number(&w, MEMBER_BEFORE, (int64_t)entry->id);
-	write_gap(&w, history);
+	if (request->wants_gaps)
+		write_gap(&w, history);
 	session_line_end(session, &w);
 }

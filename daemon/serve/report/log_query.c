@@ -24,7 +24,7 @@ struct log_query {
 	char *name;	/* encoded; NULL: all names */
 	int64_t before; /* once the page is chosen: of the next one, or 0 */
 	struct shared_entries entries;
-	bool has_page;
+	bool wants_gaps, has_page;
 	const struct shared_entry *page[LOG_ITEMS_MAX]; /* NULL: unused, or omitted */
 	unsigned n_commands;
 };
@@ -89,7 +89,7 @@ static void write_page(const struct log_query *query)
 	reply_number(&w, n);
 	if (query->before)
 		reply_member_number(&w, MEMBER_BEFORE, query->before);
-	if (query->entries.dropped_ms)
+	if (query->wants_gaps && query->entries.dropped_ms)
 		reply_member_number(&w, MEMBER_DROPPED, query->entries.dropped_ms);
 	session_line_end(call->session, &w);
 	end_call(call);
@@ -291,6 +291,7 @@ static struct log_query *query_new(struct session *session, const struct request
 	query->call->query = query;
 	query->uid = session->peer.uid;
 	query->before = request->before;
+	query->wants_gaps = request->wants_gaps;
 	query->name = name.len > 0 ? shared_entry_encode_name(name) : NULL;
 	LIST_INSERT_HEAD(&session->server->report.queries, query, entry);
 	return query;
