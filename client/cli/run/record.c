@@ -103,7 +103,9 @@ void record_early_exit(const struct run *run, int status)
 {
 	record_job(run, status);
 	redmutex_set_job_background(run->conn->rm);
-	redmutex_flush(run->conn->rm);
+	/* If the guard is killed next, the daemon may discard its unanswered requests. */
+	if (connection_ping(run->conn)->error < 0)
+		return;
 	/* A container ends with `run`, and kills the URL daemon. Reading the history waits until
 	 * the entry is written. A goodbye would wait too, but would also shorten the leases. */
 	if (run->conn->url != NULL)
