@@ -49,6 +49,8 @@ class Client(Connection):
 
     def cycle(self, names: list[str], options: str) -> None:
         grants = [line.split() for line in self.send(*(f"@{name} ACQUIRE {name} {options}" for name in names))]
+        for grant in grants:
+            assert grant[1] == "OK", " ".join(grant)
         replies = self.send(*(f"{tag} RELEASE {tag[1:]} {token}" for tag, _, token, *_ in grants))
         assert all(reply.endswith(" OK") for reply in replies), replies
 
