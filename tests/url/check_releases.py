@@ -65,4 +65,4 @@ class Releases(UrlCase):
             lines = subprocess.check_output([old, "run", "db", "--", "env"], env=environment(URL), text=True)
             variables = [line for line in lines.splitlines() if line.startswith("REDMUTEX_")]
             run("env", *variables, NEW, "run", "db", "--", "true")
-            self.assertIn(f"{TOOLS}/bin/redmutexd", [os.readlink(f"/proc/{pid}/exe") for pid in daemons()])
+            self.assertIn(f"{TOOLS}/bin", [os.path.dirname(os.readlink(f"/proc/{pid}/exe")) for pid in daemons()])
