@@ -89,6 +89,16 @@ while not redmutex.info("a").waiters:
         self.assertEqual(self.contained(program, (world.python_with("gevent"),)), "")
         self.assertLessEqual(self.redis.ask("PTTL", key_of("a")), 5000)
 
+    def test_daemon_that_does_not_reply_is_reported(self) -> None:
+        program = """
+import os, signal, redmutex
+redmutex._connection.goodbye.WAIT_MAX = 0.1
+redmutex.acquire("a")
+daemon, _ = redmutex._transport.sockets.peer(redmutex.client()._pool.current().transport.sock)
+os.kill(daemon, signal.SIGSTOP)
+"""
+        self.assertRegex(self.contained(program), "'a' may stay locked .* does not reply")
+
     def test_failed_release_of_a_dropped_client_is_reported(self) -> None:
         program = f"""
 import gc, socket, redmutex

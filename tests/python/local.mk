@@ -5,6 +5,7 @@ python_tests = \
 	tests/serve/check_containers.py \
 	tests/serve/check_host_queue.py \
 	tests/serve/check_directory.py \
+	tests/python/check_arguments.py \
 	tests/python/check_broker_cases.py \
 	tests/python/check_bytecode.py \
 	tests/python/check_deadlock.py \
@@ -21,6 +22,7 @@ python_tests = \
 	tests/python/check_queues.py \
 	tests/python/check_redis_py.py \
 	tests/python/check_reentry.py \
+	tests/python/check_replies.py \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \
 	tests/python/check_surroundings.py \
