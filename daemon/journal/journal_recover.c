@@ -139,6 +139,7 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 	const struct claim claim = claim_of(entry, cell);
 	const bool was_connected =
 		entry->state == JOURNAL_GRANTED && entry->kind == HOLDER_CONNECTION;
+	struct journal *journal = &recovery->file->journal;
 	int64_t after_us = 0;
 	struct mutex *mutex;
 
@@ -158,6 +159,12 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 	mutex = recall(recovery, cell, entry);
 	if (!mutex)
 		return;
+	/*
+	 * Other clients can share the mutex while this entry remains. If the next daemon could not
+	 * see that its holder is dead, it would adopt this lock instead of theirs.
+	 */
+	if (entry->shared)
+		journal->class->revoke(journal, cell);
 	table_remove_claim(recovery->table, mutex, &claim, after_us);
 	recovery->n_removed++;
 }

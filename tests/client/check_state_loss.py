@@ -92,6 +92,25 @@ class RemovedState(StateCase):
         job.release()
         self.assertFalse(self.is_locked("a"))
 
+    def test_dead_reader_does_not_displace_a_living_one(self) -> None:
+        """The entry of the dead reader stays for a second. Without its proof, it must not count as unseen."""
+        self.start()
+        dead = Peer(self.socket)
+        other = dead.acquire("other")
+        self.peer().ask("ACQUIRE a mode=shared renew=yes")
+        dead.ask(f"RELEASE other {other}")  # frees the first cell, whose entry the recovery keeps
+        dead.ask("ACQUIRE a mode=shared renew=yes wait=forever")
+        self.end_daemon(CRASH)
+        dead.close()
+        self.daemon.start()
+        living = self.peer()
+        living.ask("HELLO resume=yes")
+        token = living.ask("ACQUIRE a mode=shared renew=yes wait=forever").split()[1]
+        self.end_daemon(CRASH)
+        shutil.rmtree(f"{self.file}.alive")
+        self.daemon.start()
+        self.assertRegex(self.peer().ask(f"RESUME a {token}"), "^OK")
+
     def test_file_is_still_watched_after_it_was_written_again(self) -> None:
         self.start()
         self.peer().acquire("a")
