@@ -12,7 +12,7 @@ import time
 from typing import Any
 
 from url_case import CONTAINER, PORT, PYTHON, URL, UrlCase, daemons, environment, for_clients, key_of, world
-from versions import need_channel_rules
+from versions import need_channel_rules, version_of
 from connection import Connection
 import releases
 
@@ -410,7 +410,8 @@ class Size(LogCase):
     def test_history_is_rarely_tidied_and_keeps_the_last_failure(self) -> None:
         for status in [1] + [0] * 12:
             self.command("run", "a", "-c", f"exit {status}", status=status)
-        self.assertNotRegex(self.redis.ask("INFO", "commandstats"), b"cmdstat_zrem:")
+        if version_of(world.REDIS) >= (7, 0):  # in Redis 6, each lock needs ZREM
+            self.assertNotRegex(self.redis.ask("INFO", "commandstats"), b"cmdstat_zrem:")
         self.assertEqual([entry["status"] for entry in self.log("a")], [1] + [0] * 10)
 
     def test_url_turns_it_off(self) -> None:
