@@ -142,7 +142,8 @@ class Cluster(UrlCase):
 
 class RefusedTry(UrlCase):
     def test_refusal_describes_the_lock(self) -> None:
-        peer, other = Peer(PATIENT_URL), Peer(f"{PATIENT_URL}&fence=yes")
+        peer = Peer(PATIENT_URL)
+        other = Peer(f"{PATIENT_URL}&fence=yes")
         peer.ask("ACQUIRE here wait=forever note=mine")
         other.ask("ACQUIRE there wait=forever note=theirs")
         self.command("run", "--hold", "1h", "resting", "--", "true")

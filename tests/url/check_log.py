@@ -18,7 +18,8 @@ import releases
 
 READER = f"{URL}/0"  # the same locks through another daemon
 SHORT = f"{URL}?host_timeout_seconds=1"
-JOBS, LOCKS = "{red_mutex_lock:\x1f}:jobs", "{red_mutex_lock:\x1f}:locks"
+JOBS = "{red_mutex_lock:\x1f}:jobs"
+LOCKS = "{red_mutex_lock:\x1f}:locks"
 # The rule in redmutexd(8) of 0.6.0.
 ACL = """on >secret ~orders:* ~{orders:*}:* resetchannels &orders:* &{orders:*}:* +auth +select +client|setname
     +client|id +client|kill +info +script|load +evalsha +eval +multi +exec +get +set +incr +del +pttl +pexpire +time
@@ -478,7 +479,8 @@ class Stores(LogCase):
         self.assertEqual(set(codes), {"limit", "unavailable"})
 
     def test_0_6_0_does_not_list_it_as_a_lock(self) -> None:
-        url, old = f"{URL}?key={{name}}", releases.prefix("0.6.0")
+        url = f"{URL}?key={{name}}"
+        old = releases.prefix("0.6.0")
         self.command("run", "a", "--", "true", url=url)
         self.assertEqual(self.results("a", url), ["released"])
         self.assertEqual(self.command("list", "--names", url=url, PATH=f"{old}/bin").stdout, "")
