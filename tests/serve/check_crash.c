@@ -138,7 +138,7 @@ START_TEST(a_lock_of_a_process_that_can_not_be_seen_survives)
 			"#!/bin/sh\nexec unshare -m sh -c 'mount -t proc -o "
 			"hidepid=2 proc /proc && "
 			"exec setpriv --reuid=12345 --regid=12345 --clear-groups "
-			"--pdeathsig KILL %s/program \"$@\"' "
+			"--pdeathsig KILL %s/redmutexd \"$@\"' "
 			"sh \"$@\"\n";
 		struct daemon *daemon;
 		char command[512], script[128];
@@ -165,12 +165,12 @@ START_TEST(a_lock_of_a_process_that_can_not_be_seen_survives)
 		fprintf(file, hidden, daemon->dir); /* NOLINT: the format is the one above */
 		ck_assert_int_eq(fclose(file), 0);
 		snprintf(command, sizeof(command),
-			 "cp daemon/redmutexd %s/program && chmod 755 %s && chown -R 12345 %s",
+			 "cp daemon/redmutexd %s/redmutexd && chmod 755 %s && chown -R 12345 %s",
 			 daemon->dir, script, daemon->dir);
 		ck_assert_int_eq(system(command), 0);
 		setenv("REDMUTEXD", script, 1);
 		daemon_start(daemon);
-		snprintf(command, sizeof(command), "rm %s %s/program", script, daemon->dir);
+		snprintf(command, sizeof(command), "rm %s %s/redmutexd", script, daemon->dir);
 		ck_assert_int_eq(system(command), 0);
 		c = client_connect(daemon);
 		say(c, "INFO m");
