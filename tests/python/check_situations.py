@@ -235,6 +235,7 @@ for number, cell in enumerate(sys.argv[1:]):
         self.run_async(main())
 
     @unittest.skipIf(sys.version_info < (3, 10), "interrupting a `with` statement safely requires Python 3.10")
+    @unittest.skipIf(sys.gettrace(), "this stalls under a tracer, as when coverage is measured")
     def test_interrupts_at_any_line_harm_no_other_thread(self):
         """KeyboardInterrupt, or a time limit of Celery, in the thread that reads for all."""
         client = redmutex.Client(timeout=WAIT_S)
