@@ -325,6 +325,12 @@ coverage()
 	grep -E '^(lines|branches):' "$ci/coverage/summary.txt" || true
 }
 
+python_coverage()
+{
+	cd "$ci/gcc"
+	"$src/tests/python/coverage.sh"
+}
+
 costs()
 {
 	local status=0
