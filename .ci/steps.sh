@@ -421,6 +421,7 @@ build_aarch64()
 }
 
 # Most users run the static file, so it takes the place of both programs of the build. The mounts end with the tests.
+# It ignores LD_PRELOAD, so tests that stop the daemon's clock run in real time here.
 test_shipped()
 {
 	local tests file=("$ci"/static/redmutex-*-linux-x86_64)
