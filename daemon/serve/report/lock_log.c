@@ -94,9 +94,9 @@ static const struct request *release_of(const struct server *server, const struc
 	return release && span_equals(release->token, lock->token) ? release : NULL;
 }
 
-/* Describes a lock as if it were released now. @session: from job_session() */
-static struct history_record record_of(const struct server *server, const struct lock *lock,
-				       const struct session *session)
+/* Like record_of(), but without lock_id, which takes longer than all the rest. */
+static struct history_record record_without_id(const struct server *server, const struct lock *lock,
+					       const struct session *session)
 {
 	const int64_t held_ms = (server_now_us(server) - lock->granted_us) / MS_US;
 	const struct request *release = release_of(server, lock);
@@ -104,7 +104,6 @@ static struct history_record record_of(const struct server *server, const struct
 		lock_slot_mask(lock) > 1 || mutex_section(lock->mutex)->settings.n_slots > 1;
 
 	return (struct history_record){
-		.lock_id = history_lock_id(lock->token),
 		.name = mutex_name(lock->mutex),
 		.uid = lock->credentials.uid,
 		.pid = lock->credentials.pid,
@@ -123,6 +122,16 @@ static struct history_record record_of(const struct server *server, const struct
 		.command = session ? session->job.command : NULL,
 		.dir = session ? session->job.dir : NULL,
 	};
+}
+
+/* Describes a lock as if it were released now. @session: from job_session() */
+static struct history_record record_of(const struct server *server, const struct lock *lock,
+				       const struct session *session)
+{
+	struct history_record record = record_without_id(server, lock, session);
+
+	record.lock_id = history_lock_id(lock->token);
+	return record;
 }
 
 static void begin(const struct session *session, const struct lock *lock)
@@ -185,8 +194,9 @@ static void await_release(const struct lock *lock)
 	if (!call || call->verb != VERB_RELEASE || call->mutex != lock->mutex ||
 	    strcmp(call->request.token, lock->token) != 0)
 		return;
-	released = xcalloc(1, sizeof(*released) + (lock->note ? strlen(lock->note) + 1 : 0));
-	released->record = record_of(session->server, lock, NULL);
+	/* This runs for every lock, and calloc() takes several times as long. */
+	released = xrealloc(NULL, 1, sizeof(*released) + (lock->note ? strlen(lock->note) + 1 : 0));
+	released->record = record_without_id(session->server, lock, NULL);
 	released->ended_us = server_now_us(session->server);
 	released->is_shareable = is_shareable(lock);
 	if (lock->note)
@@ -201,6 +211,7 @@ static void note_late_loss(struct call *call)
 	struct history_record record = call->released->record;
 	struct server *server = call->session->server;
 
+	record.lock_id = history_lock_id(call->request.token);
 	record.result = lost_word(LOST_REPLACED);
 	record.cause = "its key was gone or taken at the release";
 	record.held_ms++; /* of two lines of one lock, readers take the one that ends later */
