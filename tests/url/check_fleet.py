@@ -11,7 +11,7 @@ import time
 
 from url_case import PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, world
 
-from mocks import Proxy
+from mocks import Mock, Proxy
 from versions import has_node
 
 PATIENT_URL = f"{URL}?command_timeout_ms=30000"
@@ -185,6 +185,18 @@ class SlowServer(UrlCase):
         self.delay_s = 0.2
         self.command("ping", "--wait", "30", url=f"{self.url}&command_timeout_ms=30000")
         self.assertEqual(statistic(self.redis, "cmdstat_multi:calls="), 1)
+
+    def test_waiter_gives_up_on_a_port_that_only_hangs_up_late(self) -> None:
+        listener = socket.create_server(("127.0.0.1", 0))
+
+        def hang_up() -> None:
+            with listener.accept()[0]:
+                time.sleep(0.2)
+
+        Mock(listener, hang_up)
+        url = f"rediss://127.0.0.1:{listener.getsockname()[1]}?connect_timeout_ms=50"
+        holder = self.holder(url, client="c")
+        self.assertRegex(holder.ask("lock a 3600000"), "^error")
 
     def test_crowded_server_gets_more_time_after_a_timeout(self) -> None:
         crowd(self)

@@ -233,17 +233,19 @@ static void conn_set_open(struct conn *conn)
 /* Continues the TLS handshake until it has to wait for the socket. */
 static void conn_secure(struct conn *conn)
 {
-	conn_note_progress(conn);
 	switch (tls_handshake(conn->session)) {
 	case TLS_DONE:
+		conn_note_progress(conn);
 		event_del(&conn->read_event);
 		event_del(&conn->write_event);
 		conn_set_open(conn);
 		break;
 	case TLS_WANTS_READ:
+		conn_note_progress(conn);
 		event_add(&conn->read_event, NULL);
 		break;
 	case TLS_WANTS_WRITE:
+		conn_note_progress(conn);
 		event_add(&conn->write_event, NULL);
 		break;
 	case TLS_FAILED:
@@ -475,8 +477,7 @@ static int64_t conn_patience_ms(struct conn *conn)
 	const int64_t max_ms =
 		conn->class->max_patience_ms ? conn->class->max_patience_ms(conn) : 0;
 
-	/* A client waits for the first login, and a new connection would only queue behind others.
-	 */
+	/* A client waits for the first login. A new connection would queue behind others. */
 	if (conn->env->is_logging_in && !has_alternative)
 		return max_ms;
 	return min_us(conn->patience_ms, max_ms);
