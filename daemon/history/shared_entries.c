@@ -218,7 +218,10 @@ static int compare_newest_first(const void *a, const void *b)
 {
 	const struct shared_entry *x = a, *y = b;
 
-	return (x->order < y->order) - (x->order > y->order);
+	if (x->order != y->order)
+		return x->order < y->order ? 1 : -1;
+	/* qsort() need not be stable, and all hosts must show the same order. */
+	return (x->lock_id > y->lock_id) - (x->lock_id < y->lock_id);
 }
 
 /* Members of a quorum may have different lines of one lock. The most complete one comes first. */

@@ -486,6 +486,14 @@ class Stores(LogCase):
         self.assertEqual(self.command("list", "--names", url=url, PATH=f"{old}/bin").stdout, "")
         self.assertEqual(self.command("list", "--names", url=url).stdout, "")
 
+    def test_entries_that_tie_are_ordered_by_their_id(self) -> None:
+        numbers = range(1, 16)
+        for number in numbers:
+            self.redis.ask("ZADD", JOBS, number, f"{number:012x}0000 ITEM n{number} start=1000 held=0 result=released")
+            self.redis.ask("ZADD", JOBS, number, f"{number:012x}0001 ITEM later start=2000 held=0 result=released")
+        names = [entry["name"] for entry in self.log() if entry["name"] != "later"]
+        self.assertEqual(names, [f"n{number}" for number in reversed(numbers)])
+
     def test_control_characters_are_shown_as_text_and_rubbish_is_skipped(self) -> None:
         good = "00000000000000a1 ITEM a start=1000 held=0 host=%1b[2J user=%07 result=%0d cause=%ff%9b note=x%0ay"
         for line in "", "\x00", "a1 ITEM a \x00", "a3 ITEM a \nOK", "00000000000000a5 ITEM a start=x", "x" * 500_000:
