@@ -194,8 +194,8 @@ class Packages(unittest.TestCase):
         self.assertEqual(run(HOLDERS["npm's command"]).stdout, "held\n")
 
 
-@unittest.skipUnless(shutil.which("qemu-aarch64"), "qemu-aarch64 is not installed")
 @unittest.skipUnless("aarch64" in MACHINES, "the packages were not built for aarch64")
+@unittest.skipUnless(shutil.which("qemu-aarch64"), "qemu-aarch64 is not installed")
 class Emulated(unittest.TestCase):
     def test_the_program_of_the_aarch64_wheel_takes_a_lock_under_qemu(self):
         run([*PIP_INSTALL, "--only-binary=:all:", "--platform=manylinux2014_aarch64", "-t", "emulated", "redmutex"])
