@@ -428,6 +428,8 @@ test_shipped()
 
 	[ "$(uname -m)" = x86_64 ] || skip "this needs an x86_64 machine"
 	unshare --mount true || skip "this needs root"
+	# This installs node-redlock, which one of the URL tests needs.
+	run_tests "${gcc_settings[@]}" CHECK_TESTS=tests/store/check_redlock.sh
 	cd "$src"
 	tests=$(find tests/url -name 'check_*.py' ! -name check_gvisor.py | sort | paste -sd' ')
 	# shellcheck disable=SC2016 # for the inner shell
