@@ -33,7 +33,7 @@ python_tests = \
 TESTS += $(python_tests)
 
 # What every daemon and every client has to do, tried with ours.
-TESTS += tests/conformance/check_transcripts.py
+TESTS += tests/conformance/check_daemon.py tests/conformance/check_library.py tests/conformance/check_pairs.py
 EXTRA_DIST += tests/conformance/run
 noinst_PROGRAMS += tests/conformance/adapter
 tests_conformance_adapter_SOURCES = tests/conformance/adapter.c
