@@ -58,6 +58,8 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	wait->info_pending = false;
 	if (wait->exchange.done || info == NULL)
 		return;
+	if (info->place > 0 && wait->on_queued != NULL)
+		wait->on_queued(wait->arg);
 	line->info = *info;
 	line->oldest = *info;
 	line->seen_us = redmutex_now_us();
@@ -86,8 +88,6 @@ static bool needs_info(const struct lock_wait *wait)
 static void refresh_line(struct lock_wait *wait)
 {
 	wait->refresh_us = after_ms(REFRESH_MS);
-	if (wait->on_delay != NULL)
-		wait->on_delay(wait->arg);
 	if (wait->info_pending)
 		show_line(wait, "no reply from redmutexd or its store");
 	else if (needs_info(wait))

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from connection import Connection
-from world import BUILD, WAIT_S, Daemon, until
+from world import BUILD, REDIS, WAIT_S, Daemon, Redis, until
 
 SECTIONS = "[defaults]\nurl = local:\nkey = {name}\n[mutex m]\n[mutex n]\n[mutex two]\nslots = 2\n"
 HOLDER = r"held for \w+ by \S+ \(cat, pid \d+\)"
@@ -269,3 +269,18 @@ class Waiting(unittest.TestCase):
             for case, played in [(case, pool.submit(case, daemon)) for case, daemon in zip(CASES, daemons)]:
                 with self.subTest(case.__name__):
                     played.result()
+
+
+@unittest.skipUnless(REDIS, "redis-server is not installed")
+class MissingCommand(unittest.TestCase):
+    def test_the_warning_needs_a_busy_lock_and_not_just_a_slow_store(self) -> None:
+        with Redis() as redis, Daemon(f"[mutex a]\nurl = {redis.url}\nkey = a\n") as daemon:
+            run = [f"{BUILD}/client/redmutex", "-s", daemon.path, "run", "a", "--"]
+            subprocess.run([*run, "true"], check=True)
+            redis.ask("CLIENT", "PAUSE", 300)
+            self.assertNotIn(b"waiting anyway", subprocess.run([*run, "missing"], capture_output=True).stderr)
+            redis.ask("SET", "a", "other")
+            with subprocess.Popen([*run, "missing"], stderr=subprocess.PIPE) as waiter:
+                line = waiter.stderr.readline()
+                waiter.terminate()
+            self.assertIn(b"waiting anyway", line)

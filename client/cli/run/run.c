@@ -167,7 +167,7 @@ static void take_names(const struct invocation *inv, struct run *run, char *list
 		wait->options = &run->options;
 		wait->name = names[i];
 		wait->purpose = WAIT_TO_RUN;
-		wait->on_delay = warn_if_missing;
+		wait->on_queued = warn_if_missing;
 		wait->arg = run;
 	}
 	run->n_locks = n;
