@@ -21,9 +21,8 @@ struct lock_wait {
 	const struct wait_options *options;
 	const char *name;
 	enum wait_purpose purpose;
-	const bool *aborted; /* the wait ends when this becomes true; may be NULL */
-	void (*on_queued)(
-		void *arg); /* called whenever INFO shows the request waiting; may be NULL */
+	const bool *aborted;	      /* the wait ends when this becomes true; may be NULL */
+	void (*on_queued)(void *arg); /* called while the request is queued; may be NULL */
 	void *arg;
 
 	bool has_job;		  /* the history keeps the lock even if its command cannot start */
