@@ -41,8 +41,9 @@ class Shared(LogCase):
         client.send("JOB command=false status=1")
         for _ in range(50):
             client.cycle(["a"], "job=yes")
-        for batch in range(3):
-            self.connect().cycle([f"event-{batch}-{n}" for n in range(500)], "hold=1")
+        library = self.connect()
+        for batch in range(30):
+            library.cycle([f"event-{batch}-{n}" for n in range(50)], "hold=1")
         self.assertRegex(self.check(OK, url=URL), r"^OK: a: last success \S+ ago\n$")
         self.assertEqual(self.redis.ask("ZCARD", SUCCESSES), 1)
         self.backdate("a", 51)
