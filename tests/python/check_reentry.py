@@ -101,6 +101,21 @@ class Finalizers(Base):
 
         self.finalize_at_every_step(stream)
 
+    def test_interrupted_call_never_holds_up_another_connection(self) -> None:
+        other = self.stack.enter_context(redmutex.Client(self.daemon.path))
+        held = self.client._pool.current().process.locks
+
+        def share() -> None:
+            other.acquire("a", shared=True).release()
+
+        def interrupted() -> None:
+            with at_each_step(lambda: self.pool.submit(share).result(WAIT_S)):
+                with self.client.lock("a", shared=True) as lock:
+                    self.assertEqual([*held["a"]], [lock.token])
+
+        self.pool.submit(interrupted).result()  # the main thread would leave its reading to another one
+        self.assertNotIn("a", held)
+
     def test_release_after_python_has_stopped_the_other_threads(self) -> None:
         program = """
 import os, threading, redmutex

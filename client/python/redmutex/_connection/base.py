@@ -461,16 +461,21 @@ class ProcessState:
         self.test_url = _test_url  # if set, all clients use it
         self.pid = os.getpid()
         self.locks: dict[str, dict[str, LockState]] = {}  # by name and token; this keeps their clients alive
-        self.mutex: Any = threading.RLock()
+        self.mutex: Any = threading.RLock()  # protects the brokers in memory
+
+    # These take no mutex. A finalizer could interrupt its holder, and wait for a connection whose reader needs it.
 
     def add(self, lock: LockState) -> None:
-        with self.mutex:
-            self.locks.setdefault(lock.name, {})[lock.token] = lock
+        while lock.token not in self.locks.get(lock.name, ()):  # discard() may drop the name at the same time
+            self.locks.setdefault(lock.name, {lock.token: lock})[lock.token] = lock
 
     def discard(self, lock: LockState) -> None:
-        with self.mutex:
-            if self.locks.get(lock.name, {}).pop(lock.token, None) and not self.locks[lock.name]:
-                del self.locks[lock.name]
+        same_name = self.locks.get(lock.name, {})
+        if same_name.pop(lock.token, None) and not same_name:
+            for added_meanwhile in [*self.locks.pop(lock.name, {}).values()]:
+                self.add(added_meanwhile)
+                if added_meanwhile.gone is not None:
+                    self.discard(added_meanwhile)
 
 
 _processes: dict[int, ProcessState] = {}  # by pid, because uWSGI forks without calling Python's hooks
