@@ -93,5 +93,6 @@ test("after close(), Jest frees a test file that has taken a lock", async () => 
             globalThis.ballast = await lock("a", () => new ArrayBuffer(BALLAST_BYTES));
         }, 30_000);`;
     const files = { "first.test.js": file, "second.test.js": file };
-    assert.match(run(files, "--expose-gc", `${TOOLS}/jest/bin/jest.js`, "--runInBand"), /Tests: +2 passed/);
+    const output = run(files, "--expose-gc", `${TOOLS}/jest/bin/jest.js`, "--runInBand", "--forceExit");
+    assert.match(output, /Tests: +2 passed/);
 });
