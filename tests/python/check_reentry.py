@@ -116,6 +116,17 @@ class Finalizers(Base):
         self.pool.submit(interrupted).result()  # the main thread would leave its reading to another one
         self.assertNotIn("a", held)
 
+    def test_exit_waits_for_a_thread_that_has_not_run_yet(self) -> None:
+        program = """
+import _thread, os, time, redmutex
+redmutex._connection.threads.START_MAX = 60
+start = _thread.start_new_thread
+_thread.start_new_thread = lambda run, _: start(lambda: (time.sleep(0.3), os.write(1, b"ran"), run()), ())
+redmutex.Client("memory://").acquire("a", ttl=60)
+"""
+        printed = subprocess.check_output([sys.executable, "-Bc", program], env={"PYTHONPATH": PACKAGE})
+        self.assertEqual(printed, b"ran")
+
     def test_release_after_python_has_stopped_the_other_threads(self) -> None:
         program = """
 import os, threading, redmutex

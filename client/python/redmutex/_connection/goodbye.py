@@ -20,7 +20,7 @@ from .._protocol.lock_state import unreported
 from .._protocol.session import Call
 from .._wire import percent_decode
 from .base import Connection, all_connections
-from .threads import run_blocking
+from .threads import run_blocking, wait_for_starts
 
 WAIT_MAX = 5.0  # for the store to confirm the releases of one process
 WAIT_MIN = 0.1
@@ -142,6 +142,7 @@ class ExitHandler:
                 connection.run_postponed()
             say_last_goodbyes()
             log_losses()
+            wait_for_starts()
 
 
 atexit.register(ExitHandler())

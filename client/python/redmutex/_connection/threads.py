@@ -26,6 +26,27 @@ WATCHER_IDLE = 1.0  # it exits after this long without work
 MAIN_READ_MAX = 0.02  # how long the main thread reads for its reply, before it leaves that to another thread
 MAIN_STALL = 0.05  # how long other threads follow the main thread, before they take its lead
 MAIN_PAUSE = 1.0  # its longest sleep, because it may have lost the lead, or another thread may have caught a signal
+START_MAX = 1.0  # how long the exit waits for threads that have not run yet
+
+_starting: dict[object, int] = {}  # the functions of those threads, with the pid of their process
+
+
+def tracked(function: Callable[[], object]) -> Callable[[], None]:
+    """Wrap the function of a new thread, for wait_for_starts()."""
+
+    def run() -> None:
+        _starting.pop(function, None)
+        function()
+
+    _starting[function] = os.getpid()
+    return run
+
+
+def wait_for_starts() -> None:
+    """Older Pythons, such as 3.11.2, crash if a thread first runs after the interpreter has been destroyed."""
+    deadline = monotonic() + START_MAX
+    while os.getpid() in _starting.values() and monotonic() < deadline:
+        time.sleep(0.001)
 
 
 def start_bare_thread(function: Callable[[], object]) -> bool:
@@ -33,8 +54,9 @@ def start_bare_thread(function: Callable[[], object]) -> bool:
     if sys.is_finalizing():  # the thread would never run
         return False
     try:
-        _thread.start_new_thread(function, ())
+        _thread.start_new_thread(tracked(function), ())
     except RuntimeError:  # since Python 3.12.1, atexit handlers cannot start threads
+        _starting.pop(function, None)
         return False
     return True
 
@@ -46,10 +68,14 @@ def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
         try:
             thread.start()
         except RuntimeError:  # no further thread is allowed
-            function()
+            run()
 
-    thread = threading.Thread(target=function, name="redmutex", daemon=True)
-    return thread if start_bare_thread(start) else None
+    run = tracked(function)
+    thread = threading.Thread(target=run, name="redmutex", daemon=True)
+    if start_bare_thread(start):
+        return thread
+    _starting.pop(function, None)
+    return None
 
 
 class Bell:
