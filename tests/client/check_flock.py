@@ -249,7 +249,7 @@ class LikeFlock(unittest.TestCase):
         self.compare_scripts(RUN)
 
     def test_with_sudo_and_namespaces(self) -> None:
-        # In a plain chroot, the root is no mount point, and only --mount-proc fails.
+        # In a plain chroot, the root is not a mount point, and only --mount-proc fails.
         if os.geteuid() != 0 or subprocess.call(["unshare", "-pf", "--mount-proc", "true"]) != 0:
             self.skipTest("needs root, and unshare --mount-proc")
         self.compare_scripts(PRIVILEGED)

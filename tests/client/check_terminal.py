@@ -79,7 +79,7 @@ class AtTerminal(unittest.TestCase):
         stop_job(shell, pid)
         shell.type("bg\n")
         shell.see(PROMPT)
-        until("the command to go on", lambda: state_of(pid) != "T")
+        until("the command to resume", lambda: state_of(pid) != "T")
         assert shell.foreground() != os.getpgid(pid) and locked()
         shell.type("kill %1; wait %1\n")
         shell.see(PROMPT)

@@ -42,7 +42,7 @@ def at_each_step(function: Callable[[], object]) -> Iterator[None]:
 
 
 def interrupt(call: Callable[[], object], n_steps: int, handler: Callable[[], object]) -> bool:
-    """Run the handler after so many steps of the call, or else after the call. Return whether it was interrupted."""
+    """Run the handler after n_steps steps of the call, or when the call ends. Return whether it was interrupted."""
     steps = itertools.count()
     with at_each_step(lambda: next(steps) == n_steps and handler()):
         call()

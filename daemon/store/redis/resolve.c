@@ -59,7 +59,7 @@ struct lookup {
 static LIST_HEAD(, lookup) lookups = LIST_HEAD_INITIALIZER(lookups);
 static unsigned n_lookups, n_resolvers;
 
-/* The hosts whose last look-up has failed; owned. Their next look-up is no reason to wait. */
+/* The hosts whose last look-up has failed; owned. A login does not wait for their next one. */
 static char *failed_hosts[LOOKUPS_MAX];
 static unsigned n_failed_hosts; /* so far; the array wraps around */
 
