@@ -165,7 +165,7 @@ def lines_seen(text, typed_texts, lock):
     text = re.sub(r"\^[CZ\\]", "", text).replace(lock, "LOCK").replace(PROMPT, "")
     text = re.sub(r"\[\d+\] \d+", "[N] PID", re.sub(r"[ \t]+", " ", text))
     lines = [line.strip() for line in text.split("\n")]
-    return sorted(line for line in lines if line not in ("", "Terminated") and " Done " not in line)
+    return sorted(line for line in lines if line and " Done " not in line)
 
 
 def shell_argv(shell):
@@ -185,7 +185,9 @@ def typed(shell, lock, steps):
     person.see("there")
     until("the lock", lambda: terminal.redmutex("run", "-n", "m", "true").returncode == 0)
     person.end()
-    return lines_seen(person.all_seen, texts, lock)
+    lines = lines_seen(person.all_seen, texts, lock)
+    # dash prints this line only if a killed job ends during its `wait`.
+    return [line for line in lines if (shell, line) != ("dash", "Terminated")]
 
 
 def compare(shell, what, steps):
