@@ -46,22 +46,24 @@ test("once is not dropped for an older daemon", async () => {
     await assert.rejects(locked, { code: "unsupported", message: /upgrade the daemon/ });
 });
 
-test("a success that is not recorded gives a warning, and the result", async () => {
+/** Runs a callback that succeeds, and answers its RELEASE with the error. */
+async function refuseSuccess(error) {
     const daemon = await scriptedDaemon();
     const warnings = collectWarnings();
     const locked = daemon.client.lock("a", ONCE, () => "done");
     (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
-    (await daemon.expect(/^RELEASE .* done=yes$/))("ERR unavailable no answer");
+    (await daemon.expect(/^RELEASE .* done=yes$/))(error);
+    return { daemon, warnings, locked };
+}
+
+test("a success that is not recorded gives a warning, and the result", async () => {
+    const { warnings, locked } = await refuseSuccess("ERR unavailable no answer");
     assert.equal(await locked, "done");
     assert.match(warnings.join(), /may be repeated/);
 });
 
 test("if an older daemon has taken over, the lock is released with a warning", async () => {
-    const daemon = await scriptedDaemon();
-    const warnings = collectWarnings();
-    const locked = daemon.client.lock("a", ONCE, () => "done");
-    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
-    (await daemon.expect(/^RELEASE .* done=yes$/))('ERR syntax option not taken here: "done"');
+    const { daemon, warnings, locked } = await refuseSuccess('ERR syntax option not taken here: "done"');
     (await daemon.expect(/^RELEASE a \S+$/))("OK");
     assert.equal(await locked, "done");
     assert.match(warnings.join(), /may be repeated/);
