@@ -7,10 +7,13 @@ import os
 import re
 import socket
 import subprocess
+import tempfile
 import time
+from pathlib import Path
 
 from url_case import PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, world
 
+from certificates import TlsRedis, make_certificate
 from mocks import Mock, Proxy
 from versions import has_node
 
@@ -214,3 +217,39 @@ class SlowServer(UrlCase):
         while "EVENT LOST" not in peer.stream.readline():
             pass
         self.assertGreater(statistic(self.redis, "cmdstat_multi:calls="), 5)
+
+
+class Restart(UrlCase):
+    """After a restart, the server is busy with the handshakes of the whole fleet."""
+
+    def test_first_tls_handshake_is_not_abandoned(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        certificate = make_certificate(Path(directory.name), "server")
+        server = TlsRedis(certificate, "--port", str(PORT + 1))
+        crowd(self, PORT + 1)
+        peer = Peer(f"rediss://{server.address}?tls_verify=no&connect_timeout_ms=500&command_timeout_ms=30000")
+        with socket.create_connection(("127.0.0.1", PORT + 1)) as admin:
+            admin.sendall(b"CONFIG RESETSTAT\r\nCLIENT KILL TYPE normal\r\nCLIENT PAUSE 2000\r\n")
+            admin.recv(1024)
+        world.until("the connection", lambda: peer.ask("EXISTS a").startswith("OK"))
+        self.assertEqual(statistic(server, "total_connections_received:"), 2)  # with the one that asks
+
+    def test_subscription_waits_in_proportion_to_a_slow_handshake(self) -> None:
+        def delay_handshake(reply: bytes) -> bytes:
+            if b"run_id:" in reply:
+                time.sleep(delay_s)
+            return reply
+
+        delay_s = 0.0
+        port = Proxy(self.redis, rewrite=delay_handshake).port
+        begun = time.monotonic()
+        peer = Peer(f"redis://127.0.0.1:{port}?connect_timeout_ms=30000&command_timeout_ms=30000")
+        delay_s = time.monotonic() - begun + 0.4
+        self.redis.kill()
+        begun = time.monotonic()
+        self.redis.start()
+        self.redis.ask("SET", key_of("a"), "token", "EX", 600)
+        peer.ask("@1 ACQUIRE a wait=forever\n@2 PING")
+        world.until("the subscription", lambda: self.redis.ask("PUBSUB", "NUMSUB", f"{{{key_of('a')}}}:free")[1])
+        self.assertGreater(time.monotonic() - begun, delay_s + 1.9)

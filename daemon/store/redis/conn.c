@@ -186,12 +186,20 @@ static const char *conn_error_text(const struct conn *conn, int error)
 	return !error || is_reset(error) ? conn_closed_text(conn) : strerror(error);
 }
 
+static bool conn_has_other_address(const struct conn *conn)
+{
+	return conn->addresses && conn->addresses->n > 1;
+}
+
 /* Closes the connection after a failed TLS handshake or read. */
 static void conn_fail_by_tls(struct conn *conn)
 {
 	const int error = errno;
 	char why[WHY_SIZE];
 
+	/* If the server is restarting, it will get the handshakes of all its clients at once. */
+	if (conn->established && !conn_has_other_address(conn))
+		conn->patience_ms = CONN_PATIENCE_MAX_MS;
 	if (tls_failure(conn->session, why, sizeof(why), &conn->lasting))
 		conn_fail(conn, "%s", why);
 	else
@@ -400,6 +408,7 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 {
 	assert(conn->state == CONN_CLOSED);
 	conn->timeout_ms = timeout_ms;
+	conn->attempt_us = clock_now_us(conn->env->clock);
 	conn->n_steps = 0;
 	conn->is_overdue = false;
 	conn->lasting = false;
@@ -473,12 +482,11 @@ void conn_describe_timeout(const struct conn *conn, char *text, size_t size)
 /* Return: how long a step may take once the server has accepted the connection. */
 static int64_t conn_patience_ms(struct conn *conn)
 {
-	const bool has_alternative = conn->addresses && conn->addresses->n > 1;
 	const int64_t max_ms =
 		conn->class->max_patience_ms ? conn->class->max_patience_ms(conn) : 0;
 
 	/* A client waits for the first login. A new connection would queue behind others. */
-	if (conn->env->is_logging_in && !has_alternative)
+	if (conn->env->is_logging_in && !conn_has_other_address(conn))
 		return max_ms;
 	return min_us(conn->patience_ms, max_ms);
 }

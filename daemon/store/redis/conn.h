@@ -84,7 +84,8 @@ struct conn {
 	bool established;    /* conn_established() was called, and the connection is still open */
 	bool logs_in;	     /* the next reply answers AUTH */
 	int64_t timeout_ms, established_us, pause_ms;
-	unsigned n_steps; /* how often the server has answered before conn_established() */
+	int64_t attempt_us; /* when conn_open() was last called */
+	unsigned n_steps;   /* how often the server has answered before conn_established() */
 	/*
 	 * A server works on a handshake even if the daemon abandons it. Hundreds of daemons that
 	 * retry with the same timeout would keep it too busy to finish any. So after a timeout, the

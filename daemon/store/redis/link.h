@@ -65,7 +65,7 @@ enum link_pubsub {
 
 /*
  * Callbacks for the owner. None is called from inside link_submit(). A watcher (watch.h) uses
- * where() and tried_pubsub(), too.
+ * where(), is_up() and tried_pubsub().
  */
 struct link_class {
 	/* Gives an answered op back, with all fields of the answer set. */
@@ -76,6 +76,8 @@ struct link_class {
 	 * the reason, or to NULL if the address will be known in a moment.
 	 */
 	const struct conn_address *(*where)(const struct link_setup *setup, const char **why);
+	/* Is any link to the server up? */
+	bool (*is_up)(const struct link_setup *setup);
 	/* The connection can be used. link->shake describes the server. */
 	void (*up)(struct link *link);
 	/* The server has closed the idle connection. The owner may call link_give_up(). */

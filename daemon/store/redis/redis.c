@@ -152,6 +152,11 @@ static const struct conn_address *redis_where(const struct link_setup *setup, co
 	return redis->sentinel ? sentinel_where(redis->sentinel, why) : &redis->address;
 }
 
+static bool redis_setup_is_up(const struct link_setup *setup)
+{
+	return redis_is_up(&redis_of_setup(setup)->store);
+}
+
 /* Connects anew, since there is another master, or the login has changed. */
 static void redis_moved(void *arg)
 {
@@ -316,7 +321,10 @@ static void redis_up(struct link *link)
 	struct redis *redis = redis_of_link(link);
 	bool changed = redis_changed(redis, link), first = !redis->was_up;
 	bool failed = link->failed, warn = first || (changed && !link->resumes);
+	const int64_t handshake_us = link->conn.established_us - link->conn.attempt_us;
 
+	if (first || handshake_us < redis->quickest_handshake_us)
+		redis->quickest_handshake_us = handshake_us;
 	redis->shake = link->shake;
 	redis->setup.n_clients = link->shake.n_clients;
 	redis->was_up = true;
@@ -333,7 +341,8 @@ static void redis_up(struct link *link)
 		redis->n_endless = 0;
 	}
 	if (changed || failed)
-		watcher_hurry(&redis->watcher);
+		watcher_note_restored(&redis->watcher,
+				      (handshake_us - redis->quickest_handshake_us) / MS_US);
 	if (changed && !first)
 		store_notify(&redis->store, STORE_EVENT_CHANGED);
 	if (failed)
@@ -419,6 +428,7 @@ static enum link_listens redis_listens(struct link *link, const struct store_key
 static const struct link_class redis_link_class = {
 	.done = redis_done,
 	.where = redis_where,
+	.is_up = redis_setup_is_up,
 	.up = redis_up,
 	.idled = redis_idled,
 	.down = redis_down,

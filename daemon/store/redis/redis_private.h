@@ -36,9 +36,10 @@ struct redis {
 	bool denies[N_LINK_PUBSUB]; /* the server has refused the last such use of Pub/Sub */
 	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
 	unsigned n_endless;
-	bool is_one_of_several; /* a member of a quorum, or a node of a cluster */
-	bool was_up;		/* a link has been up before */
-	bool down_told;		/* a link has failed, and no link has come up since */
+	bool is_one_of_several;	       /* a member of a quorum, or a node of a cluster */
+	int64_t quickest_handshake_us; /* of any link, if was_up */
+	bool was_up;		       /* a link has been up before */
+	bool down_told;		       /* a link has failed, and no link has come up since */
 	struct log_throttle log_throttle;
 
 	redis_cluster_fn *open_cluster; /* NULL: the store never becomes a cluster */

@@ -22,6 +22,9 @@ enum {
 	LONG_PAUSE_MAX_MS = 120000,
 	/* A connection that has lasted this long resets the long pause. */
 	LASTING_US = 600 * 1000000,
+	/* The pause of watcher_note_restored(), as a multiple of the link's delay. */
+	RESTORED_PAUSE_FACTOR = 10,
+	RESTORED_PAUSE_MAX_MS = 10000,
 };
 
 struct watcher_channel {
@@ -108,7 +111,8 @@ static bool watcher_call(struct watcher_channel *channel, bool fresh, enum store
 	return any;
 }
 
-void watcher_hurry(struct watcher *watcher)
+/* Ends the long pause. */
+static void watcher_hurry(struct watcher *watcher)
 {
 	/* Without the timer, the next flush connects. */
 	if (watcher->long_pause_ms && watcher->conn.state == CONN_CLOSED)
@@ -272,8 +276,12 @@ static bool watcher_settle(struct watcher *watcher, struct watcher_channel *chan
 static void watcher_connect(struct watcher *watcher)
 {
 	const char *why;
-	const struct conn_address *address = watcher->setup->class->where(watcher->setup, &why);
+	const struct conn_address *address;
 
+	/* Messages are useless without a link, whose handshake must not queue behind this one. */
+	if (!watcher->setup->class->is_up(watcher->setup))
+		return;
+	address = watcher->setup->class->where(watcher->setup, &why);
 	if (address)
 		conn_open(&watcher->conn, address, watcher->setup->connect_timeout_ms);
 	else
@@ -348,6 +356,16 @@ void watcher_reconnect(struct watcher *watcher)
 	watcher_hurry(watcher);
 	if (watcher->conn.state != CONN_CLOSED)
 		watcher_close(watcher);
+}
+
+void watcher_note_restored(struct watcher *watcher, int64_t delay_ms)
+{
+	const int64_t max_ms = min_us(RESTORED_PAUSE_FACTOR * delay_ms, RESTORED_PAUSE_MAX_MS);
+
+	watcher_hurry(watcher);
+	if (watcher->conn.state == CONN_CLOSED && max_ms > 0)
+		conn_wake_in(&watcher->conn,
+			     backoff_spread_ms(watcher->setup->env->entropy, max_ms));
 }
 
 void watcher_pass_on(struct watcher *watcher, struct store *store)

@@ -60,7 +60,13 @@ bool watcher_flush(struct watcher *watcher);
 enum link_listens watcher_listens(const struct watcher *watcher, const struct store_key *key);
 /* Connects anew, because the server or the login has changed. */
 void watcher_reconnect(struct watcher *watcher);
-/* Ends a long pause before the next attempt to connect. */
-void watcher_hurry(struct watcher *watcher);
+/*
+ * watcher_note_restored - a link is up again
+ * @delay_ms: how much longer than usual its handshake took
+ *
+ * After a restart, the server is busy with the handshakes of all hosts. A second wave of them would
+ * make commands time out. So the watcher pauses in proportion to the delay, while waiters poll.
+ */
+void watcher_note_restored(struct watcher *watcher, int64_t delay_ms);
 
 #endif
