@@ -551,6 +551,20 @@ START_TEST(a_refused_login_fails_requests_at_once)
 	}
 END_TEST
 
+START_TEST(a_login_that_is_refused_for_long_is_tried_less_often)
+	{
+		int64_t start_ms;
+
+		fake.answer = wants_password;
+		bench_do(&bench, STORE_ACQUIRE, &key, 'a');
+		bench.clock.stopped_us = clock_now_us(&bench.clock) + 3600 * SECOND_US;
+		start_ms = now_ms();
+		/* At first, two more attempts would take 4 s at most. */
+		bench_await_count(&bench, &fake.n_accepted, 3);
+		ck_assert_int_ge(now_ms() - start_ms, 4900);
+	}
+END_TEST
+
 /* CLIENT, INFO, SCRIPT and CONFIG as an ACL, a proxy and a cloud refuse them. */
 static const char *const refusals[] = {
 	"-NOPERM this user has no permissions to run this command\r\n",
@@ -1227,6 +1241,7 @@ int main(void)
 	tcase_add_test(answers, nobody_brings_it_forward_when_a_server_is_away_for_long);
 	tcase_add_test(answers, a_command_in_the_turn_of_an_early_retry_causes_no_second_attempt);
 	tcase_add_test(answers, a_refused_login_fails_requests_at_once);
+	tcase_add_test(answers, a_login_that_is_refused_for_long_is_tried_less_often);
 	tcase_add_loop_test(answers, a_server_that_tells_nothing_of_itself_is_used_all_the_same, 0,
 			    sizeof(refusals) / sizeof(*refusals));
 	tcase_add_loop_test(answers, a_lock_that_could_not_be_released_is_not_granted, 0,
