@@ -52,16 +52,21 @@ export function enterOwnMachine() {
 
 /** Cleanup functions of the running test. Tests run one at a time. */
 let cleanups = [];
+/** Fails the running test if it makes no progress. */
+let timer;
+
+/** Restarts the timeout, for a test that has many steps. */
+export const noteProgress = () => timer?.refresh();
 
 export function test(name, body) {
     nodeTest(name, { skip }, async (context) => {
         // The timeout option of node:test would start the next test without these cleanups.
-        let timer;
         const timeout = new Promise((_, reject) => (timer = setTimeout(reject, TIMEOUT_MS, new Error("timed out"))));
         try {
             await Promise.race([body(context), timeout]);
         } finally {
             clearTimeout(timer);
+            timer = undefined;
             for (const cleanup of cleanups.reverse()) {
                 await cleanup();
             }

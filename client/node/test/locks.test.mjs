@@ -11,8 +11,8 @@ import { Worker } from "node:worker_threads";
 import * as redmutex from "../index.js";
 import { Backlog } from "../lib/backlog.js";
 import {
-    COMMAND, PACKAGE, TOKEN, aborted, afterTest, connect, node, scriptedDaemon, start, startDaemon, temporaryDirectory,
-    test, until, waiters, withClock,
+    COMMAND, PACKAGE, TOKEN, aborted, afterTest, connect, node, noteProgress, scriptedDaemon, start, startDaemon,
+    temporaryDirectory, test, until, waiters, withClock,
 } from "./harness.mjs";
 
 async function setUp() {
@@ -68,7 +68,7 @@ test("more callers than the daemon admits wait in the client, in order, and othe
     const { client, other } = await setUp();
     const holder = await other.acquire("a");
     const [ids, served] = [[...Array(2000).keys()], []];
-    const done = Promise.all(ids.map((id) => client.lock("a", () => served.push(id))));
+    const done = Promise.all(ids.map((id) => client.lock("a", () => served.push(id)).then(noteProgress)));
     const controller = new AbortController();
     const cancelled = assert.rejects(client.acquire("a", { signal: controller.signal }), RangeError);
     await assert.rejects(client.acquire("a", { wait: 20 }), { code: "already_locked" });

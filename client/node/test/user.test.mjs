@@ -6,8 +6,8 @@ import os from "node:os";
 import path from "node:path";
 import { examplesOf } from "./examples.mjs";
 import {
-    COMMAND, PACKAGE, aborted, afterTest, collectWarnings, connect, enterOwnMachine, node, start, temporaryDirectory,
-    test, until, waiters,
+    COMMAND, PACKAGE, aborted, afterTest, collectWarnings, connect, enterOwnMachine, node, noteProgress, start,
+    temporaryDirectory, test, until, waiters,
 } from "./harness.mjs";
 
 enterOwnMachine();
@@ -136,6 +136,7 @@ test("the examples in the documentation run", async () => {
     for (const code of examples) {
         const script = `${stubs} ${code.replace('"redmutex"', `"${PACKAGE}/index.js"`)}`;
         assert.equal(await start([process.execPath, "--input-type=module", "-e", script], USER).exited, 0, code);
+        noteProgress();
     }
 });
 
