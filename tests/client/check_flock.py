@@ -20,7 +20,6 @@ PROMPT = "READY> "
 LOCKS = (f"flock {terminal.directory}/file", "redmutex run m --")
 C = "\x03"
 Z = "\x1a"
-ATTEMPTS = 5
 
 # At a prompt: the text that is typed, and the output that has to appear before the next text.
 TYPED = {
@@ -50,21 +49,23 @@ TYPED = {
         ("echo st=$?.\n", r"st=131\."),
     ],
     "Ctrl-Z, fg": [
-        ("LOCK sh -c 'echo be''gun; sleep 0.5; echo e''nd'\n", "begun"),
+        ("LOCK sh -c 'echo be''gun; read a; echo e''nd'\n", "begun"),
         (Z, "Stopped"),
-        ("fg\n", "end"),
+        ("fg\n", "LOCKWORD"),
+        ("\n", "end"),
         ("echo st=$?.\n", r"st=0\."),
     ],
     "Ctrl-Z, bg": [
-        ("LOCK sh -c 'echo be''gun; sleep 0.5; echo e''nd'\n", "begun"),
+        ("LOCK sh -c 'echo be''gun; read a <$D/fifo; echo e''nd'\n", "begun"),
         (Z, "Stopped"),
-        ("bg\n", "end"),
+        ("bg; echo >$D/fifo\n", "end"),
         ("wait; echo st=$?.\n", r"st=0\."),
     ],
     "Ctrl-Z once in a script": [
-        ('sh -c \'LOCK sh -c "echo be""gun; sleep 0.5; echo e""nd"\'\n', "begun"),
+        ('sh -c \'LOCK sh -c "echo be""gun; read a; echo e""nd"\'\n', "begun"),
         (Z, "Stopped"),
-        ("fg\n", "end"),
+        ("fg\n", "LOCKWORD"),
+        ("\n", "end"),
     ],
     "a question on the terminal, input from a pipe": [
         ("echo d | LOCK sh -c 'read d; echo be''gun; read a </dev/tty; echo got=$d$a.'\n", "begun"),
@@ -80,16 +81,16 @@ TYPED = {
     ],
     "reading the terminal in the background, then fg": [
         ("LOCK sh -c 'read a; echo got=$a.' &\n", PROMPT),
-        ("sleep 0.5; jobs\n", "Stopped"),
+        ("until jobs >$D/jobs; grep Stopped $D/jobs; do sleep 0.01; done\n", "Stopped"),
         ("fg\n", "LOCKWORD"),
         ("word\n", r"got=word\."),
     ],
     "stty tostop and a pipe": [
-        ("stty tostop; echo x | LOCK cat; stty -tostop\n", r"\nx\r"),
+        ("stty tostop; echo x | LOCK cat; stty -tostop\n", r"x\r"),
     ],
     "kill %1": [
-        ("LOCK sleep 60 &\n", PROMPT),
-        ("sleep 0.3; kill %1; wait %1; echo st=$?.\n", r"st=143\."),
+        ("LOCK sh -c 'echo >$D/fifo; exec sleep 60' &\n", PROMPT),
+        ("cat $D/fifo; kill %1; wait %1; echo st=$?.\n", r"st=143\."),
     ],
     "SIGKILL of it at a prompt": [
         ("LOCK sh -c 'kill -9 $PPID; sleep 0.2' 2>/dev/null; echo al''ive\n", "alive"),
@@ -153,19 +154,16 @@ DIFFERENT = {
 }
 
 
-def lines_seen(text, typed_texts, lock):
+def lines_seen(text, lock):
     """The lines on the terminal, without names of the tool, pids and job numbers.
 
-    The echo of typed text and the shell's reports of ended jobs appear at any place. So they are left out,
-    and the lines are sorted.
+    When and how often a shell reports a job depends on timing. So this is a set, without jobs that are done.
     """
     text = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", "", text).replace("\r", "")
-    for typed_text in typed_texts:
-        text = text.replace(typed_text, "", 1)
-    text = re.sub(r"\^[CZ\\]", "", text).replace(lock, "LOCK").replace(PROMPT, "")
+    text = text.replace(lock, "LOCK").replace(PROMPT, "")
     text = re.sub(r"\[\d+\] \d+", "[N] PID", re.sub(r"[ \t]+", " ", text))
     lines = [line.strip() for line in text.split("\n")]
-    return sorted(line for line in lines if line and " Done " not in line)
+    return {line for line in lines if line and " Done " not in line}
 
 
 def shell_argv(shell):
@@ -174,31 +172,26 @@ def shell_argv(shell):
     return ("dash", "-i")
 
 
+def turn_off_echo(person: Terminal) -> None:
+    """The echo of typed text could appear in the middle of another line."""
+    person.type("stty -echo; echo qu''iet\n")
+    person.see(rf"quiet\s+{PROMPT}")
+
+
 def typed(shell, lock, steps):
     person = Terminal(*shell_argv(shell))
     person.see(PROMPT)
-    texts = [text.replace("LOCK", lock) for text, _ in steps]
-    for text, (_, pattern) in zip(texts, steps):
-        person.type(text)
+    turn_off_echo(person)
+    for text, pattern in steps:
+        person.type(text.replace("LOCK", lock))
         person.see(pattern.replace("LOCKWORD", lock.split()[0]))
     person.type("echo th''ere\n")
     person.see("there")
     until("the lock", lambda: terminal.redmutex("run", "-n", "m", "true").returncode == 0)
     person.end()
-    lines = lines_seen(person.all_seen, texts, lock)
+    lines = lines_seen(person.all_seen, lock)
     # dash prints this line only if a killed job ends during its `wait`.
-    return [line for line in lines if (shell, line) != ("dash", "Terminated")]
-
-
-def compare(shell, what, steps):
-    """Tries several times: the shell's messages about a job depend on how fast it ends, with both tools."""
-    seen = [[], []]
-    for _ in range(ATTEMPTS):
-        for lines, lock in zip(seen, LOCKS):
-            lines.append(typed(shell, lock, steps))
-        if any(lines in seen[1] for lines in seen[0]):
-            return
-    raise AssertionError(f"{shell}: {what}:\nflock: {seen[0][0]}\nredmutex: {seen[1][0]}")
+    return lines - {"Terminated"} if shell == "dash" else lines
 
 
 def run(lock, text):
@@ -218,6 +211,7 @@ def setUpModule() -> None:
     if shutil.which("flock") is None:
         raise unittest.SkipTest("flock(1) is not installed")
     terminal.start_daemon("[defaults]\nurl = local:\n[mutex m]\nkey = m\n")
+    os.mkfifo(f"{terminal.directory}/fifo")
     os.environ["D"] = terminal.directory
     os.environ["PS1"] = PROMPT
     os.environ["DETACHED"] = "echo $$ >$D/detached; exec sleep 9"
@@ -226,10 +220,10 @@ def setUpModule() -> None:
 class LikeFlock(unittest.TestCase):
     def compare_typed(self, shell: str) -> None:
         for what, steps in TYPED.items():
-            if what in DIFFERENT:
-                typed(shell, LOCKS[1], steps)
-            else:
-                compare(shell, what, steps)
+            with self.subTest(what):
+                with_redmutex = typed(shell, LOCKS[1], steps)
+                if what not in DIFFERENT:
+                    self.assertEqual(with_redmutex, typed(shell, LOCKS[0], steps))
 
     def compare_scripts(self, situations: dict) -> None:
         for what, (text, status) in situations.items():
