@@ -3,7 +3,6 @@
 #include "config.h"
 
 #include <hiredis/hiredis.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -17,8 +16,6 @@
 #include "tests/support/test_clock.h"
 
 enum { N_DAEMONS = 3, HANDOFF_LIMIT = 3, N_ROUNDS = 50, WAKE_UP_US = 20000 };
-/* How often a test of times is tried, since a busy machine stops processes for a while. */
-enum { TRIES = 4 };
 
 static struct hosts hosts;
 static struct client *x, *y; /* clients of the first two daemons */
@@ -269,6 +266,35 @@ struct turns {
 	int longest;		/* run of one daemon while another one waited */
 };
 
+static bool any_has_input(void)
+{
+	struct pollfd fds[N_DAEMONS];
+
+	for (int i = 0; i < N_DAEMONS; i++) {
+		if (hosts.clients[i]->len > 0)
+			return true;
+		fds[i] = (struct pollfd){.fd = hosts.clients[i]->fd, .events = POLLIN};
+	}
+	return poll(fds, N_DAEMONS, 50) > 0;
+}
+
+static void advance_all(void)
+{
+	redis_server_ask(&hosts.redis, "PING");
+	for (int i = 0; i < N_DAEMONS; i++)
+		test_clock_advance_ms(hosts.daemons[i], 5);
+}
+
+/*
+ * A daemon has 100 ms to take its turn. The clock advances only after Redis and all daemons have
+ * run, so that none misses its turn on a busy machine.
+ */
+static int await_any_on_test_clock(void)
+{
+	AWAIT(HARNESS_WAIT_MS, any_has_input(), advance_all(), "nobody gets the lock");
+	return hosts_await_any(&hosts);
+}
+
 /*
  * Queues at the first so many daemons, with so many waiters each, until all had the lock. At no
  * moment may two have it, and the fences must grow.
@@ -302,6 +328,7 @@ static struct turns take_turns(const char *name, int n_daemons, int n_waiters, b
 		}
 	}
 	await_listeners(name, n_daemons);
+	test_clock_stop();
 	if (from_first)
 		say(hosts.clients[0], "@r RELEASE %s %s", name, lock);
 	else
@@ -312,7 +339,7 @@ static struct turns take_turns(const char *name, int n_daemons, int n_waiters, b
 		int i;
 
 		do {
-			i = hosts_await_any(&hosts);
+			i = await_any_on_test_clock();
 			line = hear(hosts.clients[i]);
 		} while (strcmp(line, "@r OK") == 0 || strcmp(line, "@b OK") == 0);
 		line = strstr(line, " OK ");
@@ -340,14 +367,9 @@ static struct turns take_turns(const char *name, int n_daemons, int n_waiters, b
 	return turns;
 }
 
-/* A daemon that had its share leaves others 100 ms, which a busy machine may let them miss. */
 static void expect_short_runs(const char *name, bool from_first)
 {
-	int longest = INT_MAX;
-
-	for (int i = 0; i < TRIES && longest > HANDOFF_LIMIT + 1; i++)
-		longest = take_turns(name, 2, 12, from_first).longest;
-	ck_assert_int_le(longest, HANDOFF_LIMIT + 1);
+	ck_assert_int_le(take_turns(name, 2, 12, from_first).longest, HANDOFF_LIMIT + 1);
 }
 
 START_TEST(each_daemon_has_its_turn_after_handoff_limit_passes)
