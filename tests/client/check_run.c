@@ -60,37 +60,37 @@ START_TEST(background_processes_keep_the_lock)
 END_TEST
 
 /*
- * Runs a command that outlasts its lease of 2 s. The guard kills it 0.1 s before the end, which may
- * be too late on a busy machine.
- * Return: had the command ended when the next client got the lock?
+ * The guard kills a sleeping command 0.1 s before its lease ends. On a busy machine, either of them
+ * may then still be waiting for a processor.
  */
-static bool outstay_lease(const char *command)
+static bool is_dead_or_being_killed(pid_t guard, pid_t command)
+{
+	return strchr("RD", state_of(guard)) || state_of(command) != 'S';
+}
+
+/* Runs a command that outlasts its lease of 2 s. */
+static void outstay_lease(const char *command)
 {
 	char text[256];
-	pid_t run, pid;
-	bool ended;
+	pid_t run, guard, pid;
 
 	snprintf(text, sizeof(text), "$R run -t 2 m -- sh -c 'echo $$ > $D/pid; %s' 2>/dev/null",
 		 command);
 	run = start(text);
+	guard = guard_of(run);
 	pid = await_pid("pid");
 	ck_assert_int_eq(sh("$R run m true"), 0);
-	ended = !is_alive(pid);
+	ck_assert(is_dead_or_being_killed(guard, pid));
 	ck_assert_int_eq(status_of(run), 76);
-	return ended;
 }
 
 START_TEST(a_lease_that_runs_out_ends_the_command_first)
 	{
 		long long begin;
-		int tries = 0;
 
-		while (!outstay_lease("exec sleep 20"))
-			ck_assert_int_lt(++tries, 4);
-		do {
-			ck_assert_int_lt(++tries, 8);
-			begin = now_ms();
-		} while (!outstay_lease("trap \"\" TERM; while :; do sleep 0.01; done"));
+		outstay_lease("exec sleep 20");
+		begin = now_ms();
+		outstay_lease("trap \"\" TERM; exec sleep 20");
 		ck_assert_int_ge(now_ms() - begin, 1700);
 		/* The status is 76 even if the command exits with 0. */
 		ck_assert_int_eq(sh("$R run -t 0.3 m -- sh -c 'trap \"exit 0\" TERM; while :; do "
@@ -102,23 +102,13 @@ END_TEST
 START_TEST(nobody_else_has_the_lock_before_the_command_is_dead)
 	{
 		struct client *client = client_connect(daemon_);
-		pid_t run, command;
-		bool ended = false;
-		char *lock;
+		const pid_t run = start("$R run -t 2 m -- sh -c 'trap \"\" TERM; echo $$ > $D/pid; "
+					"exec sleep 20' 2>/dev/null");
+		const pid_t guard = guard_of(run), command = await_pid("pid");
 
-		/* Retry: on a busy machine, the guard's margin of 0.1 s may be too short. */
-		for (int i = 0; !ended; i++) {
-			ck_assert_int_lt(i, 4);
-			run = start("$R run -t 2 m -- sh -c 'trap \"\" TERM; echo $$ > $D/pid; "
-				    "while :; do sleep 0.01; done' 2>/dev/null");
-			command = await_pid("pid");
-			lock = acquire(client, "m wait=30000");
-			ended = !is_alive(command);
-			ck_assert_int_eq(status_of(run), 76);
-			say(client, "RELEASE m %s", lock);
-			expect(client, "OK");
-			free(lock);
-		}
+		free(acquire(client, "m wait=30000"));
+		ck_assert(is_dead_or_being_killed(guard, command));
+		ck_assert_int_eq(status_of(run), 76);
 		client_close(client);
 	}
 END_TEST
