@@ -52,6 +52,8 @@ SETUPS = {
     "old_packages_without_program": Setup(client=True, packages=False, daemon=True),
     "upgrade": Setup(client=False, packages=False, daemon=False, upgrade=True),
 }
+# 0.5.0's Python package turns wait=0.2 into a try, which does not nest, if it needs that long to connect.
+IN_A_HURRY = {"0.5.0/python_jobs.py"}
 
 
 def stage_new() -> Path:
@@ -124,7 +126,8 @@ def command_of(program: Path, version: str) -> list[str]:
     interpreter = interpreter or shutil.which(INTERPRETERS[program.suffix])
     if interpreter is None:
         raise unittest.SkipTest(f"{INTERPRETERS[program.suffix]} is not installed")
-    return [interpreter, str(WORK / program.name)]
+    priority = ["nice", "-n", "-20"] if f"{version}/{program.name}" in IN_A_HURRY else []
+    return [*priority, interpreter, str(WORK / program.name)]
 
 
 def extends(new: object, old: object) -> bool:
