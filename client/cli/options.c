@@ -202,6 +202,15 @@ static struct text describe_unknown(const struct option_set *set, const char *wo
 	return text_of("unknown option '%s'" HINT "did you mean '--%s'?", typed.s, suggestion.best);
 }
 
+/* getopt_long() rejects an accented letter by its first byte, so the whole word is shown. */
+static struct text describe_non_ascii(char **argv)
+{
+	for (char **word = argv + 1; *word != NULL; word++)
+		if (strspn(*word, "-") == 1 && strchr(*word, (char)optopt) != NULL)
+			return text_of("unknown option '%s'", *word);
+	return text_of("unknown option");
+}
+
 /* Describes the word that getopt_long() has just rejected. */
 static struct text describe_rejected(const struct option_set *set, char **argv)
 {
@@ -209,6 +218,8 @@ static struct text describe_rejected(const struct option_set *set, char **argv)
 	const bool is_letter = optopt > 0 && optopt <= UCHAR_MAX;
 	const char *at = is_letter && next != NULL && next[0] == '-' ? strchr(next, optopt) : NULL;
 
+	if ((optopt < 0 || optopt > SCHAR_MAX) && find_spec(set, optopt) == NULL)
+		return describe_non_ascii(argv);
 	/* optind moves past a word such as `-abc` only after its last letter. Before that, the
 	 * error is in `next`, not in `word`. */
 	if (strncmp(word, "--", 2) == 0 && optopt != 0 && (at == NULL || at[1] == '\0'))
