@@ -78,21 +78,22 @@ test("the code before and after a move from node-redlock exclude each other", as
     }
 });
 
-test("after close(), Jest frees a test file that has taken a lock", async () => {
+// V8 sometimes keeps a file, through a hidden class that Jest's own modules share. A leak would keep all of them.
+test("after close(), Jest frees test files that have taken a lock", async () => {
     const env = { REDMUTEX_URL: (await startRedis()).url, REDMUTEX_PROGRAM: COMMAND };
     const file = `
         const { close, lock } = require("redmutex");
         const BALLAST_BYTES = 100_000_000;
         Object.assign(process.env, ${JSON.stringify(env)});
         afterAll(close);
-        test("the previous file is freed", async () => {
-            while (process.memoryUsage().arrayBuffers >= BALLAST_BYTES) {
+        test("earlier files are freed", async () => {
+            while (process.memoryUsage().arrayBuffers >= 4 * BALLAST_BYTES) {
                 gc();
                 await new Promise((resolve) => setTimeout(resolve, 100));
             }
             globalThis.ballast = await lock("a", () => new ArrayBuffer(BALLAST_BYTES));
         }, 30_000);`;
-    const files = { "first.test.js": file, "second.test.js": file };
+    const files = Object.fromEntries([1, 2, 3, 4, 5].map((number) => [`${number}.test.js`, file]));
     const output = run(files, "--expose-gc", `${TOOLS}/jest/bin/jest.js`, "--runInBand", "--forceExit");
-    assert.match(output, /Tests: +2 passed/);
+    assert.match(output, /Tests: +5 passed/);
 });
