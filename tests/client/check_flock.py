@@ -48,11 +48,11 @@ TYPED = {
         ("\x1c", PROMPT),
         ("echo st=$?.\n", r"st=131\."),
     ],
+    # These wait at a FIFO: a job that has not stopped yet would read the `fg` from the terminal.
     "Ctrl-Z, fg": [
-        ("LOCK sh -c 'echo be''gun; read a; echo e''nd'\n", "begun"),
+        ("LOCK sh -c 'echo be''gun; read a <$D/fifo; echo e''nd'\n", "begun"),
         (Z, "Stopped"),
-        ("fg\n", "LOCKWORD"),
-        ("\n", "end"),
+        ("(echo >$D/fifo &); fg\n", "end"),
         ("echo st=$?.\n", r"st=0\."),
     ],
     "Ctrl-Z, bg": [
@@ -62,10 +62,9 @@ TYPED = {
         ("wait; echo st=$?.\n", r"st=0\."),
     ],
     "Ctrl-Z once in a script": [
-        ('sh -c \'LOCK sh -c "echo be""gun; read a; echo e""nd"\'\n', "begun"),
+        ('sh -c \'LOCK sh -c "echo be""gun; read a <$D/fifo; echo e""nd"\'\n', "begun"),
         (Z, "Stopped"),
-        ("fg\n", "LOCKWORD"),
-        ("\n", "end"),
+        ("(echo >$D/fifo &); fg\n", "end"),
     ],
     "a question on the terminal, input from a pipe": [
         ("echo d | LOCK sh -c 'read d; echo be''gun; read a </dev/tty; echo got=$d$a.'\n", "begun"),
