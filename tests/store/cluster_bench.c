@@ -79,8 +79,11 @@ static void start_nodes(void)
 			redis_server_ask(&nodes[i], "CLUSTER MEET 127.0.0.1 %d", nodes[0].port);
 	}
 	snprintf(known, sizeof(known), "cluster_known_nodes:%d", N_NODES);
-	for (int i = 0; i < N_NODES; i++)
+	for (int i = 0; i < N_NODES; i++) {
 		await_word(&nodes[i], "CLUSTER INFO", known, true);
+		/* Without full coverage, a node's state is ok before it knows all hash slots. */
+		await_word(&nodes[i], "CLUSTER INFO", "cluster_slots_assigned:16384", true);
+	}
 	for (int i = N_MASTERS; i < N_NODES; i++) {
 		ck_assert_str_eq(redis_server_ask(&nodes[i], "CLUSTER REPLICATE %s",
 						  node_ids[i - N_MASTERS]),
