@@ -90,11 +90,12 @@ class LossCase(UrlCase):
 
     def assert_no_delay(self, settings: str = "", url: str = URL) -> None:
         """After a grace period, the key would be written a second time."""
-        session = Session(service(settings, url))
+        session = Session(service(f"{settings}\ncommand_timeout_ms = 30000", url))  # a timeout would repeat it, too
         session.ask("EXISTS other")
         before = count_calls(self.redis, "evalsha")
-        session.ask("ACQUIRE a wait=forever")
+        token = session.ask("ACQUIRE a wait=forever").split()[1]
         self.assertLessEqual(count_calls(self.redis, "evalsha") - before, 1)
+        session.ask(f"RELEASE a {token}")  # a later release would count in the next call
 
     def assert_flush_is_heard_first(self, holder: Session, daemon: Any) -> None:
         waiter = Session(daemon)
