@@ -395,6 +395,7 @@ class Cluster(Store):
                 server.ask("CLUSTER", "MEET", first.host, first.port)
         for server in self.servers:
             world.until("the nodes", lambda s=server: b"cluster_known_nodes:6" in s.ask("CLUSTER", "INFO"))
+            world.until("the slots", lambda s=server: b"cluster_slots_assigned:16384" in s.ask("CLUSTER", "INFO"))
         for i, server in enumerate(self.servers[3:]):
             world.until(
                 "a replica", lambda s=server, i=i: s.ask("CLUSTER", "REPLICATE", self.ids[self.servers[i]]) == b"OK"
