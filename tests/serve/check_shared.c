@@ -33,7 +33,9 @@ static void setup_daemons(const char *url, int n)
 	char sections[1024];
 
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n[mutex a]\nkey = a\n"
+		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n"
+		 "pool_size = 1\n" /* a spare would add its handshake to the counts */
+		 "[mutex a]\nkey = a\n"
 		 "[mutex local]\nkey = local\nhandoff = local\n"
 		 "[mutex linger]\nkey = linger\nlinger_ms = 60000\n"
 		 "[mutex hourly]\nkey = hourly\nhold_seconds = 60\n",

@@ -25,15 +25,16 @@ static char store_url[300];
 
 static void set_sections(char *sections, size_t size, unsigned n_slots)
 {
-	snprintf(
-		sections, size,
-		"[defaults]\nurl = %s\nslots = %u\ncommand_timeout_ms = 10000\n[mutex s]\nkey = s\n"
-		"[mutex told]\nkey = told\nannounce = yes\n"
-		"[mutex local]\nkey = local\nhandoff = local\n"
-		"[mutex one]\nkey = one\nslots = 1\n"
-		"[mutex linger]\nkey = linger\nlinger_ms = 1000\n"
-		"[mutex family-*]\nkey = {slotted}:{name}\n",
-		store_url, n_slots);
+	snprintf(sections, size,
+		 "[defaults]\nurl = %s\nslots = %u\ncommand_timeout_ms = 10000\n"
+		 "pool_size = 1\n" /* a spare would add its handshake to the counts */
+		 "[mutex s]\nkey = s\n"
+		 "[mutex told]\nkey = told\nannounce = yes\n"
+		 "[mutex local]\nkey = local\nhandoff = local\n"
+		 "[mutex one]\nkey = one\nslots = 1\n"
+		 "[mutex linger]\nkey = linger\nlinger_ms = 1000\n"
+		 "[mutex family-*]\nkey = {slotted}:{name}\n",
+		 store_url, n_slots);
 }
 
 static void setup_daemons(int n)

@@ -520,11 +520,19 @@ static int64_t n_connections(struct redis_server *server)
 	return strtoll(strchr(at, ':') + 1, NULL, 10);
 }
 
+static bool has_spare_connection(void)
+{
+	const char *first = strstr(redis_server_ask(&redis, "CLIENT LIST"), "name=redmutexd ");
+
+	return first && strstr(first + 1, "name=redmutexd ");
+}
+
 START_TEST(a_reload_connects_anew_only_where_settings_have_changed)
 	{
 		char sections[400];
 		int64_t before;
 
+		AWAIT(HARNESS_WAIT_MS, has_spare_connection(), nap_ms(20), "no spare connection");
 		free(acquire(c, "a"));
 		before = n_connections(&redis);
 		/* Another mutex, other settings of a mutex, another order: it is the same store. */

@@ -90,7 +90,8 @@ class LossCase(UrlCase):
 
     def assert_no_delay(self, settings: str = "", url: str = URL) -> None:
         """After a grace period, the key would be written a second time."""
-        session = Session(service(f"{settings}\ncommand_timeout_ms = 30000", url))  # a timeout would repeat it, too
+        # A spare connection's handshake would count too, and so would a command that has timed out.
+        session = Session(service(f"{settings}\npool_size = 1\ncommand_timeout_ms = 30000", url))
         session.ask("EXISTS other")
         before = count_calls(self.redis, "evalsha")
         token = session.ask("ACQUIRE a wait=forever").split()[1]
