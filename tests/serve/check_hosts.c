@@ -369,7 +369,12 @@ static struct turns take_turns(const char *name, int n_daemons, int n_waiters, b
 
 static void expect_short_runs(const char *name, bool from_first)
 {
-	ck_assert_int_le(take_turns(name, 2, 12, from_first).longest, HANDOFF_LIMIT + 1);
+	const struct turns turns = take_turns(name, 2, 12, from_first);
+
+	if (test_clock_is_loaded(hosts.daemons[0]))
+		ck_assert_int_le(turns.longest, HANDOFF_LIMIT + 1);
+	else
+		suite_skip("handoff_limit", "the daemon is not on the test clock");
 }
 
 START_TEST(each_daemon_has_its_turn_after_handoff_limit_passes)

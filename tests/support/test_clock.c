@@ -57,6 +57,15 @@ void test_clock_export(void)
 	setenv("ASAN_OPTIONS", text, 1);
 }
 
+bool test_clock_is_loaded(const struct daemon *daemon)
+{
+	char command[64];
+
+	snprintf(command, sizeof(command), "grep -q test_clock_preload /proc/%d/maps",
+		 (int)daemon->pid);
+	return system(command) == 0;
+}
+
 void test_clock_stop(void)
 {
 	ck_assert_msg(is_enabled, "main() has not called test_clock_enable()");

@@ -9,6 +9,7 @@
  * 200 ms, advance the clock by 199 ms, expect nothing, advance it by 1 ms, and wait for it.
  */
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 struct client;
@@ -17,6 +18,8 @@ struct daemon;
 /* Gives the daemons of all tests this clock, which runs normally until it is stopped. For main().
  */
 void test_clock_enable(void);
+/* Has the daemon loaded this clock? The static file cannot. */
+bool test_clock_is_loaded(const struct daemon *daemon);
 /* Stops the clock of all daemons of this test, and of those that it starts later. */
 void test_clock_stop(void);
 /* Advances the stopped clock in one step, and waits until the daemon has handled its timers. */
