@@ -2,6 +2,7 @@
 """The messages of the Python package's exceptions."""
 
 import asyncio
+import errno
 import os
 import pwd
 import subprocess
@@ -16,6 +17,7 @@ import redmutex
 import redmutex.aio
 from redmutex import _wire
 from redmutex._operations.acquire import describe_busy
+from redmutex._transport.program import explain_exec_error
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 
@@ -23,6 +25,17 @@ PACKAGE = os.path.join(SRCDIR, "client", "python")
 def setUpModule():
     sections = "[mutex *]\nurl = local:\n[mutex gpu]\nurl = local:\nslots = 2\n"
     os.environ["REDMUTEX_SOCKET"] = world.Daemon(sections).path
+
+
+class UnusableProgram(unittest.TestCase):
+    def message(self, number: int) -> str:
+        return explain_exec_error("/bin/sh", OSError(number, "the reason"))
+
+    def test_program_for_another_processor_names_the_right_wheel(self) -> None:
+        self.assertIn(f"hint: install the wheel for {os.uname().machine}", self.message(errno.ENOEXEC))
+
+    def test_other_errors_have_no_hint(self) -> None:
+        self.assertEqual(self.message(errno.ENOMEM), "cannot run /bin/sh: the reason")
 
 
 class BusyLock(unittest.TestCase):

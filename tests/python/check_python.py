@@ -21,7 +21,9 @@ from world import SRCDIR, WAIT_S, until
 import redmutex
 import redmutex.aio
 from redmutex import _errors, _info, _options, _wire
+from redmutex._operations import waits as _waits
 from redmutex._protocol import lock_state as _lock_state, session as _session
+from redmutex._transport import user as _user
 
 SECTIONS = """
 [defaults]
@@ -1010,6 +1012,30 @@ class Alone(unittest.TestCase):
             session.open()
             self.advance(session, 210, end_s=290)
             self.assertEqual(lock.gone is not None, is_lost)
+
+    def test_pickles_of_0_4_0_find_their_classes(self) -> None:
+        self.assertIs(pickle.loads(b"credmutex._wire\nWish\n."), _options.LockOptions)
+        self.assertIs(pickle.loads(b"credmutex._wire\nInfo\n."), _info.Info)
+
+    def test_only_parents_of_the_same_name_that_fit_are_sent(self) -> None:
+        token = "A" * 43 + "="
+        for name, note, parent in (("a", "", token), ("b", "", None), ("a", "x" * 960, None)):
+            call = _waits.Call("ACQUIRE", [name], {"note": note})
+            with unittest.mock.patch.dict(os.environ, REDMUTEX_HELD=f"{token}:a"):
+                _waits.add_parents(call)
+            self.assertEqual(call.options.get("parent"), parent)
+
+    def test_user_daemon_counts_if_it_is_silent_or_full_but_not_if_it_talks_nonsense(self) -> None:
+        for reply, counts in ((b"", True), (b"ERR limit too many\n", True), (b"\xff\n", False)):
+            client, daemon = socket.socketpair()
+            with client, daemon:
+                client.settimeout(WAIT_S if reply else 0.01)
+                daemon.sendall(reply)
+                self.assertEqual(_user.greet(client) is not None, counts)
+
+    def test_own_uid_is_used_without_proc(self) -> None:
+        with unittest.mock.patch.object(_user, "open", side_effect=FileNotFoundError, create=True):
+            self.assertEqual(_user.outer_uid(1234), 1234)
 
     def test_replies_of_later_versions_are_understood(self):
         reply = _wire.Reply("@7 OK AAAA ttl=5 colour=green fence=9007199254740993")
