@@ -431,11 +431,13 @@ test_shipped()
 	# This installs node-redlock, which one of the URL tests needs.
 	run_tests "${gcc_settings[@]}" CHECK_TESTS=tests/store/check_redlock.sh
 	cd "$src"
-	tests=$(find tests/url -name 'check_*.py' ! -name check_gvisor.py | sort | paste -sd' ')
+	# make has no rule for the tests that are not part of `make check`.
+	tests=$(find tests/url -name 'check_*.py' ! -name check_gvisor.py ! -name check_keepalive.py | sort | paste -sd' ')
 	# shellcheck disable=SC2016 # for the inner shell
 	run_tests "${gcc_settings[@]}" CHECK_TESTS="$tests $(echo tests/serve/check_{crash,faults,hosts,login,store,tls.py})" \
 		unshare --mount sh -ec 'mount --bind "$0" "$BUILD_DIR/client/redmutex"
 			mount --bind "$0" "$BUILD_DIR/daemon/redmutexd"
+			env -C "$BUILD_DIR" "$PWD/tests/run" "$PWD/tests/url/check_keepalive.py"
 			exec "$@"' "${file[0]}"
 }
 
