@@ -105,10 +105,13 @@ START_TEST(nobody_else_has_the_lock_before_the_command_is_dead)
 		const pid_t run = start("$R run -t 2 m -- sh -c 'trap \"\" TERM; echo $$ > $D/pid; "
 					"exec sleep 20' 2>/dev/null");
 		const pid_t guard = guard_of(run), command = await_pid("pid");
+		char *lock = acquire(client, "m wait=30000");
 
-		free(acquire(client, "m wait=30000"));
 		ck_assert(is_dead_or_being_killed(guard, command));
 		ck_assert_int_eq(status_of(run), 76);
+		say(client, "RELEASE m %s", lock);
+		expect(client, "OK");
+		free(lock);
 		client_close(client);
 	}
 END_TEST
