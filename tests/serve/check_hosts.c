@@ -266,18 +266,6 @@ struct turns {
 	int longest;		/* run of one daemon while another one waited */
 };
 
-static bool any_has_input(void)
-{
-	struct pollfd fds[N_DAEMONS];
-
-	for (int i = 0; i < N_DAEMONS; i++) {
-		if (hosts.clients[i]->len > 0)
-			return true;
-		fds[i] = (struct pollfd){.fd = hosts.clients[i]->fd, .events = POLLIN};
-	}
-	return poll(fds, N_DAEMONS, 50) > 0;
-}
-
 static void advance_all(void)
 {
 	redis_server_ask(&hosts.redis, "PING");
@@ -291,7 +279,7 @@ static void advance_all(void)
  */
 static int await_any_on_test_clock(void)
 {
-	AWAIT(HARNESS_WAIT_MS, any_has_input(), advance_all(), "nobody gets the lock");
+	AWAIT(HARNESS_WAIT_MS, hosts_poll(&hosts, 50) >= 0, advance_all(), "nobody gets the lock");
 	return hosts_await_any(&hosts);
 }
 

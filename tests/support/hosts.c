@@ -44,7 +44,7 @@ void hosts_stop(struct hosts *hosts)
 	redis_server_stop(&hosts->redis);
 }
 
-int hosts_await_any(struct hosts *hosts)
+int hosts_poll(struct hosts *hosts, int timeout_ms)
 {
 	struct pollfd fds[HOSTS_MAX];
 
@@ -55,10 +55,19 @@ int hosts_await_any(struct hosts *hosts)
 		if (memchr(client->bytes + client->at, '\n', client->len))
 			return i;
 	}
-	ck_assert_msg(poll(fds, (nfds_t)hosts->n, HARNESS_WAIT_MS) > 0, "nobody hears anything");
+	if (poll(fds, (nfds_t)hosts->n, timeout_ms) <= 0)
+		return -1;
 	for (int i = 0; i < hosts->n; i++) {
 		if (fds[i].revents)
 			return i;
 	}
 	return -1;
+}
+
+int hosts_await_any(struct hosts *hosts)
+{
+	const int i = hosts_poll(hosts, HARNESS_WAIT_MS);
+
+	ck_assert_msg(i >= 0, "nobody hears anything");
+	return i;
 }

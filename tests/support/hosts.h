@@ -28,5 +28,7 @@ void hosts_start(struct hosts *hosts, int n, const char *sections);
 void hosts_stop(struct hosts *hosts);
 /* Waits until a client has a line to read. Return: the index of that client */
 int hosts_await_any(struct hosts *hosts);
+/* Like hosts_await_any(), but returns -1 after @timeout_ms. */
+int hosts_poll(struct hosts *hosts, int timeout_ms);
 
 #endif
