@@ -4,7 +4,7 @@
  *
  *	idle N	opens N connections that send nothing
  *	hold N	holds N locks, 100 for each connection. A last argument has options for ACQUIRE
- *	names N	acquires and releases N members of a family, one after the other
+ *	names N	acquires and releases N new members of a family, one after the other
  *	url N	the same with new names of the family url-*, and the requests of a library
  *	pairs N	acquires and releases one mutex N times
  *	crowd N	acquires and releases N times, with 32 clients that send at the same moment. The
@@ -143,17 +143,18 @@ static void hold(const char *path, unsigned n, const char *options)
 	wait_for_end();
 }
 
+/* The process id keeps new names apart from those of an earlier run, which the daemon remembers. */
 static void names(const char *path, unsigned n, bool same)
 {
-	char line[128], reply[512];
+	char name[32] = "names-0", line[128], reply[512];
 	int fd = daemon_open(path);
 
 	for (unsigned i = 0; i < n; i++) {
-		const unsigned name = same ? 0 : i;
-
-		snprintf(line, sizeof(line), "ACQUIRE names-%u\n", name);
+		if (!same)
+			snprintf(name, sizeof(name), "names-%07d-%u", getpid(), i);
+		snprintf(line, sizeof(line), "ACQUIRE %s\n", name);
 		ask(fd, line, reply, sizeof(reply));
-		snprintf(line, sizeof(line), "RELEASE names-%u %.*s\n", name, LOCK_LEN, reply + 3);
+		snprintf(line, sizeof(line), "RELEASE %s %.*s\n", name, LOCK_LEN, reply + 3);
 		ask(fd, line, reply, sizeof(reply));
 	}
 	puts("ready");
