@@ -143,34 +143,35 @@ static void hold(const char *path, unsigned n, const char *options)
 	wait_for_end();
 }
 
-/* The process id keeps new names apart from those of an earlier run, which the daemon remembers. */
-static void names(const char *path, unsigned n, bool same)
+/* Each of the options begins with a space. */
+static void acquire_and_release(int fd, const char *name, const char *options)
 {
-	char name[32] = "names-0", line[128], reply[512];
-	int fd = daemon_open(path);
+	char line[160], reply[512];
 
-	for (unsigned i = 0; i < n; i++) {
-		if (!same)
-			snprintf(name, sizeof(name), "names-%07d-%u", getpid(), i);
-		snprintf(line, sizeof(line), "ACQUIRE %s\n", name);
-		ask(fd, line, reply, sizeof(reply));
-		snprintf(line, sizeof(line), "RELEASE %s %.*s\n", name, LOCK_LEN, reply + 3);
-		ask(fd, line, reply, sizeof(reply));
-	}
+	snprintf(line, sizeof(line), "ACQUIRE %s%s\n", name, options);
+	ask(fd, line, reply, sizeof(reply));
+	snprintf(line, sizeof(line), "RELEASE %s %.*s\n", name, LOCK_LEN, reply + 3);
+	ask(fd, line, reply, sizeof(reply));
+}
+
+static void one_name(const char *path, unsigned n)
+{
+	const int fd = daemon_open(path);
+
+	for (unsigned i = 0; i < n; i++)
+		acquire_and_release(fd, "names-0", "");
 	puts("ready");
 }
 
-static void new_names(const char *path, unsigned n)
+/* The process id keeps new names apart from those of an earlier run, which the daemon remembers. */
+static void new_names(const char *path, unsigned n, const char *family, const char *options)
 {
 	const int fd = daemon_open(path);
-	char name[32], line[160], reply[512];
+	char name[32];
 
 	for (unsigned i = 0; i < n; i++) {
-		snprintf(name, sizeof(name), "url-%07d-%u", getpid(), i);
-		snprintf(line, sizeof(line), "ACQUIRE %s wait=forever renew=yes\n", name);
-		ask(fd, line, reply, sizeof(reply));
-		snprintf(line, sizeof(line), "RELEASE %s %.*s\n", name, LOCK_LEN, reply + 3);
-		ask(fd, line, reply, sizeof(reply));
+		snprintf(name, sizeof(name), "%s-%07d-%u", family, getpid(), i);
+		acquire_and_release(fd, name, options);
 	}
 	puts("ready");
 }
@@ -317,11 +318,13 @@ int main(int argc, char **argv)
 	} else if (strcmp(argv[2], "crowd") == 0) {
 		crowd(argv[1], n);
 	} else if (strcmp(argv[2], "url") == 0) {
-		new_names(argv[1], n);
+		new_names(argv[1], n, "url", " wait=forever renew=yes");
 	} else if (strcmp(argv[2], "watch") == 0) {
 		watch(argv[1], n);
+	} else if (strcmp(argv[2], "pairs") == 0) {
+		one_name(argv[1], n);
 	} else {
-		names(argv[1], n, strcmp(argv[2], "pairs") == 0);
+		new_names(argv[1], n, "names", "");
 	}
 	return 0;
 }
