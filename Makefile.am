@@ -23,7 +23,6 @@ EXTRA_LIBRARIES =
 include_HEADERS =
 pkgconfig_DATA =
 pkgconfigdir = $(libdir)/pkgconfig
-man_MANS =
 check_PROGRAMS =
 check_LIBRARIES =
 TESTS =
@@ -60,6 +59,7 @@ nobase_dist_doc_DATA = \
 	doc/internals/limits.md \
 	doc/internals/testing.md \
 	doc/jobs.md \
+	$(manuals) \
 	doc/monitoring.md \
 	doc/node.md \
 	doc/performance.md \
@@ -151,6 +151,7 @@ include daemon/local.mk
 include client/local.mk
 include client/python/local.mk
 include client/node/local.mk
+include doc/man/local.mk
 include etc/local.mk
 include systemd/local.mk
 include systemd/user/local.mk

@@ -104,9 +104,6 @@ client/single-command.o: client/libsingle-command.a
 		-Wl,--whole-archive client/libsingle-command.a && \
 		`$(CC) -print-prog-name=objcopy` --keep-global-symbol=redmutex_main $@.tmp $@ && rm $@.tmp
 
-man_MANS += client/cli/redmutex.1 client/lib/libredmutex.3
-EXTRA_DIST += client/cli/redmutex.1 client/lib/libredmutex.3
-
 # bash loads a completion by the name of its command.
 bashcompletiondir = $(datadir)/bash-completion/completions
 nodist_bashcompletion_DATA = client/completion/redmutex

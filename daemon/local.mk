@@ -49,6 +49,3 @@ daemon_redmutexd_SOURCES = \
 	daemon/user/user_config.c
 daemon_redmutexd_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"'
 daemon_redmutexd_LDADD = $(daemon_libs)
-
-man_MANS += daemon/redmutexd.8
-EXTRA_DIST += daemon/redmutexd.8

@@ -7,13 +7,13 @@ dist_examples_DATA = \
 	etc/redmutexd-dashboard.json \
 	etc/redmutexd.ini
 
-install-data-hook: install-pythonpackage tell-pythonpath
+install-data-hook: install-manuals install-pythonpackage tell-pythonpath
 	$(MKDIR_P) $(DESTDIR)$(sysconfdir)
 	test -e $(DESTDIR)$(sysconfdir)/redmutexd.ini || \
 		$(INSTALL_DATA) $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini
 	@test -n "$(DESTDIR)" || test ! -e /etc/redmutexd.ini || test "$(sysconfdir)" = /etc || \
 		echo "warning: this redmutexd reads $(sysconfdir)/redmutexd.ini, not /etc/redmutexd.ini" >&2
 
-uninstall-hook: remove-pythonpackagedir remove-docdirs
+uninstall-hook: uninstall-manuals remove-pythonpackagedir remove-docdirs
 	! cmp -s $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini || \
 		rm -f $(DESTDIR)$(sysconfdir)/redmutexd.ini

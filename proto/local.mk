@@ -6,6 +6,3 @@ proto_libproto_a_SOURCES = \
 	proto/proto.c \
 	proto/reply.c \
 	proto/request.c
-
-man_MANS += proto/redmutex-protocol.7
-EXTRA_DIST += proto/redmutex-protocol.7

@@ -59,18 +59,22 @@ libhiredis-dev     pc  hiredis
 libinih-dev        pc  inih
 libssl-dev         pc  openssl
 '
-packages_build=$packages_program'
+packages_service=$packages_program'
 libsystemd-dev     pc  libsystemd
 '
+packages_manuals='
+go-md2man          cmd go-md2man
+'
+packages_build=$packages_service$packages_manuals
 packages_static="$packages_tools
 dpkg-dev           cmd dpkg-source
 "
-packages_quickstart="$packages_build
+packages_quickstart="$packages_service
 redis-server       cmd redis-server
 redis-tools        cmd redis-cli
 procps             cmd ps
 "
-packages_test="$packages_quickstart
+packages_test="$packages_quickstart$packages_manuals
 check              pc  check
 g++                cmd g++
 binutils           cmd nm

@@ -53,7 +53,7 @@ jobs:
       - run: >-
           dnf install -y git gcc gcc-c++ make autoconf automake libtool pkgconf-pkg-config libevent-devel
           hiredis-devel inih-devel uthash-devel systemd-devel openssl openssl-devel check-devel valkey-compat-redis
-          mandoc python3 nodejs npm iproute procps-ng util-linux binutils findutils diffutils
+          go-md2man mandoc python3 nodejs npm iproute procps-ng util-linux binutils findutils diffutils
       - uses: actions/checkout@v4
       - run: scripts/test
         env:

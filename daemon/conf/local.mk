@@ -15,6 +15,3 @@ daemon_conf_libconf_a_SOURCES = \
 	daemon/conf/conf_types.c \
 	daemon/conf/conf_url.c \
 	daemon/conf/conf_value.c
-
-man_MANS += daemon/conf/redmutexd.ini.5
-EXTRA_DIST += daemon/conf/redmutexd.ini.5

@@ -30,8 +30,3 @@ libc.so.*) ;;
 	exit 1
 	;;
 esac
-
-while read -r function; do
-	grep -q "^\.Fn $function\b\|^\.Fo $function\b" "$srcdir/client/lib/libredmutex.3" ||
-		{ echo "libredmutex.3 lacks $function"; exit 1; }
-done <"$directory/listed"

@@ -69,8 +69,8 @@ def options_of(command: list[str], candidates: Iterable[str]) -> list[str]:
 def find_options(command: list[str]) -> list[str]:
     """The help leaves out aliases and common options, so this also tries each letter, and the manual's options."""
     in_help = set(re.findall(r"--\w[\w-]*", output_of(*command, "--help")))
-    manual = (TOP / "client/cli/redmutex.1").read_text("utf-8")
-    in_manual = {f"-{word}" for word in re.findall(r"(?:Fl|,) (-\w[\w-]+)", manual)}
+    manual = (TOP / "doc/man/redmutex.1.md").read_text("utf-8")
+    in_manual = set(re.findall(r"\*\*(--\w[\w-]+)\*\*", manual))
     candidates = {*in_help, *in_manual, "--help", *(f"-{letter}" for letter in string.ascii_letters)}
     abbreviations = {word for word in candidates - in_help if any(name.startswith(word) for name in in_help)}
     return options_of(command, sorted(candidates - abbreviations))

@@ -637,19 +637,19 @@ static char *read_source(const char *name)
 
 START_TEST(the_manual_names_every_key_and_its_default)
 	{
-		char *page = read_source("daemon/conf/redmutexd.ini.5");
+		char *page = read_source("doc/man/redmutexd.ini.5.md");
 
 		for (size_t i = 0; i < conf_n_rows; i++) {
 			const struct conf_row *row = &conf_rows[i];
 			char item[128], *at, *end;
 
-			snprintf(item, sizeof(item), "\n.It Ic %s\n", row->key);
+			snprintf(item, sizeof(item), "\n#### **%s**\n", row->key);
 			at = strstr(page, item);
 			ck_assert_msg(at != NULL, "%s is not in the manual", row->key);
-			end = strstr(at + 1, "\n.It ");
-			if (end == NULL)
-				end = strstr(at, "\n.El");
+			end = strstr(at + 1, "\n##");
 			*end = '\0';
+			for (char *newline = at + 1; (newline = strchr(newline, '\n')) != NULL;)
+				*newline = ' ';
 			ck_assert_msg(!row->default_text || strstr(at, row->default_text),
 				      "the manual does not tell the default of %s", row->key);
 			ck_assert_msg(!row->frozen == !strstr(at, "next start"),

@@ -35,7 +35,7 @@ static void read_source(const char *path, char *out, size_t size)
 static void read_documents(void)
 {
 	read_source("proto/PROTOCOL.md", protocol_md, sizeof(protocol_md));
-	read_source("proto/redmutex-protocol.7", manual, sizeof(manual));
+	read_source("doc/man/redmutex-protocol.7.md", manual, sizeof(manual));
 }
 
 /* Does the document contain this text, and not only as the beginning of a longer word? */

@@ -148,8 +148,8 @@ class Permissions(Hosts):
 
     def wait_for_tagged_name(self, without: str = "") -> world.Daemon:
         """Lets a client wait, with the ACL rule of the manual less one word."""
-        with open(f"{world.SRCDIR}/daemon/redmutexd.8", encoding="utf-8") as manual:
-            rule = re.search(r"^ACL SETUSER locker .*?(?=^\.Ed)", manual.read(), re.M | re.S)[0]
+        with open(f"{world.SRCDIR}/doc/man/redmutexd.8.md", encoding="utf-8") as manual:
+            rule = re.search(r"^ACL SETUSER locker .*?(?=^```)", manual.read(), re.M | re.S)[0]
         self.redis.ask(*(word for word in rule.split() if word != without))
         password = os.path.join(self.redis.directory, "password")
         with open(password, "w", encoding="utf-8") as file:

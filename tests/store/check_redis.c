@@ -739,13 +739,13 @@ static void drop_channels(char *rule)
 /* Makes the user that redmutexd(8) shows, and lets him use the key of these tests. */
 static void make_user_of_manual(void)
 {
-	static const char begin[] = "\nACL SETUSER locker ", end[] = "\n.Ed";
+	static const char begin[] = "\nACL SETUSER locker ", end[] = "\n```";
 	const char *srcdir = getenv("srcdir");
 	static char manual[128 * 1024];
 	char path[PATH_MAX], *rule, *rule_end;
 	FILE *file;
 
-	snprintf(path, sizeof(path), "%s/daemon/redmutexd.8", srcdir ? srcdir : ".");
+	snprintf(path, sizeof(path), "%s/doc/man/redmutexd.8.md", srcdir ? srcdir : ".");
 	file = fopen(path, "r");
 	ck_assert_msg(file != NULL, "%s can't be opened", path);
 	manual[fread(manual, 1, sizeof(manual) - 1, file)] = '\0';

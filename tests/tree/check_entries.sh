@@ -17,11 +17,11 @@ lacks()
 	failed=1
 }
 
-# has_entry PAGE PATTERN WHAT: an .It or .Ss line of the page
+# has_entry PAGE PATTERN WHAT: the heading of an entry or a subsection
 has_entry()
 {
 	count=$((count + 1))
-	grep -qE -- "^\.(It|Ss) (.* )?$2( |\$)" "$srcdir/$1" || lacks "$1" "$3"
+	grep -qE -- "^####? (.* )?\**$2(\*| |\$)" "$srcdir/$1" || lacks "$1" "$3"
 }
 
 # options_in TEXT: the options, with their dashes
@@ -33,23 +33,23 @@ options_in()
 # section_of COMMAND: its part of redmutex(1). The section of acquire refers to the options of run.
 section_of()
 {
-	awk -v name="${1/#acquire/(acquire|run)}" '/^\.S[hs] / { inside = $0 ~ "^.Ss redmutex " name "( |$)" } inside' \
-		"$srcdir/client/cli/redmutex.1"
+	awk -v name="${1/#acquire/(acquire|run)}" '/^###? / { inside = $0 ~ "^### redmutex " name "( |$)" } inside' \
+		"$srcdir/doc/man/redmutex.1.md"
 }
 
 commands=$($redmutex --help | sed -n 's/^  \([a-z][a-z]*\)  .*/\1/p')
 [ -n "$commands" ]
 for command in $commands; do
-	has_entry client/cli/redmutex.1 "redmutex $command" "the command $command"
+	has_entry doc/man/redmutex.1.md "redmutex $command" "the command $command"
 	for option in $(options_in "$($redmutex "$command" --help | sed '/^Examples:/,$d')"); do
-		has_entry client/cli/redmutex.1 "(Fl|,) ${option#-}" "the option $option of $command"
+		has_entry doc/man/redmutex.1.md "$option" "the option $option of $command"
 	done
 	section=$(section_of "$command")
 	while read -r letter name; do
 		if [ "$name" = json ]; then
-			has_entry client/cli/redmutex.1 "Cm $command" "the JSON of $command"
-		elif ! grep -qE -- "-$name\\b|(Fl|,) $letter\\b" <<<"$section"; then
-			lacks "the section of $command in client/cli/redmutex.1" "the option --$name"
+			has_entry doc/man/redmutex.1.md "\*$command\*" "the JSON of $command"
+		elif ! grep -qE -- "-$name\\b|\*-$letter\*" <<<"$section"; then
+			lacks "the section of $command in doc/man/redmutex.1.md" "the option --$name"
 		fi
 	done < <($redmutex "$command" --help | sed -nE 's/^  -(.), --([a-z-]+).*/\1 \2/p; s/^      --([a-z-]+).*/-\1 \1/p')
 done
@@ -57,30 +57,31 @@ done
 known=$(grep -rhoE --include='*.c' 'OPT_[A-Z]+\([^,]+, "[a-z-]+"' "$srcdir/client/cli" | cut -d'"' -f2 | sort -u)
 [ "$(wc -w <<<"$known")" -ge 33 ]
 for option in $known; do
-	has_entry client/cli/redmutex.1 "(Fl|,) -$option" "the option --$option"
+	has_entry doc/man/redmutex.1.md "--$option" "the option --$option"
 done
 
 for option in $(options_in "$(daemon/redmutexd --help)"); do
-	has_entry daemon/redmutexd.8 "(Fl|,) ${option#-}" "the option $option"
+	has_entry doc/man/redmutexd.8.md "$option" "the option $option"
 done
 
 keys=$(grep -oE '\), "[a-z_]+"' "$srcdir/daemon/conf/conf_table.c" | cut -d'"' -f2 | sort -u)
 [ "$(wc -w <<<"$keys")" -gt 30 ]
 for key in $keys; do
-	has_entry daemon/conf/redmutexd.ini.5 "Ic $key" "the key $key"
+	has_entry doc/man/redmutexd.ini.5.md "$key" "the key $key"
 done
 
+names=$(sed -n '/^## NAME/,/^## /p' "$srcdir/doc/man/libredmutex.3.md")
 while read -r function; do
 	count=$((count + 1))
-	grep -qE "^\.F[no] $function\\b" "$srcdir/client/lib/libredmutex.3" || lacks client/lib/libredmutex.3 "$function"
-	grep -qE "^\.Nm $function\\b" "$srcdir/client/lib/libredmutex.3" || lacks "the NAME of client/lib/libredmutex.3" "$function"
+	grep -qE "^[a-z].*[ *]$function\(" "$srcdir/doc/man/libredmutex.3.md" || lacks doc/man/libredmutex.3.md "$function"
+	grep -qw "$function" <<<"$names" || lacks "the NAME of doc/man/libredmutex.3.md" "$function"
 done < <(sed -n 's/^\t\(redmutex_[a-z_]*\);$/\1/p' "$srcdir/client/lib/libredmutex.sym")
 
 # The fields of the structs of options.
 fields=$(sed -n '/^struct redmutex_[a-z]*_options {/,/^}/s/^\t[a-z].*[ *]\([a-z_]*\);$/\1/p' "$srcdir/client/lib/redmutex.h")
 [ "$(wc -w <<<"$fields")" -ge 12 ]
 for field in $fields; do
-	[ "$field" = size ] || has_entry client/lib/libredmutex.3 "(Va|,) $field" "the field $field"
+	[ "$field" = size ] || has_entry doc/man/libredmutex.3.md "$field" "the field $field"
 done
 
 echo "$count entries were looked for"

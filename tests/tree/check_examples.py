@@ -6,8 +6,7 @@ flags of pkg-config. Only names that depend on the machine are replaced: paths b
 hosts of Redis servers, and users and groups.
 
 The kind of an example is the word behind the three backticks of its block, or shows at its beginning: sh,
-cron, console, session, ini, make, c, py or acl. Other examples are for other products, in NOT_RUN, or
-below the comment "not run" of a manual.
+cron, console, session, ini, make, c, py or acl. Other examples are for other products, or in NOT_RUN.
 """
 
 import grp
@@ -28,21 +27,21 @@ from world import BUILD, SRCDIR
 
 
 WAIT_S = 30
-PAGES = {
-    "README.md": "console",
-    "doc/application.md": "console",
-    "doc/coming-from.md": "console",
-    "doc/jobs.md": "console",
-    "doc/monitoring.md": "console",
-    "doc/service.md": "console",
-    "doc/troubleshooting.md": "console",
-    "examples/systemd/README.md": "console",
-    "client/cli/redmutex.1": "sh",
-    "client/lib/libredmutex.3": "c",
-    "daemon/conf/redmutexd.ini.5": "ini",
-    "daemon/redmutexd.8": "console",
-    "proto/redmutex-protocol.7": "session",
-}
+PAGES = [
+    "README.md",
+    "doc/application.md",
+    "doc/coming-from.md",
+    "doc/jobs.md",
+    "doc/monitoring.md",
+    "doc/service.md",
+    "doc/troubleshooting.md",
+    "examples/systemd/README.md",
+    "doc/man/redmutex.1.md",
+    "doc/man/libredmutex.3.md",
+    "doc/man/redmutexd.ini.5.md",
+    "doc/man/redmutexd.8.md",
+    "doc/man/redmutex-protocol.7.md",
+]
 # Examples for other products, and ours that other tests run: check_python.py, check_monitoring.py and
 # client/node/test/user.test.mjs.
 FOREIGN = ("text", "python", "js", "java", "yaml")
@@ -70,7 +69,7 @@ class Example:
         return f"{self.page}:{self.line}"
 
 
-def kind_of(text, default):
+def kind_of(text):
     first = text.split("\n", 1)[0]
     if first.startswith("$ socat"):
         return "session"
@@ -82,7 +81,7 @@ def kind_of(text, default):
         return "c"
     if first.startswith("ACL "):
         return "acl"
-    return default
+    return None
 
 
 def examples_of_markdown(page, lines):
@@ -111,40 +110,14 @@ def examples_of_markdown(page, lines):
             block.append("")
         elif block is not None:
             text = "\n".join(block) + "\n"
-            found.append(Example(page, begin, kind_of(text, None), text))
+            found.append(Example(page, begin, kind_of(text), text))
             block = None
     return found
 
 
-def unescape(line):
-    line = re.sub(r"^\\&", "", line)
-    return line.replace("\\e", "\\").replace("\\&", "").replace("\\-", "-")
-
-
-def examples_of_manual(page, lines, kind):
-    found = []
-    block = None
-    begin = 0
-    for number, line in enumerate(lines, 1):
-        if line.startswith(".Bd "):
-            block = []
-            begin = number
-        elif line == ".Ed":
-            text = "\n".join(block) + "\n"
-            if lines[begin - 2] != '.\\" not run':
-                found.append(Example(page, begin, kind_of(text, kind), text))
-            block = None
-        elif block is not None:
-            block.append(unescape(line))
-    return found
-
-
-def examples_of(page, kind):
+def examples_of(page):
     with open(os.path.join(SRCDIR, page), encoding="utf-8") as file:
-        lines = file.read().split("\n")
-    if page.endswith(".md"):
-        return examples_of_markdown(page, lines)
-    return examples_of_manual(page, lines, kind)
+        return examples_of_markdown(page, file.read().split("\n"))
 
 
 # ---------------------------------------------------------------------- the reader's machine
@@ -512,7 +485,7 @@ class Examples(unittest.TestCase):
         cls.addClassCleanup(cls.machine.stop)
 
     def check_page(self, page):
-        examples = examples_of(page, PAGES[page])
+        examples = examples_of(page)
         examples = [one for one in examples if one.kind not in FOREIGN and not one.text.startswith(NOT_RUN)]
         self.assertTrue(examples, "the page has no example that could be run")
         self.machine.configure(DEFAULT_INI)

@@ -34,6 +34,14 @@ while IFS=: read -r manual path; do
 done < <(grep -roE --include='*.[1-8]' --include='*.md' 'share/doc/redmutexd/[A-Za-z0-9_./-]*[A-Za-z/]' "$stage")
 [ "$count" -gt 30 ] || { echo "found only $count links"; failed=1; }
 
+if command -v go-md2man >/dev/null; then
+	for page in redmutex.1 redmutex_acquire.3; do
+		grep -qs "${page%.*}" "$(find "$stage" -name $page)" || { echo "$page is not installed"; failed=1; }
+	done
+else
+	echo "SKIP: go-md2man is not installed"
+fi
+
 make -s uninstall DESTDIR="$stage" >/dev/null
 prefix=$stage$(sed -n 's/^prefix = //p' Makefile) # its own path may contain the project's name
 if find "$stage" -mindepth 1 \( ! -type d -o -name '*redmutex*' \) | awk -v prefix="$prefix/" \

@@ -1,47 +1,57 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 #
-# The manual pages are well-formed mdoc(7), and fit into 80 columns. Skipped where there is no mandoc.
+# The man pages have every word of the manuals, are well-formed, and fit into 80 columns.
 set -euo pipefail
 export LC_ALL=C
 
-srcdir=${srcdir:-.}
-command -v mandoc >/dev/null || {
-	echo "mandoc is not installed"
-	exit 77
-}
-mapfile -t pages < <(cd "$srcdir" && find proto daemon client -name '*.[1-9]' | sort)
-[ ${#pages[@]} -gt 0 ] || {
-	echo "there are no manual pages in $srcdir"
-	exit 1
-}
-cd "$srcdir"
-# Manuals of other packages may be missing here, or not be in the index of those that are there.
-lines=$(mandoc -Tlint -Wstyle "${pages[@]}" 2>&1 |
-	grep -vE 'referenced manual not found|outdated mandoc.db') || true
-if [ -n "$lines" ]; then
-	echo "$lines"
-	exit 1
-fi
+for tool in go-md2man mandoc; do
+	command -v $tool >/dev/null || {
+		echo "$tool is not installed"
+		exit 77
+	}
+done
+cd "${srcdir:-.}"
+pages=$(mktemp -d)
+trap 'rm -rf "$pages"' EXIT
 
-# Prints the faults of a page that is rendered on standard input.
-faults_of()
+plain_text()
 {
-	sed 's/.\x08//g; s/\x1b\[[0-9;]*m//g' | awk -v page="$1" '
-		length > 80 { print page ": wider than 80 columns: " $0 }
-		/^ +(Ta|Ns|Ar|Fl|Ql|Pq|Li|Cm|Ic) / || / (Ta|Ns) / { print page ": a macro is shown: " $0 }'
+	sed 's/.\x08//g; s/\x1b\[[0-9;]*m//g'
 }
 
-lines=$(for page in "${pages[@]}"; do
-	# These hide a text that is too wide: a cell runs into the next one, a command is wrapped.
-	grep -HE '^\.(Bl -column|Dl )' "$page" || true
-	mandoc -Tascii -Owidth=78 "$page" | faults_of "$page"
-	# man(1) of Debian renders with groff. Its warnings are faults, too.
-	! command -v groff >/dev/null ||
-		{ groff -mandoc -Tascii -rLL=78n -ww "$page" | faults_of "$page"; } 2>&1
-done)
-if [ -n "$lines" ]; then
-	echo "$lines"
-	exit 1
-fi
-echo "${#pages[@]} pages are in order: ${pages[*]}"
+# Sorted, because the cells of a table are wrapped. A bullet is rendered as "o".
+words()
+{
+	tr -d '*`' | grep -oE '[A-Za-z0-9_]+' | grep -vx o | sort
+}
+
+# check_layout: reads a rendered page
+check_layout()
+{
+	plain_text | awk '
+		length > 80 { print "wider than 80 columns: " $0 }
+		/\*\*[-a-z_]+\*\*|`|\]\(/ { print "Markdown is shown: " $0 }'
+}
+
+# check_page MANUAL PAGE: prints what is wrong
+check_page()
+{
+	# The pages have the version instead of a date.
+	mandoc -Tlint -Wwarning "$2" | grep -v 'missing date' || true
+	diff <(sed -E '1d; /^```/d; s/\]\([^) ]+\)//g; s/\\?\[/ /g' "$1" | words) \
+		<(mandoc -Tascii "$2" | plain_text | sed '1d; $d' | words) || true
+	mandoc -Tascii -Owidth=78 "$2" | check_layout
+	# man(1) of Debian renders with groff. Its warnings count, too.
+	! command -v groff >/dev/null || groff -t -mandoc -Tascii -rLL=78n -ww "$2" | check_layout
+}
+
+failed=0
+for manual in doc/man/*.md; do
+	page=$pages/$(basename "$manual" .md)
+	scripts/md2man "$manual" >"$page"
+	if check_page "$manual" "$page" 2>&1 | sed "s|^|$manual: |" | grep .; then
+		failed=1
+	fi
+done
+exit $failed

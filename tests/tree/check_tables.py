@@ -81,7 +81,7 @@ options = read("proto/options.def")
 taken = re.findall(r"^OPTION\((\w+),.*IN\(ACQUIRE\)", options, re.MULTILINE)
 MEMBERS = ("proto/members.def", "MEMBER")
 described = rows_of_verbs(*MEMBERS, "INFO", "LIST", "QUEUE")
-JSON_MANUAL = part("client/cli/redmutex.1", r"^\.Sh JSON OUTPUT", r"^\.Sh ")
+JSON_MANUAL = part("doc/man/redmutex.1.md", r"^## JSON OUTPUT", r"^## ")
 errors = rows("proto/errors.def", "ERROR") + rows("client/lib/errors.def", "ERROR")
 callable_verbs = [verb for verb, _ in rows("proto/verbs.def", "VERB") if verb not in SILENT]
 
@@ -113,7 +113,7 @@ class Tables(unittest.TestCase):
                 rf"\b{field};",
                 part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"),
             )
-            self.expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
+            self.expect(what, "doc/man/libredmutex.3.md", rf"^#### .*\b{field}\b")
             self.expect(what, "client/lib/encode.c", rf"(options|call)->{field}\b")
             self.expect(what, "client/cli/wait_options.c", rf'OPT_\w+\([^,]+, "{typed}"', typed_sources)
             self.expect(
@@ -194,15 +194,15 @@ class Tables(unittest.TestCase):
                 source += (
                     part(home, rf"^void {helper}\(", r"^\}") if f"\t{helper}(" in source or subcommand == "info" else ""
                 )
-            entry = JSON_MANUAL.partition(f"\n.It Cm {subcommand}\n")[2].partition("\n.It ")[0]
+            entry = JSON_MANUAL.partition(f"\n#### **{subcommand}**\n")[2].partition("\n#### ")[0]
             for _, word in rows_of_verbs(*MEMBERS, *verbs):
                 key = OTHER_MEMBER_NAMES.get(word, [word] * 3)[1]
                 if word not in skipped:
                     self.expect(f"the member {word}= in `{subcommand} --json`", path, rf'"{key}(_ms)?\\?"', source)
                     self.expect(
                         f"the member {word}= in `{subcommand} --json`",
-                        "client/cli/redmutex.1",
-                        rf"^\.Li .*\b{key}(_ms)?\b",
+                        "doc/man/redmutex.1.md",
+                        f"`{key}(_ms)?`",
                         entry,
                     )
 
@@ -221,7 +221,7 @@ class Tables(unittest.TestCase):
 
     def test_errors(self):
         for error, _ in errors:
-            self.expect(f"the error {error}", "client/lib/libredmutex.3", rf"^\.It Dv REDMUTEX_E{error}$")
+            self.expect(f"the error {error}", "doc/man/libredmutex.3.md", f"^#### `REDMUTEX_E{error}`$")
         for _, word in rows("proto/errors.def", "ERROR"):
             self.expect(f"the error {word}", "client/python/redmutex/_errors.py", f'"{word}"')
             self.expect(f"the error {word}", "client/node/lib/protocol.js", f'"{word}"')
@@ -232,9 +232,9 @@ class Tables(unittest.TestCase):
         for status in sorted(set(re.findall(r", (\d+)\)$", outcomes, re.MULTILINE))):
             self.expect(
                 f"the exit status {status}",
-                "client/cli/redmutex.1",
-                rf"^\.It {status}$",
-                part("client/cli/redmutex.1", r"^\.Sh EXIT STATUS", r"^\.Sh "),
+                "doc/man/redmutex.1.md",
+                f"^#### {status}$",
+                part("doc/man/redmutex.1.md", r"^## EXIT STATUS", r"^## "),
             )
 
     def test_verbs(self):

@@ -170,8 +170,8 @@ class Flush(LossCase):
 
     def test_documented_acl_in_another_database(self) -> None:
         need_channel_rules()
-        manual = Path(world.SRCDIR, "daemon/redmutexd.8").read_text(encoding="utf-8")
-        rule = re.findall(r"^ACL SETUSER.*?(?=^\.Ed)", manual, re.M | re.S)[0]
+        manual = Path(world.SRCDIR, "doc/man/redmutexd.8.md").read_text(encoding="utf-8")
+        rule = re.findall(r"^ACL SETUSER.*?(?=^```)", manual, re.M | re.S)[0]
         self.redis.ask(*rule.replace("orders:", key_of("")).split())
         url = f"redis://locker:secret@127.0.0.1:{PORT}/3"
         holder = Session(service(url=url))
