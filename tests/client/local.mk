@@ -13,6 +13,7 @@ client_tests = \
 	tests/client/check_old_0_5 \
 	tests/client/check_old_0_6 \
 	tests/client/check_old_0_7 \
+	tests/client/check_old_0_8 \
 	tests/client/check_run \
 	tests/client/check_run_signals \
 	tests/client/check_service \
@@ -73,6 +74,11 @@ tests_client_check_old_0_7_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.7.0/redmutex.h"'
 tests_client_check_old_0_7_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_7_LINK = $(libtool_link)
+tests_client_check_old_0_8_SOURCES = tests/client/check_old.c
+tests_client_check_old_0_8_CPPFLAGS = $(AM_CPPFLAGS) \
+	-DOLD_HEADER='"tests/data/redmutex-0.8.0/redmutex.h"'
+tests_client_check_old_0_8_LDADD = client/libredmutex.la $(client_world_libs)
+tests_client_check_old_0_8_LINK = $(libtool_link)
 tests_client_check_service_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_service_LINK = $(libtool_link)
 tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)

@@ -34,7 +34,11 @@ static void print_entry(FILE *out, const struct journal_entry *entry)
 			" kind=%d pid=%d proof=%" PRIx64 " job=%d command=%d renew=%d note='%s'",
 			(int)entry->kind, (int)entry->pid, lock->proof, lock->job,
 			(int)lock->command_pid, lock->renew, entry->note);
+		if (lock->once_ms)
+			fprintf(out, " once=%" PRId64, lock->once_ms);
 	}
+	if (entry->is_done)
+		fputs(" done", out);
 	fputc('\n', out);
 }
 
