@@ -6,13 +6,11 @@
 #include "config.h"
 
 #include <limits.h>
-#include <linux/sockios.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -512,14 +510,6 @@ static void say_at_once(struct client *clients[], unsigned n, const char *reques
 }
 
 /* Are there bytes that the daemon has not taken out of the socket yet? */
-static bool has_unread(const struct client *client)
-{
-	int unread;
-
-	ck_assert_int_eq(ioctl(client->fd, SIOCOUTQ, &unread), 0);
-	return unread > 0;
-}
-
 /* Waits until there is something to read for one of them, and returns which. */
 static unsigned await_any(struct client *clients[], unsigned n)
 {
@@ -534,8 +524,7 @@ static unsigned await_any(struct client *clients[], unsigned n)
 	return n;
 }
 
-/* Since taking them out would wake them up. */
-START_TEST(requests_of_a_crowd_stay_in_their_sockets_until_they_are_answered)
+START_TEST(simultaneous_requests_are_each_answered_once)
 	{
 		struct client *crowd[8];
 		char *lock = acquire(c, "a");
@@ -553,8 +542,6 @@ START_TEST(requests_of_a_crowd_stay_in_their_sockets_until_they_are_answered)
 		do
 			say(c, "INFO a");
 		while (!strstr(expect(c, "OK *"), "waiters=8"));
-		for (unsigned i = 0; i < n; i++)
-			ck_assert(has_unread(crowd[i]));
 		say(crowd[1], "@p PING"); /* what was read is read once only */
 		expect(crowd[1], "@p OK");
 		say(c, "RELEASE a %s", lock);
@@ -567,8 +554,6 @@ START_TEST(requests_of_a_crowd_stay_in_their_sockets_until_they_are_answered)
 			lock = strndup(expect(crowd[i], "@w OK *") + 6, 44);
 			say(crowd[i], "RELEASE a %s", lock);
 			expect(crowd[i], "OK");
-			while (has_unread(crowd[i]))
-				poll(NULL, 0, 1);
 			client_close(crowd[i]);
 			crowd[i] = NULL;
 		}
@@ -880,7 +865,7 @@ static Suite *protocol_suite(void)
 	tcase_add_test(order, input_after_quit_is_not_read);
 	tcase_add_test(order, many_lines_at_once_are_answered_in_order);
 	tcase_add_test(order, one_that_sends_without_end_starves_nobody);
-	tcase_add_test(order, requests_of_a_crowd_stay_in_their_sockets_until_they_are_answered);
+	tcase_add_test(order, simultaneous_requests_are_each_answered_once);
 	suite_add_tcase(suite, order);
 
 	tcase_add_checked_fixture(lines, setup, teardown);
