@@ -318,7 +318,7 @@ static void cluster_submit(struct store *store, struct store_op *op)
 		store_submit(hash_slot->node->store, op);
 		return;
 	}
-	link_prepare(&cluster->setup, op);
+	link_prepare_op(&cluster->setup, op);
 	hash_slot_close(cluster, hash_slot);
 	TAILQ_INSERT_TAIL(&hash_slot->redirect->parked, op, entry);
 	if (!hash_slot->node)

@@ -23,8 +23,8 @@ enum {
 	ASKED_SHARE = 10,
 	WHERE_WAIT_MS = 5, /* pause before where() is called again */
 	IDLE_AFTER_US = 1000000,
-	/* Upper limit of link_tick_ms(), so that a waiting op usually does not time out. */
-	TICK_MAX_MS = 500,
+	/* Upper limit of link_jitter_ms(), so that a waiting op usually does not time out. */
+	JITTER_MAX_MS = 500,
 	/* The time that a busy server may need for the handshake of each of its clients. */
 	PATIENCE_PER_CLIENT_MS = 50,
 	ATTEMPTS_PER_LEASE = 10,
@@ -35,14 +35,14 @@ static struct link *link_of(struct conn *conn)
 	return container_of(conn, struct link, conn);
 }
 
-bool link_settled(struct link *link)
+bool link_is_settled(struct link *link)
 {
 	if (link->doubt.open && link->doubt.over_us <= link_now_us(link))
 		link->doubt.open = false;
 	return !link->doubt.open;
 }
 
-void link_note_answered(struct link *link)
+void link_note_server_alive(struct link *link)
 {
 	if (link->state != LINK_UP && link->doubt.open && link->doubt.over_us == CLOCK_NEVER)
 		link->doubt.over_us = link_now_us(link) + STORE_UNSETTLED_US;
@@ -56,9 +56,9 @@ static void link_retry_in(struct link *link, int64_t ms)
 	conn_wake_in(&link->conn, ms);
 }
 
-int64_t link_tick_ms(const struct link_setup *setup)
+int64_t link_jitter_ms(const struct link_setup *setup)
 {
-	return backoff_random_ms(setup->env->entropy, min_us(setup->n_clients, TICK_MAX_MS));
+	return backoff_random_ms(setup->env->entropy, min_us(setup->n_clients, JITTER_MAX_MS));
 }
 
 int64_t link_max_patience_ms(const struct link_setup *setup)
@@ -86,7 +86,7 @@ void link_hurry(struct link *link)
 	now_us = link_now_us(link);
 	pause_us = (link->down_since_us - link->failing_since_us) / ASKED_SHARE;
 	due_us = max_us(link->down_since_us + max_us(ASKED_PAUSE_US, pause_us) +
-				link->tick_ms * 1000,
+				link->jitter_ms * 1000,
 			now_us);
 	if (due_us < link->retry_us)
 		link_retry_in(link, (due_us - now_us) / 1000);
@@ -100,9 +100,9 @@ static void link_retry_later(struct link *link)
 	const int64_t lasting_ms =
 		min_us(max_us(outage_ms / ASKED_SHARE, LASTING_PAUSE_MIN_MS), LASTING_PAUSE_MAX_MS);
 
-	link->tick_ms = link_tick_ms(link->setup);
+	link->jitter_ms = link_jitter_ms(link->setup);
 	link_retry_in(link, link->lasting ? backoff_spread_ms(entropy, lasting_ms)
-					  : pause_ms + link->tick_ms);
+					  : pause_ms + link->jitter_ms);
 }
 
 /* Notes that the connection ended with commands in flight, which the server may still carry out. */
@@ -186,10 +186,10 @@ void link_reconnect(struct link *link)
 		link->state = LINK_DOWN;
 	}
 	if (link->state == LINK_DOWN)
-		link_retry_in(link, link_tick_ms(link->setup));
+		link_retry_in(link, link_jitter_ms(link->setup));
 }
 
-void link_give_up(struct link *link, int64_t ms)
+void link_postpone(struct link *link, int64_t ms)
 {
 	assert(link->state == LINK_DOWN);
 	link_retry_in(link, ms);
@@ -319,7 +319,7 @@ static void link_reply(struct conn *conn, const redisReply *reply)
  */
 static bool link_was_idle(const struct link *link)
 {
-	return link->state == LINK_UP && link_is_quiet(link) &&
+	return link->state == LINK_UP && link_has_no_ops(link) &&
 	       link_now_us(link) - link->conn.established_us >= IDLE_AFTER_US;
 }
 
@@ -331,8 +331,8 @@ static void link_resume(struct link *link)
 	link->down_since_us = link_now_us(link);
 	if (link->doubt.open)
 		link->doubt.over_us = CLOCK_NEVER;
-	link->tick_ms = link_tick_ms(link->setup);
-	link_retry_in(link, link->tick_ms);
+	link->jitter_ms = link_jitter_ms(link->setup);
+	link_retry_in(link, link->jitter_ms);
 	link->setup->class->idled(link);
 }
 

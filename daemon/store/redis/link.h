@@ -80,7 +80,7 @@ struct link_class {
 	bool (*is_up)(const struct link_setup *setup);
 	/* The connection can be used. link->shake describes the server. */
 	void (*up)(struct link *link);
-	/* The server has closed the idle connection. The owner may call link_give_up(). */
+	/* The server has closed the idle connection. The owner may call link_postpone(). */
 	void (*idled)(struct link *link);
 	/* The connection was lost, or an attempt to connect failed. */
 	void (*down)(struct link *link, const char *text, bool lasting);
@@ -123,12 +123,12 @@ struct link_setup {
 };
 
 /*
- * link_tick_ms - a random pause before reconnecting to a server
+ * link_jitter_ms - a random pause before reconnecting to a server
  *
  * Without it, all hosts would reconnect at the same time. With it, the server gets about one new
  * connection in a millisecond.
  */
-int64_t link_tick_ms(const struct link_setup *setup);
+int64_t link_jitter_ms(const struct link_setup *setup);
 /*
  * Return: a value for conn_class.max_patience_ms(). A silent server that has few clients is not
  * busy with their handshakes. It hangs, and another connection may reach its successor.
@@ -166,9 +166,9 @@ struct link {
 	int64_t down_since_us;
 	int64_t failing_since_us; /* first failure since the link was last up, if `failed` */
 	int64_t retry_us;	  /* the time of the next attempt to connect, if LINK_DOWN */
-	int64_t lease_ms; /* the shortest ttl of the EXTENDs since the link was last up; 0: none */
-	int64_t tick_ms;  /* random extra pause before the next attempt to connect */
-	uint32_t origin;  /* token for store_fence.origin, until origin_until_us */
+	int64_t lease_ms;  /* the shortest ttl of the EXTENDs since the link was last up; 0: none */
+	int64_t jitter_ms; /* random extra pause before the next attempt to connect */
+	uint32_t origin;   /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;
 	int64_t probe_publish_us; /* when to test PUBLISH (again); CLOCK_NEVER: it works */
 	int64_t probe_loss_us;	  /* the same for the loss channel */
@@ -204,17 +204,17 @@ void link_init(struct link *link, const struct link_setup *setup, int64_t delay_
 void link_deinit(struct link *link);
 
 /* Sets the op's deadline, and clears op->link. */
-void link_prepare(const struct link_setup *setup, struct store_op *op);
-/* Adds an op to the queue. Its deadline and op->link must be set, as link_prepare() does. */
+void link_prepare_op(const struct link_setup *setup, struct store_op *op);
+/* Adds an op to the queue. Its deadline and op->link must be set, as link_prepare_op() does. */
 void link_submit(struct link *link, struct store_op *op);
 /* Moves the waiting ops of @from to @link. @from is not connected; @link has no waiting ops. */
-void link_take_over(struct link *link, struct link *from);
+void link_take_waiting_ops(struct link *link, struct link *from);
 /* Submits the waiting ops to another store. */
-void link_pass_on(struct link *link, struct store *store);
+void link_forward_waiting_ops(struct link *link, struct store *store);
 /* Has the link neither waiting ops nor ops in flight? Then a new op can be written at once. */
-bool link_is_quiet(const struct link *link);
+bool link_has_no_ops(const struct link *link);
 /* Has the link any op for the same mutex as @op? */
-bool link_has_of_same(const struct link *link, const struct store_op *op);
+bool link_has_op_for_mutex(const struct link *link, const struct store_op *op);
 /*
  * link_fail_op - set the answer of an op to REFUSED or UNKNOWN, with @text as the reason
  *
@@ -222,18 +222,18 @@ bool link_has_of_same(const struct link *link, const struct store_op *op);
  */
 void link_fail_op(struct store_op *op, enum store_status status, bool lasting, const char *text);
 /* Has the server confirmed the end of all connections that were lost with commands in flight? */
-bool link_settled(struct link *link);
+bool link_is_settled(struct link *link);
 /*
- * link_note_answered - the server has answered on another link
+ * link_note_server_alive - the server has answered on another link
  *
  * The server is alive. So the commands that this link has lost count as settled after
  * STORE_UNSETTLED_US, even if the link can't connect, for example because of too many clients.
  */
-void link_note_answered(struct link *link);
+void link_note_server_alive(struct link *link);
 /* Writes the waiting ops. Return: whether done() was called. */
 bool link_flush(struct link *link);
 /* Postpones the next attempt to connect: it is due in @ms. The link must be down. */
-void link_give_up(struct link *link, int64_t ms);
+void link_postpone(struct link *link, int64_t ms);
 /*
  * link_reconnect - connect again, because the server or the login has changed
  *

@@ -19,7 +19,7 @@
 
 static void link_answer(struct link *link, struct store_op *op)
 {
-	op->settled = link_settled(link);
+	op->settled = link_is_settled(link);
 	link->setup->class->done(link, op);
 }
 
@@ -84,7 +84,7 @@ static void link_arm_deadline(struct link *link)
 		link_wake_at(link, first_us);
 }
 
-void link_prepare(const struct link_setup *setup, struct store_op *op)
+void link_prepare_op(const struct link_setup *setup, struct store_op *op)
 {
 	memset(&op->link, 0, sizeof(op->link));
 	op->submitted_us = clock_now_us(setup->env->clock);
@@ -111,7 +111,7 @@ void link_submit(struct link *link, struct store_op *op)
 	link_hurry(link);
 }
 
-void link_take_over(struct link *link, struct link *from)
+void link_take_waiting_ops(struct link *link, struct link *from)
 {
 	assert(link != from && TAILQ_EMPTY(&link->waiting));
 	TAILQ_CONCAT(&link->waiting, &from->waiting, entry);
@@ -119,7 +119,7 @@ void link_take_over(struct link *link, struct link *from)
 	link_arm_deadline(link);
 }
 
-void link_pass_on(struct link *link, struct store *store)
+void link_forward_waiting_ops(struct link *link, struct store *store)
 {
 	struct store_op *op;
 
@@ -129,27 +129,27 @@ void link_pass_on(struct link *link, struct store *store)
 	}
 }
 
-bool link_is_quiet(const struct link *link)
+bool link_has_no_ops(const struct link *link)
 {
 	return link_nothing_in_flight(link) && TAILQ_EMPTY(&link->waiting);
 }
 
 /* Are both ops for the same mutex? All keys of a mutex have the same stem. */
-static bool op_is_of_same(const struct store_op *a, const struct store_op *b)
+static bool ops_share_mutex(const struct store_op *a, const struct store_op *b)
 {
 	return strcmp(a->key->stem, b->key->stem) == 0;
 }
 
-bool link_has_of_same(const struct link *link, const struct store_op *op)
+bool link_has_op_for_mutex(const struct link *link, const struct store_op *op)
 {
 	const struct store_op *other;
 
 	TAILQ_FOREACH (other, &link->sent, entry) {
-		if (op_is_of_same(other, op))
+		if (ops_share_mutex(other, op))
 			return true;
 	}
 	TAILQ_FOREACH (other, &link->waiting, entry) {
-		if (op_is_of_same(other, op))
+		if (ops_share_mutex(other, op))
 			return true;
 	}
 	return false;
@@ -534,7 +534,7 @@ static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
 
 	for (other = TAILQ_FIRST(&link->waiting); other && other->link.again; other = next) {
 		next = TAILQ_NEXT(other, entry);
-		if (!op_is_of_same(other, op))
+		if (!ops_share_mutex(other, op))
 			continue;
 		if (!changed) {
 			link_requeue(link, op);

@@ -45,7 +45,7 @@ static struct link *redis_find_quiet(const struct redis *redis)
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
 		struct link *link = &redis->links[i];
 
-		if (link->state == LINK_UP && link_is_quiet(link))
+		if (link->state == LINK_UP && link_has_no_ops(link))
 			return link;
 	}
 	return NULL;
@@ -60,7 +60,7 @@ static struct link *redis_choose_link(struct redis *redis, const struct store_op
 	struct link *quiet = redis_find_quiet(redis);
 
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
-		if (link_has_of_same(&redis->links[i], op))
+		if (link_has_op_for_mutex(&redis->links[i], op))
 			return &redis->links[i];
 	}
 	if (quiet)
@@ -78,7 +78,7 @@ static void redis_move_ops(struct redis *redis)
 
 		if (link->state == LINK_DOWN && !TAILQ_EMPTY(&link->waiting) &&
 		    (quiet = redis_find_quiet(redis)))
-			link_take_over(quiet, link);
+			link_take_waiting_ops(quiet, link);
 	}
 }
 
@@ -96,7 +96,7 @@ static struct link *redis_current_link(struct redis *redis)
 		return link;
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
 		if (redis->links[i].state == LINK_UP) {
-			link_take_over(&redis->links[i], link);
+			link_take_waiting_ops(&redis->links[i], link);
 			redis->current = i;
 			break;
 		}
@@ -116,7 +116,7 @@ void redis_submit_again(struct store *store, struct store_op *op)
 
 static void redis_submit(struct store *store, struct store_op *op)
 {
-	link_prepare(&redis_of(store)->setup, op);
+	link_prepare_op(&redis_of(store)->setup, op);
 	redis_submit_again(store, op);
 }
 
@@ -125,7 +125,7 @@ bool redis_is_settled(struct store *store)
 	struct redis *redis = redis_of(store);
 
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
-		if (!link_settled(&redis->links[i]))
+		if (!link_is_settled(&redis->links[i]))
 			return false;
 	}
 	return true;
@@ -228,7 +228,7 @@ static void redis_done(struct link *link, struct store_op *op)
 	if (!redis_is_settled(&redis->store)) {
 		op->settled = false;
 		for (unsigned i = 0; i < redis->setup.n_links && op_is_answered(op); i++)
-			link_note_answered(&redis->links[i]);
+			link_note_server_alive(&redis->links[i]);
 	}
 	if (redis->owner.done)
 		redis->owner.done(redis->owner.arg, op);
@@ -362,8 +362,8 @@ static void redis_idled(struct link *link)
 {
 	struct redis *redis = redis_of_link(link);
 
-	if (redis->setup.wait_replicas == 0 && redis_is_up(&redis->store) && link_settled(link))
-		link_give_up(link, SPARE_IDLE_MS);
+	if (redis->setup.wait_replicas == 0 && redis_is_up(&redis->store) && link_is_settled(link))
+		link_postpone(link, SPARE_IDLE_MS);
 }
 
 /* After a failure, the spares are needed, and must no longer count as connected if they fail. */
@@ -382,11 +382,11 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 	struct redis *redis = redis_of_link(link);
 
 	if (redis_is_up(&redis->store) && server_error_is_about_connections(text)) {
-		link_give_up(link, SPARE_REFUSED_MS);
+		link_postpone(link, SPARE_REFUSED_MS);
 		return;
 	}
 	if (link != &redis->links[redis->current] && redis->setup.wait_replicas == 0)
-		link_give_up(link, redis_spare_ms(redis));
+		link_postpone(link, redis_spare_ms(redis));
 	redis_wake_spares(redis);
 	if (redis->sentinel)
 		sentinel_ask(redis->sentinel);

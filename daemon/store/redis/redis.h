@@ -59,7 +59,7 @@ void redis_submit_again(struct store *store, struct store_op *op);
 bool redis_is_up(const struct store *store);
 /* Return: how many clients the server had when the daemon last connected; 0: not known. */
 int64_t redis_n_clients(struct store *store);
-/* Can no command that was lost on any link still be carried out? See link_settled(). */
+/* Can no command that was lost on any link still be carried out? See link_is_settled(). */
 bool redis_is_settled(struct store *store);
 struct watcher *redis_watcher(struct store *store);
 

@@ -85,7 +85,7 @@ void redis_become_cluster(struct redis *redis)
 	watcher_pass_on(&redis->watcher, redis->cluster);
 	/* The waiting ops go first: the answers to ops in flight may cause later ones. */
 	for (unsigned i = 0; i < redis->setup.n_links; i++)
-		link_pass_on(&redis->links[i], redis->cluster);
+		link_forward_waiting_ops(&redis->links[i], redis->cluster);
 	for (unsigned i = 0; i < redis->setup.n_links; i++)
 		link_deinit(&redis->links[i]);
 	redis->setup.n_links = 0;

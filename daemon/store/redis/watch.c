@@ -341,7 +341,7 @@ static void watcher_set_down(struct watcher *watcher)
 	}
 	if (watcher->n_watched > 0)
 		conn_wake_in(&watcher->conn,
-			     watcher_next_pause_ms(watcher) + link_tick_ms(watcher->setup));
+			     watcher_next_pause_ms(watcher) + link_jitter_ms(watcher->setup));
 }
 
 static void watcher_close(struct watcher *watcher)
