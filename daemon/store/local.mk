@@ -70,7 +70,6 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/note_rival.lua \
 	daemon/store/redis/lua/blocks/notify.lua \
 	daemon/store/redis/lua/blocks/pass_on.lua \
-	daemon/store/redis/lua/blocks/prefix_len.lua \
 	daemon/store/redis/lua/blocks/publish.lua \
 	daemon/store/redis/lua/blocks/queue.lua \
 	daemon/store/redis/lua/blocks/read_clock.lua \
@@ -86,13 +85,19 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/take_alone.lua \
 	daemon/store/redis/lua/blocks/tell.lua \
 	daemon/store/redis/lua/blocks/wait.lua
-EXTRA_DIST += $(lua_scripts) $(lua_blocks) daemon/store/redis/lua/embed.awk
+# The files whose constants the scripts may use.
+lua_constants = \
+	daemon/core/store.h \
+	daemon/core/token.h \
+	daemon/store/redis/script.h \
+	daemon/store/redis/lua/constants.lua
+lua_sources = $(lua_constants) $(lua_scripts) $(lua_blocks) daemon/store/redis/lua/embed.awk
+EXTRA_DIST += $(lua_sources)
 nodist_daemon_store_libstore_a_SOURCES = daemon/store/redis/lua_texts.c
 CLEANFILES += daemon/store/redis/lua_texts.c
-daemon/store/redis/lua_texts.c: $(lua_scripts) $(lua_blocks) daemon/store/redis/lua/embed.awk \
-		daemon/store/redis/script.h
+daemon/store/redis/lua_texts.c: $(lua_sources)
 	$(AM_V_GEN)$(MKDIR_P) daemon/store/redis && \
-		$(AWK) -f $(srcdir)/daemon/store/redis/lua/embed.awk \
+		$(AWK) -f $(srcdir)/daemon/store/redis/lua/embed.awk $(lua_constants:%=$(srcdir)/%) \
 			$(lua_scripts:%=$(srcdir)/%) > $@.tmp && mv $@.tmp $@
 
 if HAVE_TLS

@@ -9,7 +9,6 @@ if not redis.call('SET', lock, value, 'NX', 'PX', ttl) then
   --include read_rival
   if there ~= value then
     --include tell
-    --include prefix_len
     local answer = {1, redis.call('PTTL', lock), got, string.sub(there, 1, PREFIX_LEN), fence,
       last and 0 or 1}
     --include note_rival

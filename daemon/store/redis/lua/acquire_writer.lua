@@ -41,7 +41,6 @@ if there ~= value and not may_take(there) then
     redis.pcall('SET', writer, entered and '~wish.queued' or '~wish', 'PX', writer_ttl)
   end
   if not there then serve({lock}) end
-  --include prefix_len
   local answer = {1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, PREFIX_LEN),
     fence, last and 0 or 1}
   --include note_rival

@@ -37,7 +37,6 @@ if is_free and not turn then serve({turn_key}) end
 
 if asks then
   if is_free or turn then return with_queue({1, redis.call('PTTL', turn_key), -1, '~turn.'}) end
-  --include prefix_len
   local there = type(values[1]) == 'string' and string.sub(values[1], 1, PREFIX_LEN) or ''
   return with_queue({1, redis.call('PTTL', KEYS[1]), -1, there})
 end

@@ -23,7 +23,6 @@ elseif there ~= marker and not may_take(there) or writer_waits and (not there or
   local left = redis.call('PTTL', there and lock or writer)
   --include wait
   if not there and wish ~= '~wish' then serve({lock}) end
-  --include prefix_len
   local prefix = string.sub(there or writer_waits and marker or '~turn.', 1, PREFIX_LEN)
   return with_queue({1, left, got, prefix, fence, last and 0 or 1, writer_waits and 1 or 0})
 end

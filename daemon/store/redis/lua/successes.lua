@@ -1,7 +1,8 @@
 -- Reads or adds the last successes of jobs: a sorted set of names, with the server's time in ms.
 -- struct store_history describes the lines.
 local key, wanted, added, sender_ms = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
-local NAMES_MAX, TTL_MS = 1000, 3456000000
+local NAMES_MAX = 1000
+local TTL_MS = 3456000000
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 

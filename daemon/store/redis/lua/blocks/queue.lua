@@ -8,7 +8,8 @@
 -- No lock depends on the queue, so all of its commands may fail. For the same reason its key is not
 -- declared: a server would refuse the whole script if an ACL rule left that key out, or if the key
 -- were missing while its hash slot moves. The key is in the hash slot of the lock.
-local GAP_US, GAP_EVERY_US, FAR = 100000, 5000000, 10
+local GAP_US = 100000
+local FAR = 10
 local time, entries, entered, first_since_us
 local served -- the longest turn or gap that the script has given, in ms
 local hosts, gap = {}, nil -- the first hosts; the score of a gap that comes before them
