@@ -29,7 +29,7 @@
 #define STORE_UNSETTLED_US INT64_C(60000000)
 
 /* All fences are below this limit, since Lua's numbers are doubles and not exact above it. */
-#define STORE_FENCE_LIMIT (INT64_C(1) << 53)
+#define STORE_FENCE_LIMIT INT64_C(9007199254740992) /* 2^53 */
 
 enum store_verb {
 	/*
@@ -424,8 +424,11 @@ struct store_op {
 	} link;
 };
 
+/* The value of a key that is kept for a host: this prefix, and the id of the host's daemon. */
+#define STORE_TURN_PREFIX "~turn."
 /* The value of a key with a shared lock. */
-#define STORE_MARKER "~shared....................................."
+#define STORE_SHARED_PREFIX "~shared."
+#define STORE_MARKER STORE_SHARED_PREFIX "...................................."
 /*
  * After the mutex is free, a waiting writer excludes shared requests for this time, in ms. The
  * writer's daemon may first leave the mutex to other hosts (fairness.c). That takes less time, so
@@ -436,11 +439,13 @@ struct store_op {
 /* The kind of a value. token_make_cooldown() describes the values of cooldowns. */
 static inline enum store_kind store_kind(const char *value)
 {
-	if (*value != '~' || strncmp(value, "~turn.", 6) == 0)
+	if (*value != '~' || strncmp(value, STORE_TURN_PREFIX, strlen(STORE_TURN_PREFIX)) == 0)
 		return STORE_KIND_LOCK;
 	if (strncmp(value, TOKEN_MARK_PREFIX, strlen(TOKEN_MARK_PREFIX)) == 0)
 		return STORE_KIND_DONE;
-	return strncmp(value, "~shared.", 8) == 0 ? STORE_KIND_SHARED : STORE_KIND_COOLDOWN;
+	if (strncmp(value, STORE_SHARED_PREFIX, strlen(STORE_SHARED_PREFIX)) == 0)
+		return STORE_KIND_SHARED;
+	return STORE_KIND_COOLDOWN;
 }
 
 static inline bool store_kind_is_cooldown(enum store_kind kind)
@@ -467,7 +472,7 @@ static inline uint64_t store_other(const char *value)
 /* Is `other` the store_other() of a turn? That is "~turn." and maybe 2 bytes of a daemon's id. */
 static inline bool store_other_is_turn(uint64_t other)
 {
-	const uint64_t prefix = store_other("~turn.");
+	const uint64_t prefix = store_other(STORE_TURN_PREFIX);
 
 	return other == prefix || other >> 16 == prefix;
 }

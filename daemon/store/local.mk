@@ -60,12 +60,14 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/announce.lua \
 	daemon/store/redis/lua/blocks/describe.lua \
 	daemon/store/redis/lua/blocks/describe_holder.lua \
+	daemon/store/redis/lua/blocks/enter_or_publish.lua \
 	daemon/store/redis/lua/blocks/find_data.lua \
 	daemon/store/redis/lua/blocks/find_listener.lua \
 	daemon/store/redis/lua/blocks/free_slots.lua \
 	daemon/store/redis/lua/blocks/give_turn.lua \
 	daemon/store/redis/lua/blocks/keep_fence.lua \
 	daemon/store/redis/lua/blocks/list_waiters.lua \
+	daemon/store/redis/lua/blocks/maybe_publish.lua \
 	daemon/store/redis/lua/blocks/next_fence.lua \
 	daemon/store/redis/lua/blocks/note_rival.lua \
 	daemon/store/redis/lua/blocks/notify.lua \
@@ -82,9 +84,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/set_turn.lua \
 	daemon/store/redis/lua/blocks/shared_expiry.lua \
 	daemon/store/redis/lua/blocks/stamp.lua \
-	daemon/store/redis/lua/blocks/take_alone.lua \
-	daemon/store/redis/lua/blocks/tell.lua \
-	daemon/store/redis/lua/blocks/wait.lua
+	daemon/store/redis/lua/blocks/take_exclusive.lua
 # The files whose constants the scripts may use.
 lua_constants = \
 	daemon/core/store.h \
@@ -92,7 +92,7 @@ lua_constants = \
 	daemon/store/redis/script.h \
 	daemon/store/redis/lua/constants.lua
 lua_sources = $(lua_constants) $(lua_scripts) $(lua_blocks) daemon/store/redis/lua/embed.awk
-EXTRA_DIST += $(lua_sources)
+EXTRA_DIST += $(lua_sources) daemon/store/redis/lua/README.md
 nodist_daemon_store_libstore_a_SOURCES = daemon/store/redis/lua_texts.c
 CLEANFILES += daemon/store/redis/lua_texts.c
 daemon/store/redis/lua_texts.c: $(lua_sources)

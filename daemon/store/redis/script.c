@@ -186,7 +186,7 @@ static void add_details(struct words *words, const struct store_op *op)
 	add(words, words->details, queuing->n_waiters && op->announce ? op->announce : "");
 }
 
-/* Adds the arguments of lua/blocks/queue.lua from `mode` on, if the queue is used. */
+/* Adds the queue's arguments (lua/README.md), if the queue is used. */
 static void add_queuing(struct words *words, const struct store_op *op,
 			const struct script_caller *caller)
 {
@@ -311,7 +311,7 @@ static bool is_announced(const struct store_op *op)
 static void add_mask(struct words *words, struct store_slots slots)
 {
 	for (unsigned i = 0; i < slots.n; i++)
-		words->mask[i] = slots.selected >> i & 1 ? '1' : '0';
+		words->mask[i] = slots.selected >> i & 1 ? SCRIPT_SELECTED : '0';
 	words->mask[slots.n] = '\0';
 	add_number(words, slots.n);
 	add(words, words->mask, "");

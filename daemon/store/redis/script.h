@@ -13,25 +13,11 @@
 
 /*
  * The scripts that carry out the verbs in a Redis server. The build makes each from a file in lua/
- * and the blocks that it includes.
- *
- * A script answers an array that begins with a script_outcome. Frequent scripts report success by a
- * bare number instead, which costs less. ACQUIRE answers the fence (0: none is wanted; negative:
- * there was no counter before). RELEASE, EXTEND and a REPLACE without a fence answer the number of
- * subscribers of the channel. A RELEASE that gives a turn may answer its length in ms instead,
- * as a negative number.
+ * and the blocks that it includes: see lua/README.md.
  *
  * Only ACQUIRE and RELEASE have separate scripts for one key and for several slots, since they run
  * for every lock and must be fast. For a single key, the server would need twice as long with the
  * ACQUIRE script for slots, and a tenth longer with a combined RELEASE script.
- *
- * A script does everything that may fail before its first write. So after an error nothing has
- * changed, except that the fence counter may have grown. A server that is out of memory refuses the
- * first write, which ends the script. A script also reads all keys before its first write, since a
- * node may lack some of them while their hash slot moves.
- *
- * Members of a shared lock expire at a time of the server's clock, in ms. A script may use the
- * clock, since Redis replicates the effects of a script and not its text (since 5.0).
  */
 enum script_id {
 	SCRIPT_ACQUIRE,
@@ -58,20 +44,33 @@ enum script_id {
 };
 
 /*
- * The first member of the array that a script answers. SCRIPT_OTHER: the key holds data. The next
- * members are what it holds, such as "list", and the key's remaining time in ms. SCRIPT_QUEUED: the
- * script has used the queue of hosts. The next member is the script's usual answer, followed by the
- * members of store_op.queued. SCRIPT_NOTED, which may be inside that: the usual answer of an
- * ACQUIRE, followed by store_acquire.has_listener, and perhaps rival_n_slots and holder.
+ * The first member of the array that a script answers. Frequent scripts report success by a bare
+ * number instead, which costs less.
+ *
+ * The scripts use the constants of this file too, so their values must be literals.
  */
 enum script_outcome {
-	SCRIPT_DONE,
-	SCRIPT_HELD,
-	SCRIPT_GONE,
-	SCRIPT_OTHER,
-	SCRIPT_QUEUED,
-	SCRIPT_NOTED,
+	SCRIPT_DONE = 0,
+	SCRIPT_HELD = 1,  /* the key has another value */
+	SCRIPT_GONE = 2,  /* the key is free */
+	SCRIPT_OTHER = 3, /* the key holds data */
+	/* Followed by the usual reply, and by the members of store_op.queued. */
+	SCRIPT_QUEUED = 4,
+	/*
+	 * Followed by the usual reply to an ACQUIRE, by store_acquire.has_listener, and perhaps by
+	 * rival_n_slots and holder. All this may be inside SCRIPT_QUEUED.
+	 */
+	SCRIPT_NOTED = 5,
 };
+
+/* A refusal has this many bytes of the key's value. */
+enum { SCRIPT_PREFIX_LEN = 45 };
+_Static_assert(SCRIPT_PREFIX_LEN == TOKEN_LEN + 1, "see store_value_is_foreign()");
+
+/* The byte of a selected slot in a mask. */
+#define SCRIPT_SELECTED '1'
+/* The kind of data that could be a lock after all. */
+#define SCRIPT_EXPIRING_STRING "expiring string"
 
 extern const char *const script_texts[N_SCRIPTS];
 

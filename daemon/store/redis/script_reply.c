@@ -157,7 +157,7 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 /* Could this data be a lock after all? See lua/blocks/find_data.lua. @type: NULL: not known */
 static bool is_expiring_string(const char *type)
 {
-	return type && strcmp(type, "expiring string") == 0;
+	return type && strcmp(type, SCRIPT_EXPIRING_STRING) == 0;
 }
 
 /* Sets op->text: the key of this slot is not a lock. @type: NULL: not known */

@@ -1,56 +1,77 @@
 -- Acquires an exclusive lock of a mutex that can also be shared. Replaces a shared lock if all its
--- members have expired. Otherwise the key `writer` says for writer_ttl that a client waits for
--- exclusive mode.
-local lock, members, writer, counter, holder = unpack(KEYS)
-local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, loss_channel, channel,
-  message, mode, queue, me, waited, details = unpack(ARGV)
+-- members have expired. Otherwise leaves a wish, so that nobody else joins the shared lock.
+--
+-- Keys:
+--   lock_key, members_key, wish_key, counter_key
+--   holder_key                   only with an announcement
+-- Arguments:
+--   value, ttl_ms                the lock
+--   marker, wish_ttl_ms
+--   fence_floor, counter_ttl_ms  '': no fence is wanted
+--   announcement                 '': none
+--   loss_channel                 '': don't look for a former holder
+--   channel, message             optional: published if this daemon has to wait outside the queue
+--   the queue's arguments        optional
+-- Replies, perhaps inside SCRIPT_NOTED and SCRIPT_QUEUED:
+--   fence                        acquired; negative: the counter is new; 0: no fence is wanted
+--   {SCRIPT_HELD, left_ms, n_receivers, prefix, fence, is_counter_new}
+--   {SCRIPT_OTHER, data_kind, left_ms}
+local lock_key, members_key, wish_key, counter_key, holder_key = unpack(KEYS)
+local value, ttl_ms, marker, wish_ttl_ms, fence_floor, counter_ttl_ms, announcement, loss_channel,
+  channel, message, queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
 
---include next_fence
+--include next_fence (may return)
 --include find_listener
 -- A name without a counter has not been in use, so a first attempt has no wish to remove.
-if not (last or listens or channel) and
-  (redis.pcall('SET', lock, value, 'NX', 'PX', ttl) or {}).ok then
-  --include keep_fence
-  --include announce
-  return -fence
+if not (had_counter or has_listener or channel) then
+  if (redis.pcall('SET', lock_key, value, 'NX', 'PX', ttl_ms) or {}).ok then
+    --include keep_fence
+    --include announce
+    return -fence
+  end
 end
---include read_rival
-local wish, over = redis.pcall('GET', writer), false
+
+--include read_rival (may return)
+local wish, all_expired = redis.pcall('GET', wish_key), false
 -- The usual way from one host to the next reads no queue.
-if mode and there == '~turn.' .. me then
-  --include take_alone
-  return last and fence or -fence
+if queue_flags and current == STORE_TURN_PREFIX .. daemon_id then
+  --include take_exclusive
+  return had_counter and fence or -fence
 end
 -- Neither does a first attempt on a free key. Defining the queue's functions takes time.
-if not (mode or there or listens) then
-  --include take_alone
-  return last and fence or -fence
+if not (queue_flags or current or has_listener) then
+  --include take_exclusive
+  return had_counter and fence or -fence
 end
-if there == marker then
-  --include read_clock
-  local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
-  over = not latest or latest <= now
+
+if current == marker then
+  --include read_clock (may return)
+  local last_expiry_ms = tonumber(redis.call('ZREVRANGE', members_key, 0, 0, 'WITHSCORES')[2])
+  all_expired = not last_expiry_ms or last_expiry_ms <= now_ms
 end
-if over then there = false end
+if all_expired then current = false end
+
 --include queue
-if there ~= value and not may_take(there) then
+if current ~= value and not may_take(current) then
   -- The gap is over if somebody has used it.
-  if there and gap and gap < 0 then move_gap(now_us() + GAP_EVERY_US) end
-  --include wait
-  if there == marker then
-    redis.pcall('SET', writer, entered and '~wish.queued' or '~wish', 'PX', writer_ttl)
+  if current and gap_us and gap_us < 0 then move_gap(now_us() + GAP_EVERY_US) end
+  --include enter_or_publish
+  if current == marker then
+    redis.pcall('SET', wish_key, is_queued and QUEUED_WISH or WISH, 'PX', wish_ttl_ms)
   end
-  if not there then serve({lock}) end
-  local answer = {1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, PREFIX_LEN),
-    fence, last and 0 or 1}
+  if not current then give_turns({lock_key}) end
+  local reply = {SCRIPT_HELD, redis.call('PTTL', lock_key), n_receivers,
+    string.sub(current or STORE_TURN_PREFIX, 1, SCRIPT_PREFIX_LEN),
+    fence, had_counter and OLD_COUNTER or NEW_COUNTER}
   --include note_rival
-  return with_queue(answer)
+  return with_queue(reply)
 end
---include take_alone
-if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
-leave('first')
-if listens then
+
+--include take_exclusive
+if all_expired then redis.pcall('ZREMRANGEBYSCORE', members_key, '-inf', '+inf') end
+leave_queue('first')
+if has_listener then
   redis.pcall('PUBLISH', loss_channel, 'forgotten -')
-  return with_queue({5, -fence, 1})
+  return with_queue({SCRIPT_NOTED, -fence, HAS_LISTENER})
 end
-return with_queue(last and fence or -fence)
+return with_queue(had_counter and fence or -fence)

@@ -1,24 +1,39 @@
--- Removes the locks at the slots of the mask, whoever holds them. KEYS: n slots, n holders, the
--- members of a shared lock. In the mask, 49 is the digit 1. force: 1 to remove expiring strings too.
-local n, mask, force, marker, loss_channel, channel, message = unpack(ARGV)
-n = tonumber(n)
+-- Removes the locks at the slots of the mask, whoever holds them. Keys with data stay.
+--
+-- Keys:
+--   the lock_key of each slot
+--   the holder_key of each slot
+--   members_key
+-- Arguments:
+--   n_slots, mask     the slots to free
+--   force             '1': also remove data, if it is a string that expires
+--   marker
+--   loss_channel      tells the holders
+--   channel, message  optional: published if a lock was removed
+-- Replies:
+--   {SCRIPT_DONE, first_removed}             '': it was data, or not a string
+--   {SCRIPT_GONE}                            the slots were free
+--   {SCRIPT_OTHER, data_kind, PTTL_MISSING}  the taken slots have only data
+local n_slots, mask, force, marker, loss_channel, channel, message = unpack(ARGV)
+n_slots = tonumber(n_slots)
 
---include read_slots
+--include read_slots (may return)
 --include find_data
-local first, refusal
-for i = 1, n do
-  local is_chosen = values[i] and string.byte(mask, i) == 49
-  local data = is_chosen and find_data(KEYS[i], values[i])
-  if data and not (force == '1' and data == 'expiring string') then
-    refusal = {3, data, -2}
+local first_removed, refusal
+for i = 1, n_slots do
+  local is_chosen = values[i] and string.byte(mask, i) == SCRIPT_SELECTED
+  local data_kind = is_chosen and find_data(KEYS[i], values[i])
+  if data_kind and not (force == '1' and data_kind == SCRIPT_EXPIRING_STRING) then
+    refusal = {SCRIPT_OTHER, data_kind, PTTL_MISSING}
   elseif is_chosen then
     redis.call('DEL', KEYS[i])
-    redis.pcall('DEL', KEYS[n + i])
+    redis.pcall('DEL', KEYS[n_slots + i])
     if values[i] == marker then redis.pcall('ZREMRANGEBYSCORE', KEYS[#KEYS], '-inf', '+inf') end
-    first = first or data and '' or values[i]
+    first_removed = first_removed or data_kind and '' or values[i]
   end
 end
-if not first then return refusal or {2} end
+if not first_removed then return refusal or {SCRIPT_GONE} end
+
 redis.pcall('PUBLISH', loss_channel, 'broken -')
---include tell
-return {0, type(first) == 'string' and first or ''}
+--include maybe_publish
+return {SCRIPT_DONE, type(first_removed) == 'string' and first_removed or ''}

@@ -1,21 +1,36 @@
--- Replaces the lock by a resting string: nobody holds the lock, and nobody can acquire it.
-local lock, holder = unpack(KEYS)
-local value, new_value, ttl, channel, message, mode, queue, me, waited, details = unpack(ARGV)
+-- Replaces the lock by a cooldown: nobody holds the lock, and nobody can acquire it.
+--
+-- Keys:
+--   lock_key
+--   holder_key             only if the lock was announced
+-- Arguments:
+--   value                  the lock
+--   new_value, ttl_ms      the cooldown, which may be a mark
+--   channel, message       published for a mark
+--   the queue's arguments  optional
+-- Replies:
+--   {SCRIPT_DONE}          perhaps inside SCRIPT_QUEUED; also if the key had new_value already
+--   {SCRIPT_HELD}, {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
+local lock_key, holder_key = unpack(KEYS)
+local value, new_value, ttl_ms, channel, message, queue_flags, queue_key, daemon_id, waited_us,
+  details = unpack(ARGV)
 
---include read_lock
-if not there then return {2} end
-if there == new_value then return {0} end
-if there ~= value then return {1} end
-redis.call('SET', lock, new_value, 'PX', ttl)
-if holder then redis.pcall('DEL', holder) end
+--include read_lock (may return)
+if not current then return {SCRIPT_GONE} end
+if current == new_value then return {SCRIPT_DONE} end
+if current ~= value then return {SCRIPT_HELD} end
+
+redis.call('SET', lock_key, new_value, 'PX', ttl_ms)
+if holder_key then redis.pcall('DEL', holder_key) end
+
 -- A mark ends the wait on all hosts, whatever their position in the queue.
 if string.find(new_value, '^~done%.') then
-  local got
+  local n_receivers
   --include publish
 end
--- The first host looks, and so learns when the cooldown ends.
+-- The first host checks the key, and so learns when the cooldown ends.
 --include queue
-tell_first('turn')
+notify_first('turn')
 -- So do the daemons outside the queue.
-if says('gap') then redis.pcall('PUBLISH', channel, 'free,gap ' .. me) end
-return with_queue({0})
+if has_flag('gap') then redis.pcall('PUBLISH', channel, 'free,gap ' .. daemon_id) end
+return with_queue({SCRIPT_DONE})

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-# Assembles the scripts, and writes the C source of script_texts.
+# Assembles the scripts, and writes the C source of script_texts. README.md has the rules.
 #
 # usage: awk [-v format=lua] -f embed.awk HEADER.h... constants.lua SCRIPT.lua...
 #
-# With format=lua, writes plain Lua instead. Each line then ends with a comment that names its origin.
+# With format=lua, writes plain Lua instead. Each line ends with a comment that names its origin.
 
 function fail(message) {
 	print origin ": " message > "/dev/stderr"
@@ -56,8 +56,8 @@ function define(line, scope,    words) {
 	split(line, words, " ")
 	sub(/^[^=]*= /, "", line)
 	sub(/ +-- .*/, "", line)
-	if (line !~ /^(-?[0-9]+|'[^'\\]*')$/)
-		fail("the value of " words[2] " must be an integer or a plain string")
+	if (line !~ /^(true|-?[0-9]+|'[^'\\]*')$/)
+		fail("the value of " words[2] " must be true, an integer or a plain string")
 	if (scope != "" && ("", words[2]) in constants)
 		fail(words[2] " is already defined")
 	constants[scope, words[2]] = line ~ /^-/ ? "(" line ")" : line
@@ -129,7 +129,7 @@ function assemble(path,    lines, n, i, words) {
 	n = read_lines(path, lines)
 	for (i = 1; i <= n; i++) {
 		origin = path ":" i
-		if (split(lines[i], words, " ") == 2 && words[1] == "--include")
+		if (split(lines[i], words, " ") >= 2 && words[1] == "--include")
 			assemble(blocks words[2] ".lua")
 		else if (lines[i] ~ DEFINITION)
 			define(lines[i], path)

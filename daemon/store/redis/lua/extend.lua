@@ -1,16 +1,29 @@
--- Makes the lock expire after ttl if it has this value.
-local lock, holder = unpack(KEYS)
-local value, ttl, channel, counter = unpack(ARGV)
+-- Renews the lock if its key has this value.
+--
+-- Keys:
+--   lock_key
+--   holder_key     only if the lock was announced
+-- Arguments:
+--   value, ttl_ms  the lock
+--   channel        its subscribers are counted
+--   counter_key    optional: see store_fence.keep. Not a declared key, since it may be missing
+-- Replies:
+--   n_subscribers  renewed
+--   {SCRIPT_HELD}, {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
+local lock_key, holder_key = unpack(KEYS)
+local value, ttl_ms, channel, counter_key = unpack(ARGV)
 
---include read_lock
-if there ~= value then return {there and 1 or 2} end
-redis.call('PEXPIRE', lock, ttl)
-if holder then
+local COUNTER_KEPT_MS = 90000
+
+--include read_lock (may return)
+if current ~= value then return {current and SCRIPT_HELD or SCRIPT_GONE} end
+
+redis.call('PEXPIRE', lock_key, ttl_ms)
+if holder_key then
   --include renew_holder
 end
--- See store_fence.keep. The counter is not a declared key, since it may be missing.
-if counter and (tonumber(redis.pcall('PTTL', counter)) or math.huge) < 90000 then
-  redis.pcall('PEXPIRE', counter, 90000)
+if counter_key and (tonumber(redis.pcall('PTTL', counter_key)) or math.huge) < COUNTER_KEPT_MS then
+  redis.pcall('PEXPIRE', counter_key, COUNTER_KEPT_MS)
 end
-local others = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
-return others
+local n_subscribers = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT
+return n_subscribers

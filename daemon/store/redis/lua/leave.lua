@@ -1,28 +1,40 @@
--- Removes a member from a shared lock, and the lock with its last member. Then the key `writer`
--- expires soon: the client that waits for exclusive mode acquires the lock now, or has given up.
+-- Removes a member from a shared lock, and the lock with its last member. Then a wish expires soon:
+-- the writer acquires the lock now, or has given up.
 --
--- The script uses no key that it may have removed before. While a hash slot of a cluster moves, the
--- old node takes a missing key for one that has moved, and ends the script.
-local lock, members, writer = unpack(KEYS)
-local value, marker, channel, message, mode, queue, me, waited, details = unpack(ARGV)
+-- Keys:
+--   lock_key, members_key, wish_key
+-- Arguments:
+--   value                  the member
+--   marker
+--   channel, message       optional: published if the lock becomes free
+--   the queue's arguments  optional
+-- Replies:
+--   n_subscribers          removed; perhaps inside SCRIPT_QUEUED
+--   {SCRIPT_HELD}          the lock is not shared, or the value is not a member
+--   {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
+local lock_key, members_key, wish_key = unpack(KEYS)
+local value, marker, channel, message, queue_flags, queue_key, daemon_id, waited_us,
+  details = unpack(ARGV)
 
---include read_lock
-if there ~= marker then return {there and 1 or 2} end
---include read_clock
-local mine = tonumber(redis.call('ZSCORE', members, value) or 0)
-if mine <= now then return {1} end
-redis.pcall('DEL', members .. ':' .. redis.sha1hex(value))
-local last = redis.call('ZREVRANGE', members, 0, 1, 'WITHSCORES')
-local latest = tonumber(last[last[1] == value and 4 or 2])
-if latest and latest > now then
-  redis.call('ZREM', members, value)
-  redis.call('ZREMRANGEBYSCORE', members, '-inf', now_text)
+--include read_lock (may return)
+if current ~= marker then return {current and SCRIPT_HELD or SCRIPT_GONE} end
+--include read_clock (may return)
+local own_expiry_ms = tonumber(redis.call('ZSCORE', members_key, value) or 0)
+if own_expiry_ms <= now_ms then return {SCRIPT_HELD} end
+
+redis.pcall('DEL', members_key .. ':' .. redis.sha1hex(value))
+-- Finds the last expiry among the other members, in {member, expiry, member, expiry}.
+local last_two = redis.call('ZREVRANGE', members_key, 0, 1, 'WITHSCORES')
+local last_expiry_ms = tonumber(last_two[last_two[1] == value and 4 or 2])
+if last_expiry_ms and last_expiry_ms > now_ms then
+  redis.call('ZREM', members_key, value)
+  redis.call('ZREMRANGEBYSCORE', members_key, '-inf', now_text)
   --include shared_expiry
-  local others = channel and redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
-  return others
+  local n_subscribers = channel and redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT
+  return n_subscribers
 end
-redis.call('DEL', members)
-redis.call('DEL', lock)
--- The time is STORE_WRITER_LEFT_MS.
-redis.pcall('PEXPIRE', writer, 300)
---include pass_on
+
+redis.call('DEL', members_key)
+redis.call('DEL', lock_key)
+redis.pcall('PEXPIRE', wish_key, STORE_WRITER_LEFT_MS)
+--include pass_on (may return)

@@ -1,9 +1,16 @@
--- Raises the counter to the floor if it is lower.
-local counter = KEYS[1]
-local floor, counter_ttl = unpack(ARGV)
+-- Raises the fence counter to the floor if it is lower.
+--
+-- Keys:
+--   counter_key
+-- Arguments:
+--   fence_floor, counter_ttl_ms  never negative
+-- Replies:
+--   {SCRIPT_DONE}
+local counter_key = KEYS[1]
+local fence_floor, counter_ttl_ms = unpack(ARGV)
 
-local last = tonumber(redis.call('GET', counter) or 0) or 0
-if last < tonumber(floor) then
-  redis.call('SET', counter, floor, 'PX', counter_ttl)
+local counter = tonumber(redis.call('GET', counter_key) or 0) or 0
+if counter < tonumber(fence_floor) then
+  redis.call('SET', counter_key, fence_floor, 'PX', counter_ttl_ms)
 end
-return {0}
+return {SCRIPT_DONE}

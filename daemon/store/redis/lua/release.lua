@@ -1,20 +1,34 @@
--- Removes the lock if it has this value, and passes it on.
--- With the key of the counter, the last two arguments are the lock's fence and the counter's ttl.
-local lock, holder, counter = unpack(KEYS)
-local counter_ttl = counter and table.remove(ARGV)
-local fence = counter and table.remove(ARGV)
-local value, channel, message, mode, queue, me, waited, details = unpack(ARGV)
+-- Removes the lock if its key has this value, and passes it on.
+--
+-- Keys:
+--   lock_key
+--   holder_key             only if the lock was announced, or with counter_key
+--   counter_key            optional: restored if it has expired
+-- Arguments:
+--   value                  the lock
+--   channel, message       optional: published if the lock becomes free
+--   the queue's arguments  optional
+--   fence, counter_ttl_ms  only with counter_key; always the last two
+-- Replies:
+--   n_subscribers          removed; perhaps inside SCRIPT_QUEUED
+--   -turn_ms               replaced by the turn of the first host
+--   {SCRIPT_HELD}, {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
+local lock_key, holder_key, counter_key = unpack(KEYS)
+local counter_ttl_ms = counter_key and table.remove(ARGV)
+local fence = counter_key and table.remove(ARGV)
+local value, channel, message, queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
 
---include read_lock
-if there ~= value then return {there and 1 or 2} end
-if counter and #(redis.pcall('GET', counter) or '') < 10 then
-  redis.pcall('SET', counter, fence, 'PX', counter_ttl)
+--include read_lock (may return)
+if current ~= value then return {current and SCRIPT_HELD or SCRIPT_GONE} end
+
+if counter_key and #(redis.pcall('GET', counter_key) or '') < FENCE_MIN_DIGITS then
+  redis.pcall('SET', counter_key, fence, 'PX', counter_ttl_ms)
 end
 -- If no host is expected, one command removes both keys. That may fail while a hash slot moves.
-local is_uncontended = mode == '' or mode == 'cluster,'
-if not (holder and is_uncontended and tonumber(redis.pcall('DEL', lock, holder))) then
-  if holder then redis.pcall('DEL', holder) end
-  --include give_turn
-  redis.call('DEL', lock)
+local is_uncontended = queue_flags == '' or queue_flags == 'cluster,'
+if not (holder_key and is_uncontended and tonumber(redis.pcall('DEL', lock_key, holder_key))) then
+  if holder_key then redis.pcall('DEL', holder_key) end
+  --include give_turn (may return)
+  redis.call('DEL', lock_key)
 end
---include pass_on
+--include pass_on (may return)

@@ -1,17 +1,30 @@
--- Removes the value from each slot that has it. KEYS: n slots, and if announced n holders.
-local n, value, loss_channel, channel, message = unpack(ARGV)
-n = tonumber(n)
+-- Removes the value from each slot that has it.
+--
+-- Keys:
+--   the lock_key of each slot
+--   the holder_key of each slot  only if the lock was announced
+-- Arguments:
+--   n_slots, value
+--   loss_channel                 tells the holder, if that is another daemon; otherwise ''
+--   channel, message             optional: published if the value was removed
+-- Replies:
+--   n_receivers                  removed
+--   {SCRIPT_HELD}                only other values were found
+--   {SCRIPT_GONE}                all slots are free
+local n_slots, value, loss_channel, channel, message = unpack(ARGV)
+n_slots = tonumber(n_slots)
 
---include read_slots
-local done = false
-for i = 1, n do
+--include read_slots (may return)
+local is_removed = false
+for i = 1, n_slots do
   if values[i] == value then
     redis.call('DEL', KEYS[i])
-    if KEYS[n + i] then redis.pcall('DEL', KEYS[n + i]) end
-    done = true
+    if KEYS[n_slots + i] then redis.pcall('DEL', KEYS[n_slots + i]) end
+    is_removed = true
   end
 end
-if not done then return {taken > 0 and 1 or 2} end
+if not is_removed then return {n_taken > 0 and SCRIPT_HELD or SCRIPT_GONE} end
+
 if loss_channel ~= '' then redis.pcall('PUBLISH', loss_channel, 'free -') end
---include tell
-return got
+--include maybe_publish
+return n_receivers

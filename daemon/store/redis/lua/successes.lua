@@ -1,27 +1,39 @@
 -- Reads or adds the last successes of jobs: a sorted set of names, with the server's time in ms.
 -- struct store_history describes the lines.
-local key, wanted, added, sender_ms = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
+--
+-- Keys:
+--   key
+-- Arguments:
+--   wanted_name  the name to read
+--   added        the lines to add; '': read
+--   sender_ms    the present time on the clock of those lines
+-- Replies:
+--   {SCRIPT_DONE, line, why_unwritable}  both are '' after a write
+local key, wanted_name, added, sender_ms = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
+
 local NAMES_MAX = 1000
-local TTL_MS = 3456000000
+local TTL_MS = 3456000000 -- 40 days
+
 local time = redis.call('TIME')
-local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local now_ms = time[1] * 1000 + math.floor(time[2] / 1000)
 
 local function age(score)
-  return string.format('%.0f', math.max(now - score, 0))
+  return string.format('%.0f', math.max(now_ms - score, 0))
 end
 
 if added == '' then
-  local score = redis.call('ZSCORE', key, wanted)
-  local last = redis.call('ZREVRANGE', key, NAMES_MAX - 1, NAMES_MAX - 1, 'WITHSCORES')[2]
+  local score = redis.call('ZSCORE', key, wanted_name)
+  -- A full set may have dropped names that are older than its last one.
+  local last_score = redis.call('ZREVRANGE', key, NAMES_MAX - 1, NAMES_MAX - 1, 'WITHSCORES')[2]
   local line = score and 'OK succeeded=' .. age(score) or
-    'OK covered=' .. age(math.max(last or 0, now - TTL_MS))
+    'OK covered=' .. age(math.max(last_score or 0, now_ms - TTL_MS))
   -- With XX, this changes nothing.
   local probe = redis.pcall('ZADD', key, 'XX', 0, '')
-  return {0, line, type(probe) == 'table' and probe.err or ''}
+  return {SCRIPT_DONE, line, type(probe) == 'table' and probe.err or ''}
 end
 
 for ended_ms, name in string.gmatch(added, '(%d+) (%S+)') do
-  local score = now - (sender_ms - ended_ms)
+  local score = now_ms - (sender_ms - ended_ms)
   if score > tonumber(redis.call('ZSCORE', key, name) or 0) then
     redis.call('ZADD', key, string.format('%.0f', score), name)
   end
@@ -30,4 +42,4 @@ for _, name in ipairs(redis.call('ZREVRANGE', key, NAMES_MAX, -1)) do
   redis.call('ZREM', key, name)
 end
 redis.call('PEXPIRE', key, string.format('%.0f', TTL_MS))
-return {0, '', ''}
+return {SCRIPT_DONE, '', ''}

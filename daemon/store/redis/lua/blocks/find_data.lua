@@ -4,31 +4,37 @@
 -- bytes (redlock-cs, rslock, rueidislock). Redisson writes a hash of UUID:THREAD, and Symfony a
 -- sorted set of a token and '__write__'. All but the texts always have an expiry.
 --
--- Returns what the key holds, such as 'list'; false: it may be a lock. `value`: the reply to GET
+-- Defines: find_data
+local MEMBERS_MAX = 100
+local TEXT_LEN_MAX = 160
+local SYMFONY_TOKEN_LEN = 44
+
+-- Returns what the key holds, such as 'list'; false: it may be a lock. `content`: the reply to GET
 --
--- 'expiring string' looks like data. But a program can write any value into its lock, such as JSON.
-local function find_data(key, value)
-  local function has(pattern) return string.find(value, pattern) end
-  local kind, members, is_lock = 'string of data'
-  if type(value) ~= 'string' then
+-- SCRIPT_EXPIRING_STRING looks like data. But a program can write any value into its lock.
+local function find_data(key, content)
+  local function has(pattern) return string.find(content, pattern) end
+  local kind = 'string of data'
+  local members, is_lock
+  if type(content) ~= 'string' then
     kind = redis.pcall('TYPE', key).ok or ''
-    if kind == 'zset' then members = redis.pcall('ZREVRANGE', key, 0, 99) end
-    if kind == 'hash' and (tonumber(redis.pcall('HLEN', key)) or 100) < 100 then
+    if kind == 'zset' then members = redis.pcall('ZREVRANGE', key, 0, MEMBERS_MAX - 1) end
+    if kind == 'hash' and (tonumber(redis.pcall('HLEN', key)) or MEMBERS_MAX) < MEMBERS_MAX then
       members = redis.pcall('HKEYS', key)
     end
     for _, member in ipairs(members or {}) do
-      value = member
+      content = member
       if kind == 'hash' and has('^%x+%-%x+%-%x+%-%x+%-%x+:%d') or has('^__write__$') then
         is_lock = true
-      elseif value ~= 'mode' and #value ~= 44 then
+      elseif content ~= 'mode' and #content ~= SYMFONY_TOKEN_LEN then
         return kind
       end
     end
-  elseif #value > 160 then
+  elseif #content > TEXT_LEN_MAX then
     is_lock = false
   elseif has('^[^ -~]') or has('%c.') then
     -- The patterns are those of Python's pickle and Ruby's Marshal.
-    is_lock = (#value == 16 or #value == 20 or #value == 24) and not has('^\128[\2-\5]') and
+    is_lock = (#content == 16 or #content == 20 or #content == 24) and not has('^\128[\2-\5]') and
       not has('^\4\8')
   elseif not (has('^{ *["\'}]') or has('^[[<].*[]>]%s*$') or has('[aO]:%d+:[{"]') or
     has('|%a:.*;')) then
@@ -37,5 +43,5 @@ local function find_data(key, value)
   end
   if redis.call('PTTL', key) < 0 then return kind end
   if is_lock then return false end
-  return kind == 'string of data' and 'expiring string' or kind
+  return kind == 'string of data' and SCRIPT_EXPIRING_STRING or kind
 end

@@ -1,7 +1,11 @@
--- Without a fence counter, the server may have forgotten the lock: sets `listens` if a holder's
--- daemon still listens for its loss. Only an INCR of a missing counter leaves so few digits.
-local listens
-if loss_channel ~= '' and last ~= true and #(last or '') < 10 then
-  last = false
-  listens = (tonumber(redis.pcall('PUBSUB', 'NUMSUB', loss_channel)[2]) or 0) > 0
+-- Without a fence counter, the server may have forgotten the lock. Finds out whether the daemon of
+-- a former holder still listens for its loss.
+--
+-- Needs: loss_channel
+-- Changes: had_counter
+-- Defines: has_listener
+local has_listener
+if loss_channel ~= '' and had_counter ~= true and #(had_counter or '') < FENCE_MIN_DIGITS then
+  had_counter = false
+  has_listener = (tonumber(redis.pcall('PUBSUB', 'NUMSUB', loss_channel)[2]) or 0) > 0
 end

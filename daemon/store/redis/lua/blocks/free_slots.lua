@@ -1,11 +1,19 @@
--- A shared lock from before the mutex had slots takes them all.
-if string.sub(tostring(values[1]), 1, 8) == '~shared.' then limit = 0 end
+-- Finds the slots that may be taken.
+--
+-- Needs: n_slots, mask, values, n_taken
+-- Changes: limit
+-- Defines: free_slots
 
--- The keys of the free slots of the mask, as many as the limit allows. 49 is the digit 1.
+-- A shared lock from before the mutex had slots takes them all.
+if string.sub(tostring(values[1]), 1, #STORE_SHARED_PREFIX) == STORE_SHARED_PREFIX then
+  limit = 0
+end
+
+-- The keys of the free slots of the mask, as many as the limit allows.
 local function free_slots()
   local keys = {}
-  for i = 1, n do
-    if not values[i] and string.byte(mask, i) == 49 and taken + #keys < limit then
+  for i = 1, n_slots do
+    if not values[i] and string.byte(mask, i) == SCRIPT_SELECTED and n_taken + #keys < limit then
       keys[#keys + 1] = KEYS[i]
     end
   end

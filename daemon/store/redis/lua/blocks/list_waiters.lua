@@ -1,12 +1,15 @@
 -- The holder's host is not in the queue, so it describes its waiters in a key of its own. Details
--- without waiters remove the description. This ends the script.
-if mode == 'list,' then
-  local key = queue .. ':local'
+-- without waiters remove the description.
+--
+-- Needs: queue_flags, queue_key, daemon_id, details
+-- Returns: {SCRIPT_DONE}, if the flag is list
+if queue_flags == 'list,' then
+  local key = queue_key .. ':local'
   local stored = redis.pcall('GET', key)
   if string.find(details, ' ') then
-    redis.pcall('SET', key, me .. ' ' .. details, 'PX', 60000)
-  elseif type(stored) == 'string' and string.match(stored, '^%S+') == me then
+    redis.pcall('SET', key, daemon_id .. ' ' .. details, 'PX', QUEUE_TTL_MS)
+  elseif type(stored) == 'string' and string.match(stored, '^%S+') == daemon_id then
     redis.pcall('DEL', key)
   end
-  return {0}
+  return {SCRIPT_DONE}
 end

@@ -1,11 +1,15 @@
--- `values` has the value of each slot: false if it is free, true if its key has another type.
-local values, taken = {}, 0
-for i = 1, n do
-  local there = redis.pcall('GET', KEYS[i])
-  if type(there) == 'table' then
-    if not string.find(there.err, 'WRONGTYPE', 1, true) then return there end
-    there = true
+-- Reads the value of each slot; false: the slot is free; OTHER_TYPE: its key is not a string.
+--
+-- Needs: n_slots
+-- Defines: values, n_taken
+-- Returns: an error, if a key cannot be read
+local values, n_taken = {}, 0
+for i = 1, n_slots do
+  local found = redis.pcall('GET', KEYS[i])
+  if type(found) == 'table' then
+    if not string.find(found.err, 'WRONGTYPE', 1, true) then return found end
+    found = OTHER_TYPE
   end
-  values[i] = there
-  if there then taken = taken + 1 end
+  values[i] = found
+  if found then n_taken = n_taken + 1 end
 end

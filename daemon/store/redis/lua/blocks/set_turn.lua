@@ -1,11 +1,15 @@
--- Keeps the key for a host, and returns the length of the turn in ms; nil: that failed. If the host
--- has stored details of its entry, they begin with that length. The default is STORE_TURN_MS.
+-- set_turn() keeps a key for a host, and returns the length of the turn in ms; nil: that failed. If
+-- the host has stored the details of its entry, they begin with that length.
+--
+-- Needs: queue_key
+-- Defines: set_turn
 local function set_turn(key, host)
-  local stored, ms = redis.pcall('GET', queue .. ':' .. host), nil
+  local stored = redis.pcall('GET', queue_key .. ':' .. host)
+  local ms
   if type(stored) == 'string' then
     ms = string.match(stored, '^[1-9]%d%d%d?')
-    redis.pcall('DEL', queue .. ':' .. host)
+    redis.pcall('DEL', queue_key .. ':' .. host)
   end
-  return redis.pcall('SET', key, '~turn.' .. host, 'PX', ms or '100').ok and
-    tonumber(ms or 100)
+  return redis.pcall('SET', key, STORE_TURN_PREFIX .. host, 'PX', ms or tostring(STORE_TURN_MS)).ok
+    and tonumber(ms or STORE_TURN_MS)
 end
