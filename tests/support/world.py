@@ -170,10 +170,11 @@ class Process:
 
 
 class Daemon(Process):
-    def __init__(self, sections, settings="", start=True, before=()):
+    def __init__(self, sections, settings="", start=True, before=(), program=None):
         """before: a command with arguments that starts the daemon, such as unshare(1)."""
         super().__init__()
         self.before = before
+        self.program = program
         self.ini = os.path.join(self.directory, "ini")
         self.configure(sections, settings)
         if start:
@@ -184,7 +185,7 @@ class Daemon(Process):
             file.write(f"[redmutexd]\nsocket = {self.path}\n{settings}\n{sections}")
 
     def start(self):
-        self.process = spawn([*self.before, DAEMON, "-c", self.ini], self.log)
+        self.process = spawn([*self.before, self.program or DAEMON, "-c", self.ini], self.log)
         self.until_it_listens()
 
     def until_it_listens(self):

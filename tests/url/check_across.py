@@ -5,12 +5,12 @@ import json
 import subprocess
 import sys
 
-from url_case import URL, WAIT_MS, UrlCase, daemons, environment, for_clients, world
+from url_case import URL, WAIT_MS, UrlCase, daemons, environment, for_clients, not_with, url_only, world
 import releases
 
 # The same locks through other daemons.
 SECOND = f"{URL}/0"
-THIRD = f"{URL}?announce=yes"
+THIRD = f"{SECOND}?announce=yes"
 RUN = ["redmutex", "run", "a", "--"]
 ELSEWHERE = ["env", f"REDMUTEX_URL={SECOND}"]
 
@@ -26,16 +26,19 @@ class AcrossCase(UrlCase):
 
 @for_clients()
 class Jobs(AcrossCase):
+    @not_with("service", "sidecar", because="the service nests only on request")
     def test_call_inside_a_job_nests(self) -> None:
         holder = self.holder(before=RUN)
         holder.lock("a")
         holder.release()
         self.assertTrue(self.is_held("a"))
 
+    @url_only("no other daemon is chosen by its namespaces")
     def test_job_keeps_its_daemon_in_other_namespaces(self) -> None:
         self.holder(before=[*RUN, "unshare", "--mount", "--cgroup", "--net"]).lock("a")
         self.assertEqual(len(daemons()), 1)
 
+    @url_only("only URL daemons tell each other about their jobs")
     def test_other_daemon_reports_a_deadlock_inside_the_job(self) -> None:
         holder = self.holder(before=RUN + ELSEWHERE)
         self.assertEqual(holder.ask(f"lock a {10 * WAIT_MS}"), "error 64")
@@ -51,6 +54,7 @@ class Jobs(AcrossCase):
         first.release()
         second.expect("ok")
 
+    @url_only("other daemons list only their own locks by default")
     def test_list_shows_the_locks_of_other_daemons(self) -> None:
         self.holder(SECOND, client="c").lock("a")
         self.assertEqual(self.holder().ask("list"), "ok a")

@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: MIT
 """A container that ends leaves no lock behind, or its program says so."""
 
-import contextlib
 import os
 import shutil
 import signal
 import subprocess
 import time
-from typing import Iterator
 
-from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, world
+from url_case import CONTAINER, INITS, PORT, URL, Holder, Peer, UrlCase, daemons, for_clients, key_of, url_only, world
 
 from mocks import Proxy
 
@@ -21,10 +19,6 @@ WARNING = r"'größe%41' may stay locked for up to (\d\ds|1m)"
 
 
 class GoodbyeCase(UrlCase):
-    def left_ms(self, name: str) -> int:
-        """Negative if the lock is free."""
-        return int(self.redis.ask("PTTL", key_of(name)))
-
     def init(self, name: str) -> list[str]:
         if INITS[name] and shutil.which(INITS[name][0]) is None:
             self.skipTest(f"{name} is not installed")
@@ -33,26 +27,13 @@ class GoodbyeCase(UrlCase):
     def contained(self, url: str = URL) -> Holder:
         return self.holder(url, before=self.init("sh"))
 
-    @contextlib.contextmanager
-    def outage(self) -> Iterator[None]:
-        if self.redis.ask("CONFIG", "SET", "port", 0) != b"OK":
-            self.skipTest("this server cannot close its port")
-        self.redis.ask("CLIENT", "KILL", "USER", "app")
-        yield
-        self.redis.ask("CONFIG", "SET", "port", PORT)
-
-    @contextlib.contextmanager
-    def paused(self, pid: int) -> Iterator[None]:
-        os.kill(pid, signal.SIGSTOP)
-        yield
-        os.kill(pid, signal.SIGCONT)
-
     def assert_exit_waits(self, holder: Holder, seconds: float) -> None:
         holder.process.stdin.close()
         self.assertRaises(subprocess.TimeoutExpired, holder.process.wait, seconds)
 
 
 @for_clients(CLIENTS)
+@url_only("clients say goodbye only to the URL daemon")
 class Exit(GoodbyeCase):
     def test_lock_is_free_below_any_init(self) -> None:
         for name in INITS:
@@ -126,6 +107,7 @@ class Exit(GoodbyeCase):
 
 
 @for_clients(LIBRARIES)
+@url_only("clients say goodbye only to the URL daemon")
 class Program(GoodbyeCase):
     def test_close_releases_the_lock(self) -> None:
         holder = self.contained()

@@ -5,7 +5,19 @@ import shlex
 import shutil
 import subprocess
 
-from url_case import AS_ANY_USER, HOLDERS, PASSWORD, PORT, URL, WAIT_MS, UrlCase, environment, for_clients, world
+from url_case import (
+    AS_ANY_USER,
+    HOLDERS,
+    PASSWORD,
+    PORT,
+    URL,
+    WAIT_MS,
+    UrlCase,
+    environment,
+    for_clients,
+    url_only,
+    world,
+)
 from versions import all_permissions
 
 CLIENTS = ["command", "c", "python", "node"]
@@ -52,6 +64,7 @@ class GVisorCase(UrlCase):
 
 
 @for_clients(CLIENTS)
+@url_only("each test starts its own daemon inside the sandbox")
 class GVisor(GVisorCase):
     def test_locks_of_a_url_exclude_wait_and_nest(self) -> None:
         self.assertEqual(self.sandboxed(MAIN_CASES), ["error 1", "ok", "ok", "ok"])

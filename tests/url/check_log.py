@@ -11,7 +11,7 @@ import subprocess
 import time
 from typing import Any
 
-from url_case import CONTAINER, PORT, PYTHON, URL, UrlCase, daemons, environment, for_clients, key_of, world
+from url_case import CONTAINER, PORT, PYTHON, URL, UrlCase, daemons, environment, for_clients, key_of, not_with, world
 from versions import need_channel_rules, version_of
 from connection import Connection
 import releases
@@ -267,6 +267,7 @@ class Libraries(LogCase):
         self.until_results("a", "unavailable")
         self.assertIn(f":{PORT}: ", self.log()[0]["cause"])
 
+    @not_with("sidecar", because="it cannot see the process")
     def test_other_hosts_see_the_name_of_the_program(self) -> None:
         holder = self.holder()
         holder.lock("a")
@@ -274,7 +275,8 @@ class Libraries(LogCase):
             program = file.read().strip()
         self.assertEqual(self.command("list", url=READER).stdout.split()[-1], program)
         self.command("break", "a")
-        self.assertEqual(self.command("log").stdout.split()[-3:], ["lost", "(broken)", program])
+        self.until_results("a", "broken")
+        self.assertEqual(self.command("log", url=READER).stdout.split()[-3:], ["lost", "(broken)", program])
 
 
 @for_clients(["python", "node"])
@@ -285,15 +287,18 @@ class Blocks(LogCase):
             argv = [PYTHON, "-c", f"from redmutex import lock, lock_all\n{python}"]
         else:
             argv = ["node", "-e", f"const {{ lock, lockAll }} = require('redmutex'); {node}"]
-        done = subprocess.run([*CONTAINER, *argv], env=environment(URL), capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            [*CONTAINER, *argv], env=self.client_environment(), capture_output=True, text=True, check=False
+        )
         self.assertEqual(done.returncode, 1, done.stderr)
+        self.command("log", "--all-hosts")  # a daemon that has outlived the container writes its entries first
         return done.stderr
 
     def test_block_that_raises_is_shown_as_failed(self) -> None:
         self.run_failing("with lock('a', hold=60): missing()", "lock('a', { hold: 60000 }, () => missing())")
         self.assertEqual([(entry["result"], entry["failed"]) for entry in self.log()], [("released", True)])
-        self.assertIn(" failed ", self.command("log").stdout)
-        self.assertIn("Result: failed", self.command("info", "a").stdout)
+        self.assertIn("failed", self.command("log", url=READER).stdout.split())
+        self.assertIn("Result: failed", self.command("info", "a", url=READER).stdout)
 
     def test_refused_group_leaves_no_entry(self) -> None:
         self.redis.ask("SET", key_of("b"), "busy", "EX", 600)

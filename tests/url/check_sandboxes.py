@@ -5,7 +5,19 @@ import os
 import signal
 import subprocess
 
-from url_case import CONTAINER, PYTHON, TOOLS, URL, UrlCase, daemons, environment, for_clients, world
+from url_case import (
+    CONTAINER,
+    PYTHON,
+    TOOLS,
+    URL,
+    UrlCase,
+    daemons,
+    environment,
+    for_clients,
+    not_with,
+    url_only,
+    world,
+)
 
 LOCAL = "[mutex *]\nurl = local:\n"
 
@@ -43,20 +55,22 @@ class Seccomp(Confined):
 class OldKernel(Confined):
     def test_lock_passes_from_a_killed_holder_to_a_waiter(self) -> None:
         old = self.without("new-calls")
-        service = world.Daemon(LOCAL, before=old)
-        for address in URL, "user", service.path:
-            with self.subTest(address):
-                holder = self.holder(None, before=old, REDMUTEX_SOCKET=address)
-                waiter = self.holder(None, before=old, REDMUTEX_SOCKET=address)
-                holder.lock("a")
-                self.assertEqual(waiter.ask("lock a 0"), "error 1")
-                os.killpg(holder.process.pid, signal.SIGKILL)
-                waiter.lock("a")
-                waiter.release()
-
-    def test_job_nests(self) -> None:
-        holder = self.holder(before=[*self.without("new-calls"), "redmutex", "run", "a", "--"])
+        self.start_daemon(before=old)
+        holder = self.holder(before=old)
+        waiter = self.holder(before=old)
         holder.lock("a")
+        self.assertEqual(waiter.ask("lock a 0"), "error 1")
+        os.killpg(holder.process.pid, signal.SIGKILL)
+        waiter.lock("a")
+        waiter.release()
+
+    @not_with("service", "sidecar", because="the service nests only on request")
+    def test_job_nests(self) -> None:
+        old = self.without("new-calls")
+        self.start_daemon(before=old)
+        holder = self.holder(before=[*old, "redmutex", "run", "a", "--"])
+        holder.lock("a")
+        holder.release()
         holder.exit()
         self.assertEqual(holder.errors(), "")
         self.assertFalse(self.is_held("a"))
@@ -100,6 +114,7 @@ class Pid1(UrlCase):
 
 
 @for_clients()
+@url_only("these are the URL daemon's sockets")
 class CleanedTmp(UrlCase):
     def test_job_still_nests(self) -> None:
         script = """

@@ -13,7 +13,7 @@ import sys
 import threading
 
 from url_case import ANY_UID, AS_ANY_USER, CONTAINER, LIBRARIES, PORT, TOOLS, URL, WAIT_MS
-from url_case import UrlCase, daemons, for_clients, key_of, world
+from url_case import UrlCase, daemons, for_clients, key_of, url_only, world
 
 
 def processes_of(root: int) -> list[int]:
@@ -67,6 +67,7 @@ class Gateway:
 
 
 @for_clients()
+@url_only("no other daemon runs in its clients' container")
 class Scope(UrlCase):
     def assert_undisturbed(self, holder, name: str) -> None:
         self.assertTrue(self.is_held(name))
@@ -197,6 +198,7 @@ class Scope(UrlCase):
 
 
 @for_clients(LIBRARIES)
+@url_only("no other daemon runs in its clients' container")
 class Close(UrlCase):
     def test_pid_1_releases_its_lock_when_it_closes_the_client(self) -> None:
         holder = self.holder(before=CONTAINER)

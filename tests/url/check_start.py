@@ -6,7 +6,7 @@ import os
 import shutil
 import subprocess
 
-from url_case import CONTAINER, PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, world
+from url_case import CONTAINER, PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, url_only, world
 from versions import has_node, need_channel_rules
 
 TLS_PORT = 7002
@@ -15,6 +15,7 @@ LOCAL = "[mutex *]\nurl = local:\n"
 
 
 @for_clients()
+@url_only("no other daemon logs in for its first client")
 class FirstCall(UrlCase):
     def tls_server(self) -> str:
         """Return the path of its self-signed certificate."""
@@ -160,6 +161,7 @@ class NoServer(UrlCase):
 
 
 @for_clients(["command", "c", "c_loop"])
+@url_only("memory:// is a URL")
 class Memory(UrlCase):
     def test_is_refused_with_a_hint(self) -> None:
         holder = self.holder("memory://?slots.a=2")
@@ -168,6 +170,7 @@ class Memory(UrlCase):
 
 
 @for_clients(["python", "node"])
+@url_only("no other daemon logs in for its first client")
 class Init(UrlCase):
     def test_failed_logins_leave_no_zombies(self) -> None:
         holder = self.holder(URL.replace(PASSWORD, "wrong"), before=CONTAINER)

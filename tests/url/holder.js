@@ -9,7 +9,7 @@ const readline = require("node:readline");
 const { Client } = require("redmutex");
 
 const STATUSES = { already_locked: 1, deadlock: 64, invalid: 64, connect: 69, unavailable: 69, lost: 76 };
-const client = new Client({ url: process.argv[2] });
+const client = new Client(process.argv.length > 2 ? { url: process.argv[2] } : {});
 let lock;
 
 function linger() {

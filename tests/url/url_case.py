@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The base of the tests of URLs, which have a machine of their own.
+"""The base of the tests of URLs, and of the table of situations: see for_clients(). They have a machine of their own.
 
 Each client has a *holder*, a program that takes its URL from an argument or the environment. It ignores SIGTERM and
 SIGHUP, and exits at the end of its input without releasing anything. It answers each line with one line:
@@ -25,29 +25,35 @@ from __future__ import annotations
 
 import contextlib
 import glob
+import itertools
 import os
 import select
 import shutil
+import signal
 import socket
 import subprocess
 import sys
 import tempfile
 import unittest
 import warnings
-from typing import Any, Callable, Optional, Sequence
+import zlib
+from typing import Any, Callable, Iterator, Optional, Sequence, TypeVar
 
 import own_machine
 import world
+from table_daemons import Service, Sidecar, UserDaemon
 from versions import NO_NODE, all_permissions, has_node
 
 world.limit(900)  # each test runs once for each client
 
 # Where every user can read the programs, and a new /tmp does not hide them.
 TOOLS = "/mnt/url"
+DAEMON = f"{TOOLS}/bin/redmutexd"
 PYTHON = shutil.which("python3", path="/usr/bin") or sys.executable  # the latter may be in a home
 PASSWORD = "s3cr+t"
 PORT = 7001
 URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT}"
+OTHER_HOST = f"{URL}/0"  # the same locks, always through a URL daemon of their own
 CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
 # What pid 1 of a container may be.
 INITS = {"none": [], "sh": ["sh", "-c", '"$@"; exit', "-"], "tini": ["tini", "--"], "dumb-init": ["dumb-init"]}
@@ -64,6 +70,9 @@ HOLDERS = {
     "node": ["node", f"{TOOLS}/holder.js"],
 }
 LIBRARIES = [name for name in HOLDERS if name != "command"]
+DAEMONS = ("url", "service", "sidecar", "user")
+
+Rows = TypeVar("Rows")  # a test, or a class of tests
 
 
 def install() -> None:
@@ -114,6 +123,7 @@ def environment(url: Optional[str], **variables: str) -> dict[str, str]:
 class Holder:
     def __init__(self, argv: Sequence[str], variables: dict[str, str], **options: Any) -> None:
         self.log = tempfile.TemporaryFile("a+", dir="/mnt")
+        self.after_exit: Callable[[], None] = lambda: None
         pipe = subprocess.PIPE
         self.process: Any = subprocess.Popen(
             argv, stdin=pipe, stdout=pipe, stderr=self.log, env=variables, bufsize=0, **options
@@ -156,6 +166,7 @@ class Holder:
         status = self.process.wait(world.WAIT_S)
         if status != 0:
             raise AssertionError(f"the holder has exited with {status}: {self.errors()}")
+        self.after_exit()
 
     def close(self) -> None:
         for stream in (self.process.stdin, self.process.stdout, self.log):
@@ -206,6 +217,7 @@ class UrlCase(unittest.TestCase):
     """Each test has a server with a user for URL. All processes and sockets end with the test."""
 
     client = "command"  # of holder()
+    daemon_kind = "url"  # which of DAEMONS serves URL for holder() and command()
 
     def setUp(self) -> None:
         if world.REDIS is None:
@@ -214,6 +226,8 @@ class UrlCase(unittest.TestCase):
             self.skipTest(NO_NODE)
         warnings.simplefilter("ignore", ResourceWarning)  # end_all() reaps the processes
         self.holders: list[Holder] = []
+        self.as_user: list[str] = []
+        self.file_daemon: Service | UserDaemon | None = None
         self.addCleanup(self.end_all)
         self.redis = self.server(PORT)
 
@@ -223,8 +237,39 @@ class UrlCase(unittest.TestCase):
             holder.close()
         world.clean_up()
         own_machine.remove("/tmp/redmutex-url-*", "/dev/shm/redmutex-url-*")
+        if self.daemon_kind == "user":
+            own_machine.remove("/tmp/redmutexd-*", "/dev/shm/redmutexd-*", f"{own_machine.HOMES}/*/.*")
 
     server = staticmethod(start_server)
+
+    def drop_root(self) -> None:
+        """Run this test's clients as an ordinary user, since root is exempt from most limits."""
+        self.require_root()
+        self.as_user = ["setpriv", f"--reuid={own_machine.ALICE}", f"--regid={own_machine.ALICE}", "--clear-groups"]
+
+    def start_daemon(self, url: str = URL, before: Sequence[str] = ()) -> None:
+        """Start the service or the user daemon, with the URL's parameters. Otherwise the first client does that."""
+        self.configured_url = url
+        if self.daemon_kind == "user":
+            self.file_daemon = UserDaemon(url, [*self.as_user, *before], "alice" if self.as_user else "me")
+        elif self.daemon_kind == "service":
+            self.file_daemon = Service(url, before, DAEMON)
+        elif self.daemon_kind == "sidecar":
+            self.file_daemon = Sidecar(url, [*CONTAINER, *before], DAEMON)
+
+    def client_environment(self, url: Optional[str] = URL, **variables: str) -> dict[str, str]:
+        """URL, with any parameters, selects this test's kind of daemon. Any other URL gets a URL daemon."""
+        if self.daemon_kind == "url" or url is None or url.partition("?")[0] != URL:
+            return environment(url, **variables)
+        if self.file_daemon is None:
+            self.start_daemon(url)
+        assert self.file_daemon is not None
+        self.assertIn(url, (URL, self.configured_url), "the daemon has started with other parameters")
+        return environment(None, **{**self.file_daemon.variables, **variables})
+
+    def end_pod_if_finished(self) -> None:
+        if isinstance(self.file_daemon, Sidecar) and all(each.process.poll() is not None for each in self.holders):
+            self.file_daemon.end_pod()
 
     def holder(
         self,
@@ -237,17 +282,19 @@ class UrlCase(unittest.TestCase):
         **variables: str,
     ) -> Holder:
         """url: for REDMUTEX_URL. before: a command that runs the holder. argument: a URL to pass in the call."""
-        argv = [*before, *HOLDERS[client or self.client], *([] if argument is None else [argument])]
-        self.holders.append(Holder(argv, environment(url, **variables), cwd=cwd, start_new_session=True))
-        return self.holders[-1]
+        argv = [*before, *self.as_user, *HOLDERS[client or self.client], *([] if argument is None else [argument])]
+        holder = Holder(argv, self.client_environment(url, **variables), cwd=cwd, start_new_session=True)
+        holder.after_exit = self.end_pod_if_finished
+        self.holders.append(holder)
+        return holder
 
     def command(
         self, *words: str, url: Optional[str] = URL, status: int = 0, before: Sequence[str] = (), **variables: str
     ) -> subprocess.CompletedProcess[str]:
         """Run redmutex(1), and check its exit status."""
         done = subprocess.run(
-            [*before, "redmutex", *words],
-            env=environment(url, **variables),
+            [*before, *self.as_user, "redmutex", *words],
+            env=self.client_environment(url, **variables),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -260,17 +307,66 @@ class UrlCase(unittest.TestCase):
     def is_held(self, name: str) -> bool:
         return bool(self.redis.ask("EXISTS", key_of(name)))
 
+    def left_ms(self, name: str) -> int:
+        """Negative if the lock is free."""
+        return int(self.redis.ask("PTTL", key_of(name)))
+
+    @contextlib.contextmanager
+    def outage(self) -> Iterator[None]:
+        if self.redis.ask("CONFIG", "SET", "port", 0) != b"OK":
+            self.skipTest("this server cannot close its port")
+        self.redis.ask("CLIENT", "KILL", "USER", "app")
+        yield
+        self.redis.ask("CONFIG", "SET", "port", PORT)
+
+    @contextlib.contextmanager
+    def paused(self, pid: int) -> Iterator[None]:
+        os.kill(pid, signal.SIGSTOP)
+        yield
+        os.kill(pid, signal.SIGCONT)
+
     def require_root(self) -> None:
         if os.environ["OWN_MACHINE_UID"] != "0":
             self.skipTest("only root can play other users")
 
 
+def not_with(*kinds: str, because: str) -> Callable[[Rows], Rows]:
+    """Keep a test, or a class below for_clients(), from running with some of DAEMONS."""
+    assert because and set(kinds) < set(DAEMONS)
+
+    def mark(rows: Rows) -> Rows:
+        setattr(rows, "excluded_daemons", {*kinds, *getattr(rows, "excluded_daemons", ())})
+        return rows
+
+    return mark
+
+
+def url_only(because: str) -> Callable[[Rows], Rows]:
+    return not_with("service", "sidecar", "user", because=because)
+
+
+def clients_of_row(tests: type, row: str, kind: str, clients: Sequence[str]) -> Sequence[str]:
+    if any(kind in getattr(each, "excluded_daemons", ()) for each in (tests, getattr(tests, row))):
+        return []
+    if kind == "url" or os.environ.get("TEST_ALL") == "1":
+        return clients
+    return [clients[(zlib.crc32(row.encode()) + DAEMONS.index(kind)) % len(clients)]]
+
+
 def for_clients(clients: Sequence[str] = tuple(HOLDERS)) -> Callable[[type], None]:
-    """Replace a class of tests by one for each client, such as Start_python."""
+    """Replace a class of tests by one for each client and each of DAEMONS, such as Exit_python_service.
+
+    Each test is a row of the table, and runs with every daemon, unless not_with() or url_only() says why not.
+    Without TEST_ALL=1, a row runs with all clients of the URL daemon, and with one fixed client of each other daemon.
+    """
 
     def define(tests: type) -> None:
-        for client in clients:
-            name = f"{tests.__name__}_{client}"
-            setattr(sys.modules[tests.__module__], name, type(name, (tests,), {"client": client}))
+        rows = [name for name in dir(tests) if name.startswith("test")]
+        for client, kind in itertools.product(clients, DAEMONS):
+            omitted = {row: None for row in rows if client not in clients_of_row(tests, row, kind, clients)}
+            if len(omitted) < len(rows):
+                name = f"{tests.__name__}_{client}_{kind}"
+                members = {"client": client, "daemon_kind": kind, **omitted}
+                setattr(sys.modules[tests.__module__], name, type(name, (tests,), members))
 
     return define
