@@ -53,6 +53,7 @@ library_sources = \
 	client/lib/url_search.c \
 	client/lib/user.c \
 	client/lib/user_start.c \
+	client/lib/warning.c \
 	client/lib/watch.c
 client_libredmutex_la_SOURCES = $(library_sources) $(common_libcommon_a_SOURCES) \
 	$(proto_libproto_a_SOURCES)

@@ -212,10 +212,9 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 	}
 	if (error < 0)
 		finish(report_connect_error(conn->user, connection_path(conn), error, cause));
-	if (!conn->quiet) {
+	if (!conn->quiet)
 		redmutex_warnings(conn->rm, print_warning, NULL);
-		redmutex_on_warning(conn->rm, print_warning, NULL);
-	}
+	redmutex_on_warning(conn->rm, conn->quiet ? NULL : print_warning, NULL);
 }
 
 void connection_open(struct connection *conn)

@@ -27,6 +27,7 @@
 #include "client/lib/threads.h"
 #include "client/lib/url.h"
 #include "client/lib/user.h"
+#include "client/lib/warning.h"
 #include "client/lib/watch.h"
 #include "common/url_text.h"
 
@@ -232,6 +233,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	for (unsigned i = 0; i < RM_BUCKETS; i++)
 		TAILQ_INIT(&rm->sent[i]);
 	rm->pid = getpid();
+	rm->on_warning = rm_warning_print;
 	rm->connect_timeout_ms = time_or(options.connect_timeout_ms, CONNECT_TIMEOUT_MS);
 	rm->timeout_ms = time_or(options.timeout_ms, ANSWER_TIMEOUT_MS);
 	rm->reconnect_ms = time_or(options.reconnect_ms, wait ? 0 : REDMUTEX_FOREVER);

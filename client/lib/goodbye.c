@@ -20,6 +20,7 @@
 #include "client/lib/error.h"
 #include "client/lib/output.h"
 #include "client/lib/system.h"
+#include "client/lib/warning.h"
 #include "common/process.h"
 #include "proto/line.h"
 #include "proto/name.h"
@@ -138,7 +139,7 @@ static int say(struct redmutex *rm, bool release, int64_t until_us)
 static void say_or_warn(struct redmutex *rm, bool release, int64_t until_us)
 {
 	if (say(rm, release, until_us) < 0)
-		dprintf(STDERR_FILENO, "redmutex: warning: %s\n", redmutex_error_text(rm));
+		rm_warning_print(redmutex_error_text(rm), NULL);
 }
 
 int redmutex_goodbye(redmutex_t *rm)

@@ -14,6 +14,7 @@
 #include "client/lib/decode.h"
 #include "client/lib/error.h"
 #include "client/lib/resume.h"
+#include "client/lib/warning.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
 
@@ -467,17 +468,12 @@ static void note_cause(struct redmutex *rm, const struct reply *reply)
 /* Handles EVENT WARNING. Calls back. */
 static void tell_warning(struct redmutex *rm, const struct reply *reply)
 {
-	char name[REDMUTEX_NAME_SIZE], text[RM_TEXT_SIZE], message[sizeof(name) + sizeof(text) + 4];
-	redmutex_warning_fn *fn = rm->on_warning;
-	void *arg = rm->on_warning_arg;
+	char name[REDMUTEX_NAME_SIZE], text[RM_TEXT_SIZE];
 
-	if (fn == NULL || percent_decode(reply->words[1], name, sizeof(name)) < 0 ||
+	if (percent_decode(reply->words[1], name, sizeof(name)) < 0 ||
 	    percent_decode(reply->words[2], text, sizeof(text)) < 0)
 		return;
-	snprintf(message, sizeof(message), "'%s': %s", name, text);
-	pthread_mutex_unlock(&rm->mutex);
-	fn(message, arg);
-	pthread_mutex_lock(&rm->mutex);
+	rm_warn(rm, "'%s': %s", name, text);
 }
 
 int rm_lease_event(struct redmutex *rm, const struct reply *reply)

@@ -680,8 +680,8 @@ REDMUTEX_EXPORT void redmutex_on_release_failed(redmutex_t *rm, redmutex_release
 typedef void redmutex_warning_fn(const char *text, void *arg);
 
 /*
- * redmutex_on_warning - set the callback for the daemon's warnings about a lock
- * @fn: NULL removes the callback
+ * redmutex_on_warning - set the callback for warnings about a lock
+ * @fn: NULL discards them. Until this is called, they are written to standard error
  *
  * For example, if a detached process has waited 10 s for the lock of the job that started it, the
  * daemon warns that process and the holder. Since: 0.7

@@ -4,8 +4,11 @@
 
 #include <check.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
@@ -426,12 +429,63 @@ START_TEST(a_refused_release_leaves_the_lock_standing)
 	}
 END_TEST
 
+#define PING_WITH_WARNING "< PING", "> EVENT WARNING a two%0Alines", "> $1 OK"
+
+/* Sends a PING while @fd is standard error. */
+static void ping_with_stderr(redmutex_t *rm, int fd)
+{
+	const int saved_fd = dup(STDERR_FILENO);
+
+	dup2(fd, STDERR_FILENO);
+	ck_assert_int_eq(redmutex_ping(rm), 0);
+	dup2(saved_fd, STDERR_FILENO);
+	close(saved_fd);
+}
+
+START_TEST(warnings_go_to_standard_error_until_they_are_turned_off)
+	{
+		redmutex_t *rm = start(STEPS(PING_WITH_WARNING, PING_WITH_WARNING));
+		char text[256] = "";
+		int ends[2];
+
+		ck_assert_int_eq(pipe(ends), 0);
+		ping_with_stderr(rm, ends[1]);
+		redmutex_on_warning(rm, NULL, NULL);
+		ping_with_stderr(rm, ends[1]);
+		close(ends[1]);
+		ck_assert_int_gt(read(ends[0], text, sizeof(text) - 1), 0);
+		ck_assert_str_eq(text, "redmutex: warning: 'a': two<U+000A>lines\n");
+		close(ends[0]);
+		finish(rm);
+	}
+END_TEST
+
+START_TEST(a_warning_neither_blocks_nor_raises_sigpipe)
+	{
+		redmutex_t *rm = start(STEPS(PING_WITH_WARNING, PING_WITH_WARNING));
+		int ends[2];
+
+		signal(SIGPIPE, SIG_DFL);
+		ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+		while (send(ends[0], "x", 1, MSG_DONTWAIT) > 0)
+			continue;
+		ping_with_stderr(rm, ends[0]);
+		shutdown(ends[0], SHUT_RD);
+		ping_with_stderr(rm, ends[1]);
+		close(ends[0]);
+		close(ends[1]);
+		finish(rm);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("client/lease");
 	TCase *leases = tcase_create("leases");
 
 	tcase_add_test(leases, a_lost_lock_is_reported_once_and_dead);
+	tcase_add_test(leases, warnings_go_to_standard_error_until_they_are_turned_off);
+	tcase_add_test(leases, a_warning_neither_blocks_nor_raises_sigpipe);
 	tcase_add_test(leases, check_reads_what_has_come_without_blocking);
 	tcase_add_test(leases, a_lease_whose_daemon_is_silent_ends_by_its_own_clock);
 	tcase_add_test(leases, a_check_within_the_lease_does_not_wait_for_a_silent_daemon);

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_LIB_WARNING_H
+#define REDMUTEX_LIB_WARNING_H
+/* Warnings: trouble that somebody should hear of, although no call fails. */
+#include "client/lib/internal.h"
+
+/*
+ * The default of redmutex_on_warning(), which writes to standard error. It drops the warning if
+ * that stream is full, and raises no SIGPIPE. Needs no mutex.
+ */
+void rm_warning_print(const char *text, void *arg);
+
+/* Passes a warning to rm->on_warning. Calls back. */
+void rm_warn(struct redmutex *rm, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+#endif
