@@ -72,6 +72,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/note_rival.lua \
 	daemon/store/redis/lua/blocks/notify.lua \
 	daemon/store/redis/lua/blocks/pass_on.lua \
+	daemon/store/redis/lua/blocks/probe_write.lua \
 	daemon/store/redis/lua/blocks/publish.lua \
 	daemon/store/redis/lua/blocks/queue.lua \
 	daemon/store/redis/lua/blocks/read_clock.lua \

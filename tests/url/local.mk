@@ -7,6 +7,7 @@ url_scripts = \
 	tests/url/check_data.py \
 	tests/url/check_scope.py \
 	tests/url/check_fleet.py \
+	tests/url/check_full_redis.py \
 	tests/url/check_goodbye.py \
 	tests/url/check_limits.py \
 	tests/url/check_log.py \

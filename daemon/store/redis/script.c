@@ -38,7 +38,8 @@
  *			GET and PTTL of K, GET of {K}:holder, PUBLISH to {K}:free
  *	first look or wait	PUBLISH to the daemon's own channel, to see whether that is allowed
  *	break		GET of K, DEL of K and {K}:holder, PUBLISH to {K}:free
- *	cooldown	GET and SET of K, when announced DEL of {K}:holder, PUBLISH to {K}:free
+ *	cooldown	GET and SET of K, when announced DEL of {K}:holder and otherwise PEXPIRE of
+ *			K, PUBLISH to {K}:free
  *	with slots	the same commands for the keys of all slots
  *	shared locks	GET, SET, PEXPIRE and DEL of K; TIME, ZSCORE, ZADD, ZREM, ZREVRANGE,
  *			ZREMRANGEBYSCORE, PEXPIRE and DEL of {K}:shared; GET and PEXPIRE of

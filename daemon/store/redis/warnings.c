@@ -36,12 +36,13 @@ void warnings_of_server(const struct store *store, const struct handshake *shake
 	if (may_evict && *shake->maxmemory_policy)
 		warning_report(
 			store, fn, arg, STORE_WARNING_EVICTION,
-			"maxmemory-policy %s can evict held locks; hint: set it to noeviction",
+			"maxmemory-policy %s can evict held locks and the marks of finished work; "
+			"hint: set it to noeviction",
 			shake->maxmemory_policy);
 	else if (may_evict)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "the eviction policy is unknown; hint: make sure that it is "
-			       "noeviction, since others can evict held locks");
+			       "noeviction, since others can evict locks and marks");
 	if (!shake->has_log && !shake->has_snapshots)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "persistence is off, so held locks will be lost if the server "

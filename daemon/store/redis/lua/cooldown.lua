@@ -20,8 +20,10 @@ if not current then return {SCRIPT_GONE} end
 if current == new_value then return {SCRIPT_DONE} end
 if current ~= value then return {SCRIPT_HELD} end
 
+-- A full server refuses a SET only as the first write of a script, so another write comes first.
+local has_written = holder_key and tonumber(redis.pcall('DEL', holder_key))
+if not has_written then redis.pcall('PEXPIRE', lock_key, ttl_ms) end
 redis.call('SET', lock_key, new_value, 'PX', ttl_ms)
-if holder_key then redis.pcall('DEL', holder_key) end
 
 -- A mark ends the wait on all hosts, whatever their position in the queue.
 if string.find(new_value, '^~done%.') then

@@ -27,11 +27,12 @@ if added == '' then
   local last_score = redis.call('ZREVRANGE', key, NAMES_MAX - 1, NAMES_MAX - 1, 'WITHSCORES')[2]
   local line = score and 'OK succeeded=' .. age(score) or
     'OK covered=' .. age(math.max(last_score or 0, now_ms - TTL_MS))
-  -- With XX, this changes nothing.
-  local probe = redis.pcall('ZADD', key, 'XX', 0, '')
-  return {SCRIPT_DONE, line, type(probe) == 'table' and probe.err or ''}
+  --include probe_write
+  return {SCRIPT_DONE, line, why_unwritable}
 end
 
+-- A full server refuses a ZADD only as the first write of a script, so the renewal comes first.
+local is_new = redis.call('PEXPIRE', key, tostring(TTL_MS)) == 0
 for ended_ms, name in string.gmatch(added, '(%d+) (%S+)') do
   local score = now_ms - (sender_ms - ended_ms)
   if score > tonumber(redis.call('ZSCORE', key, name) or 0) then
@@ -41,5 +42,5 @@ end
 for _, name in ipairs(redis.call('ZREVRANGE', key, NAMES_MAX, -1)) do
   redis.call('ZREM', key, name)
 end
-redis.call('PEXPIRE', key, string.format('%.0f', TTL_MS))
+if is_new then redis.call('PEXPIRE', key, tostring(TTL_MS)) end
 return {SCRIPT_DONE, '', ''}
