@@ -32,17 +32,20 @@ struct ledger_class {
 	 */
 	bool (*charge)(struct ledger *ledger, const struct credentials *credentials,
 		       enum charge what, char *why);
-	/*
-	 * Ends a charge. Called exactly once for each charge.
-	 *
-	 * @from_us: when the charge ends; 0: now. If the hold of a lock continues after its
-	 * release, the lock counts until the hold is over.
-	 */
+	/* Ends a charge. Called exactly once for each charge. */
 	void (*give_back)(struct ledger *ledger, const struct credentials *credentials,
-			  enum charge what, int64_t from_us);
+			  enum charge what);
 	/* Charges n locks of the previous process, ignoring limits. Each gets its give_back(). */
 	void (*inherit)(struct ledger *ledger, const struct credentials *credentials,
 			enum charge what, uint32_t n);
+	/*
+	 * Counts the cooldown that a lock leaves. @is_local: its store is in this process
+	 *
+	 * Return: false if the mutex may be freed before @until_us. The store still has the
+	 * cooldown.
+	 */
+	bool (*add_cooldown)(struct ledger *ledger, const struct credentials *credentials,
+			     bool is_local, int64_t until_us);
 };
 
 /* The first member of an implementation's struct. */

@@ -81,7 +81,7 @@ bool mutex_is_idle(const struct mutex *mutex)
 	if (pending_has_work(mutex->pending) || mutex->subscription || mutex->listener)
 		return false;
 	return !fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex)) &&
-	       (mutex->table->env.forgets_cooldowns || !mutex_is_cooling_down(mutex));
+	       (mutex->forgets_cooldown || !mutex_is_cooling_down(mutex));
 }
 
 void mutex_take_off_idle(struct mutex *mutex)

@@ -78,7 +78,7 @@ void nest_retire(struct lock *lock, int64_t until_us)
 	struct table *table = lock->mutex->table;
 
 	nest_restore_ended(lock, until_us);
-	table_credit_lock(table, &lock->credentials, lock->owner, 0);
+	table_credit_lock(table, &lock->credentials, lock->owner);
 	lock_untie(lock);
 	lock_tie(lock, &table->nobody, NULL);
 	table_charge_lock(table, &lock->credentials, lock->owner);

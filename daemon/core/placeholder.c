@@ -116,8 +116,8 @@ static void placeholder_free(struct placeholder *placeholder)
 
 	timer_stop(&table->timers, &placeholder->timer);
 	tree_remove(&queue_of(placeholder)->placeholders, &placeholder->node);
-	ledger->class->give_back(ledger, &placeholder->request.credentials, CHARGE_PLACE, 0);
-	table_credit_lock(table, &placeholder->request.credentials, &table->nobody, 0);
+	ledger->class->give_back(ledger, &placeholder->request.credentials, CHARGE_PLACE);
+	table_credit_lock(table, &placeholder->request.credentials, &table->nobody);
 	free(placeholder->note);
 	free(placeholder->command);
 	free(placeholder->dir);

@@ -121,11 +121,11 @@ static void settle_account(struct lock_request *request)
 
 	if (request->is_charged)
 		table->env.ledger->class->give_back(table->env.ledger, &request->credentials,
-						    CHARGE_COMMAND, 0);
+						    CHARGE_COMMAND);
 	request->is_charged = false;
 	if (request->kind != REQUEST_ACQUIRE)
 		return;
-	table_credit_lock(table, &request->credentials, request->owner, 0);
+	table_credit_lock(table, &request->credentials, request->owner);
 	if (request->acquirer)
 		request->acquirer->n_asking--;
 }

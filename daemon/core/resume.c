@@ -147,7 +147,7 @@ static void move_lock(struct lock *lock, struct holder *owner, struct holder *ac
 {
 	struct table *table = lock->mutex->table;
 
-	table_credit_lock(table, &lock->credentials, lock->owner, 0);
+	table_credit_lock(table, &lock->credentials, lock->owner);
 	lock_untie(lock);
 	lock->credentials = credentials;
 	lock_tie(lock, owner, acquirer);

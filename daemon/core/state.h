@@ -257,6 +257,8 @@ struct mutex {
 	uint32_t configured;
 	bool leaving; /* no section covers the name any more: the mutex ends when it is free */
 	bool is_idle; /* the mutex is in table->idle, but may be in use */
+	/* Its cooldown does not keep the mutex in memory: see ledger_class.add_cooldown. */
+	bool forgets_cooldown;
 	/* For table_presave.c: the list that the mutex is in, and the number of its index entry. */
 	uint8_t presave_list;
 	uint32_t presave_no;
@@ -374,13 +376,13 @@ static inline void table_charge_lock(struct table *table, const struct credentia
 	ledger->class->charge(ledger, credentials, holder_charge(owner), NULL);
 }
 
-/* Stops counting a lock towards its user's limits. @from_us: when the charge ends; 0: now */
+/* Stops counting a lock towards its user's limits. */
 static inline void table_credit_lock(struct table *table, const struct credentials *credentials,
-				     const struct holder *owner, int64_t from_us)
+				     const struct holder *owner)
 {
 	struct ledger *ledger = table->env.ledger;
 
-	ledger->class->give_back(ledger, credentials, holder_charge(owner), from_us);
+	ledger->class->give_back(ledger, credentials, holder_charge(owner));
 }
 
 /* Is `settled` reliable in the answers of stores? See unsettled_until_us. */

@@ -121,6 +121,13 @@ static void save_groups(const struct account *account, struct record_writer *w)
 	}
 }
 
+void accounts_save(const struct accounts *accounts, struct record_writer *w)
+{
+	for (const struct account *account = accounts->by_uid; account; account = account->hh.next)
+		save_groups(account, w);
+	cooldowns_save(&accounts->cooldowns, w);
+}
+
 void accounts_load_group(struct accounts *accounts, const struct record *record)
 {
 	struct account *account = account_find(
@@ -131,77 +138,13 @@ void accounts_load_group(struct accounts *accounts, const struct record *record)
 		(gid_t)record_number_within(record, "gid", 0, UINT32_MAX, 0);
 }
 
-/* ------------------------------------------------------------------ cooldowns */
-
-/* A released lock still counts towards its user's limit while its mutex cools down (hold=). */
-struct cooldown {
-	struct account *account;
-	struct timer timer;
-};
-
-static void cooldown_end(struct timer *timer)
-{
-	struct cooldown *cooldown = container_of(timer, struct cooldown, timer);
-
-	account_credit(cooldown->account, ACCOUNT_LOCKS, 1);
-	free(cooldown);
-}
-
-/*
- * Stops counting the locks whose cooldown is over. Called when a user is at its limit, and for each
- * new cooldown. That is often enough, so the event loop need not wake up when a cooldown ends.
- */
-static void end_cooldowns(struct accounts *accounts)
-{
-	timers_run(&accounts->cooldowns, clock_now_us(accounts->clock), SIZE_MAX);
-}
-
-/* Counts one more lock towards the user's limit, until the rest ends at until_us. */
-static void account_cooldown(struct account *account, int64_t until_us)
-{
-	struct accounts *accounts = account->accounts;
-	struct cooldown *cooldown = xcalloc(1, sizeof(*cooldown));
-
-	account_charge(account, ACCOUNT_LOCKS, 1);
-	cooldown->account = account;
-	timer_init(&cooldown->timer, cooldown_end);
-	timer_set(&accounts->cooldowns, &cooldown->timer, until_us);
-	end_cooldowns(accounts);
-}
-
-void accounts_save(const struct accounts *accounts, struct record_writer *w)
-{
-	for (const struct account *account = accounts->by_uid; account; account = account->hh.next)
-		save_groups(account, w);
-	for (size_t i = 1; i <= accounts->cooldowns.n; i++) {
-		const struct timer *timer = accounts->cooldowns.heap[i];
-
-		record_begin(w, "rest");
-		record_put_number(w, "uid",
-				  container_of(timer, const struct cooldown, timer)->account->uid);
-		record_put_number(w, "until_us", timer->due_us);
-		record_end(w);
-	}
-}
-
-void accounts_load(struct accounts *accounts, const struct record *record)
-{
-	const int64_t uid = record_number_within(record, "uid", 0, UINT32_MAX, 0);
-
-	account_cooldown(account_find(accounts, (uid_t)uid), record_number(record, "until_us"));
-}
-
 /* ------------------------------------------------------------------ limits */
 
 bool account_is_full(const struct account *account, enum account_kind kind)
 {
 	const struct conf *conf = *account->accounts->conf;
 
-	if (account->uid == 0 || account->charged[kind] < limit_of(conf, kind))
-		return false;
-	if (kind == ACCOUNT_LOCKS)
-		end_cooldowns(account->accounts);
-	return account->charged[kind] >= limit_of(conf, kind);
+	return account->uid != 0 && account->charged[kind] >= limit_of(conf, kind);
 }
 
 bool account_refuses(const struct account *account, enum account_kind kind, char *why, size_t size)
@@ -237,13 +180,11 @@ static bool ledger_charge(struct ledger *ledger, const struct credentials *crede
 }
 
 static void ledger_credit(struct ledger *ledger, const struct credentials *credentials,
-			  enum charge what, int64_t from_us)
+			  enum charge what)
 {
 	struct accounts *accounts = container_of(ledger, struct accounts, ledger);
 	struct account *account = account_find(accounts, credentials->uid);
 
-	if (from_us > clock_now_us(accounts->clock) && account->uid != 0)
-		account_cooldown(account, from_us);
 	if (what == CHARGE_LASTING_LOCK)
 		account_credit(account, ACCOUNT_LASTING_LOCKS, 1);
 	account_credit(account, kind_of(what), 1);
@@ -259,24 +200,32 @@ static void ledger_inherit(struct ledger *ledger, const struct credentials *cred
 	account_charge(account, ACCOUNT_LASTING_LOCKS, what == CHARGE_LASTING_LOCK ? n : 0);
 }
 
+static bool ledger_add_cooldown(struct ledger *ledger, const struct credentials *credentials,
+				bool is_local, int64_t until_us)
+{
+	struct accounts *accounts = container_of(ledger, struct accounts, ledger);
+
+	return cooldowns_add(&accounts->cooldowns, credentials->uid, is_local, until_us);
+}
+
 static const struct ledger_class ledger_class = {
 	.charge = ledger_charge,
 	.give_back = ledger_credit,
 	.inherit = ledger_inherit,
+	.add_cooldown = ledger_add_cooldown,
 };
 
 void accounts_init(struct accounts *accounts, struct conf *const *conf, struct clock *clock)
 {
-	*accounts = (struct accounts){.ledger = {&ledger_class}, .conf = conf, .clock = clock};
-	timers_init(&accounts->cooldowns);
+	*accounts = (struct accounts){.ledger = {&ledger_class}, .conf = conf};
+	cooldowns_init(&accounts->cooldowns, conf, clock);
 }
 
 void accounts_deinit(struct accounts *accounts)
 {
 	struct account *account, *next;
 
-	timers_run(&accounts->cooldowns, CLOCK_NEVER, SIZE_MAX);
-	timers_deinit(&accounts->cooldowns);
+	cooldowns_deinit(&accounts->cooldowns);
 	HASH_ITER (hh, accounts->by_uid, account, next)
 		account_free(account);
 }

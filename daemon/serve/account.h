@@ -13,7 +13,7 @@
 #include <sys/types.h>
 
 #include "core/ledger.h"
-#include "core/timer.h"
+#include "serve/cooldowns.h"
 #include "util/keyed_hash.h"
 
 struct conf;
@@ -24,7 +24,7 @@ TAILQ_HEAD(session_list, session);
 enum account_kind {
 	ACCOUNT_CLIENTS,       /* connections; a closed one counts until its requests have ended */
 	ACCOUNT_DESCRIPTORS,   /* descriptors that came with requests and are not used yet */
-	ACCOUNT_LOCKS,	       /* locks that are being acquired, held, lingering or cooling down */
+	ACCOUNT_LOCKS,	       /* locks that are being acquired, held or lingering */
 	ACCOUNT_LASTING_LOCKS, /* locks that can outlive their connection; also in ACCOUNT_LOCKS */
 	ACCOUNT_WAITERS,       /* requests that may wait for a mutex, and kept places */
 	ACCOUNT_CALLS,	       /* all other requests that have not ended */
@@ -59,8 +59,7 @@ struct accounts {
 	struct conf *const *conf;
 	struct account *by_uid;
 	struct account *last; /* the last result of account_find(); or NULL */
-	struct clock *clock;
-	struct timers cooldowns; /* a timer for each lock in cooldown */
+	struct cooldowns cooldowns;
 };
 
 /* @conf: borrowed; points to the current configuration, which has the limits */
@@ -81,10 +80,8 @@ bool account_is_full(const struct account *account, enum account_kind kind);
 /* Like account_is_full(). If true, also writes a message for the client to @why. */
 bool account_refuses(const struct account *account, enum account_kind kind, char *why, size_t size);
 
-/* For an upgrade: writes a record `rest` for each lock in cooldown, and `group` for each group. */
+/* For an upgrade: writes the cooldowns, and a record `group` for each group. */
 void accounts_save(const struct accounts *accounts, struct record_writer *w);
-/* After an upgrade: reads a record `rest`, and charges that lock to its user again. */
-void accounts_load(struct accounts *accounts, const struct record *record);
 /* After an upgrade: reads a record `group`, and adds that group to its user's account. */
 void accounts_load_group(struct accounts *accounts, const struct record *record);
 

@@ -5,6 +5,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/answer.c \
 	daemon/serve/buffer.c \
 	daemon/serve/call.c \
+	daemon/serve/cooldowns.c \
 	daemon/serve/fd_passing.c \
 	daemon/serve/goodbye.c \
 	daemon/serve/holders/detached_warning.c \

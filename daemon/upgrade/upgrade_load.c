@@ -314,7 +314,7 @@ static bool load_section(struct load *load)
 
 static bool load_cooldown(struct load *load)
 {
-	accounts_load(&load->server->accounts, &load->record);
+	cooldowns_load(&load->server->accounts.cooldowns, &load->record);
 	return true;
 }
 
@@ -522,6 +522,7 @@ static const struct {
 	{STAGE_CLIENTS, "lookout", load_lookout},
 	{STAGE_CLIENTS, "owner", load_owner},
 	{STAGE_CLIENTS, "group", load_group},
+	{STAGE_CLIENTS, "cooldowns", load_cooldown},
 	{STAGE_CLIENTS, "rest", load_cooldown},
 	{STAGE_CLIENTS, "session", load_session},
 	{STAGE_CLIENTS, "call", load_call},

@@ -292,7 +292,7 @@ START_TEST(a_table_that_forgets_cooldowns_lists_only_the_latest)
 		char name[16];
 
 		world_begin();
-		table->env.forgets_cooldowns = true;
+		world_forgets_cooldowns = true;
 		table_configure(table, &family, 1);
 		for (int i = 0; i < TABLE_IDLE_MAX + 100; i++) {
 			snprintf(name, sizeof(name), "%d", i);

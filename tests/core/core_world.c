@@ -158,12 +158,14 @@ __attribute__((constructor)) static void world_reset(void)
 {
 	world_settings = default_settings;
 	world_refuses = false;
+	world_forgets_cooldowns = false;
 	world_store.class = &class;
 	world_store.in_process = false;
 }
 
 /* ------------------------------------------------------------------ charges */
 int world_charged[CHARGE_COMMAND + 1];
+bool world_forgets_cooldowns;
 bool world_refuses;
 
 static bool charge(struct ledger *ledger, const struct credentials *credentials, enum charge what,
@@ -179,10 +181,17 @@ static bool charge(struct ledger *ledger, const struct credentials *credentials,
 }
 
 static void give_back(struct ledger *ledger, const struct credentials *credentials,
-		      enum charge what, int64_t from_us)
+		      enum charge what)
 {
-	(void)from_us, (void)ledger, (void)credentials;
+	(void)ledger, (void)credentials;
 	ck_assert_int_gt(world_charged[what]--, 0);
+}
+
+static bool add_cooldown(struct ledger *ledger, const struct credentials *credentials,
+			 bool is_local, int64_t until_us)
+{
+	(void)ledger, (void)credentials, (void)is_local, (void)until_us;
+	return !world_forgets_cooldowns;
 }
 
 static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
@@ -192,7 +201,8 @@ static void inherit(struct ledger *ledger, const struct credentials *credentials
 	world_charged[what] += (int)n;
 }
 
-static struct ledger ledger = {&(const struct ledger_class){charge, give_back, inherit}};
+static struct ledger ledger = {
+	&(const struct ledger_class){charge, give_back, inherit, add_cooldown}};
 
 struct table *world_table(const char *key)
 {

@@ -30,6 +30,8 @@ struct call {
 extern int world_charged[];
 /* If set, limits refuse each new charge with the text "too many". */
 extern bool world_refuses;
+/* If set, the ledger leaves each new cooldown to the store. */
+extern bool world_forgets_cooldowns;
 extern struct table *table;
 /* Clients and requests for the tests. world_begin() resets them. */
 extern struct client a, b, c, d, e;

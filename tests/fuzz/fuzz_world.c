@@ -153,9 +153,16 @@ static bool charge(struct ledger *ledger, const struct credentials *credentials,
 }
 
 static void give_back(struct ledger *ledger, const struct credentials *credentials,
-		      enum charge what, int64_t from_us)
+		      enum charge what)
 {
-	(void)ledger, (void)credentials, (void)what, (void)from_us;
+	(void)ledger, (void)credentials, (void)what;
+}
+
+static bool add_cooldown(struct ledger *ledger, const struct credentials *credentials,
+			 bool is_local, int64_t until_us)
+{
+	(void)ledger, (void)credentials, (void)is_local, (void)until_us;
+	return true;
 }
 
 static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
@@ -167,7 +174,7 @@ static void inherit(struct ledger *ledger, const struct credentials *credentials
 void world_begin(uint64_t seed, struct journal *journal)
 {
 	static struct entropy entropy = {fill};
-	static const struct ledger_class ledger_class = {charge, give_back, inherit};
+	static const struct ledger_class ledger_class = {charge, give_back, inherit, add_cooldown};
 	static struct ledger ledger = {&ledger_class};
 	const struct table_env env = {
 		.clock = &world_clock, .entropy = &entropy, .journal = journal, .ledger = &ledger};

@@ -23,41 +23,6 @@ static void upgrade(struct daemon *daemon)
 	daemon_expect_log(daemon, "after a pause of ");
 }
 
-static void acquire_and_release(struct client *client, const char *name, int hold_ms)
-{
-	char *lock = acquire(client, "%s hold=%d", name, hold_ms);
-
-	say(client, "RELEASE %s %s", name, lock);
-	expect(client, "OK");
-	free(lock);
-}
-
-START_TEST(a_lock_that_keeps_others_out_counts_until_that_is_over)
-	{
-		struct daemon *daemon =
-			daemon_spawn("max_locks_per_user = 3\nsocket_mode = 0666", sections);
-		struct client *c = client_connect_limited(daemon);
-		const long long began_ms = now_ms();
-
-		acquire_and_release(c, "fam-1", 3600000);
-		acquire_and_release(c, "fam-2", 3600000);
-		acquire_and_release(c, "fam-3", 1000);
-		say(c, "ACQUIRE fam-4");
-		if (strncmp(hear(c), "OK", 2) == 0) /* on a very busy machine */
-			ck_assert_int_ge(now_ms() - began_ms, 1000);
-		else
-			ck_assert_ptr_nonnull(strstr(c->line, "max_locks_per_user"));
-		while (now_ms() - began_ms < 1100)
-			usleep(10000);
-		free(acquire(c, "fam-5"));
-		upgrade(daemon);
-		say(c, "ACQUIRE fam-6");
-		expect(c, "ERR limit max_locks_per_user: limit reached for uid * (3 locks)");
-		client_close(c);
-		ck_assert_int_eq(daemon_stop(daemon), 0);
-	}
-END_TEST
-
 START_TEST(locks_of_all_connections_count_for_their_user)
 	{
 		struct daemon *daemon =
@@ -170,7 +135,6 @@ int main(void)
 	TCase *tc = tcase_create("accounts");
 
 	suite_become_root();
-	tcase_add_test(tc, a_lock_that_keeps_others_out_counts_until_that_is_over);
 	tcase_add_test(tc, locks_of_all_connections_count_for_their_user);
 	tcase_add_test(tc, a_lock_counts_for_who_asked_whoever_it_is_bound_to);
 	tcase_add_test(tc, locks_that_were_asked_for_at_once_count_once);

@@ -19,6 +19,7 @@ serve_tests = \
 	tests/serve/check_access \
 	tests/serve/check_accounts \
 	tests/serve/check_connections \
+	tests/serve/check_cooldown_limits \
 	tests/serve/check_crash \
 	tests/serve/check_daemon \
 	tests/serve/check_faults \

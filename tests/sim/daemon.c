@@ -516,10 +516,18 @@ static bool charge(struct ledger *ledger, const struct credentials *credentials,
 }
 
 static void give_back(struct ledger *ledger, const struct credentials *credentials,
-		      enum charge what, int64_t from_us)
+		      enum charge what)
 {
-	(void)credentials, (void)what, (void)from_us;
+	(void)credentials, (void)what;
 	container_of(ledger, struct daemon, ledger)->n_charged--;
+}
+
+/* Forgets half of the cooldowns, since no promise may depend on remembering them. */
+static bool add_cooldown(struct ledger *ledger, const struct credentials *credentials,
+			 bool is_local, int64_t until_us)
+{
+	(void)ledger, (void)credentials;
+	return is_local || until_us / MS_US % 2 == 0;
 }
 
 static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
@@ -532,7 +540,7 @@ static void inherit(struct ledger *ledger, const struct credentials *credentials
 /* ------------------------------------------------------------------ start and end */
 void daemon_open(struct daemon *daemon)
 {
-	static const struct ledger_class ledger_class = {charge, give_back, inherit};
+	static const struct ledger_class ledger_class = {charge, give_back, inherit, add_cooldown};
 	struct table_env env = {
 		.clock = &daemon->clock,
 		.entropy = &daemon->entropy,

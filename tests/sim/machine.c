@@ -115,10 +115,17 @@ static bool charge(struct ledger *ledger, const struct credentials *credentials,
 }
 
 static void give_back(struct ledger *ledger, const struct credentials *credentials,
-		      enum charge what, int64_t from_us)
+		      enum charge what)
 {
-	(void)credentials, (void)what, (void)from_us;
+	(void)credentials, (void)what;
 	container_of(ledger, struct machine, ledger)->n_charged--;
+}
+
+static bool add_cooldown(struct ledger *ledger, const struct credentials *credentials,
+			 bool is_local, int64_t until_us)
+{
+	(void)ledger, (void)credentials, (void)is_local, (void)until_us;
+	return true;
 }
 
 static struct cell *cell_of(struct journal *journal, uint32_t number)
@@ -615,7 +622,8 @@ static void dequeue(struct machine *machine)
 
 static void machine_init(struct machine *machine)
 {
-	static const struct ledger_class ledger_class = {.charge = charge, .give_back = give_back};
+	static const struct ledger_class ledger_class = {
+		.charge = charge, .give_back = give_back, .add_cooldown = add_cooldown};
 	static const struct journal_class journal_class = {
 		.claim = journal_claim,
 		.grant = journal_grant,

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Iterator
 from unittest import mock
 
-from url_case import ANY_UID, AS_ANY_USER, CONTAINER, PORT, URL, Holder, UrlCase, environment, key_of, world
+from url_case import AS_ANY_USER, CONTAINER, PORT, URL, Holder, UrlCase, environment, key_of, world
 from connection import Connection
 import own_machine
 import releases
@@ -170,16 +170,6 @@ class Success(OnceCase):
         self.assertIn("already done", self.at(daemon, *ONCE, "--verbose", "a", "false").stderr)
         self.at(daemon, "break", "a")
         self.running(daemon)
-
-    def test_marks_count_towards_the_limit(self) -> None:
-        self.require_root()
-        daemon = host(daemon_settings="max_locks_per_user = 1")
-        os.chmod(daemon.directory, 0o755)
-        os.chmod(daemon.path, 0o666)
-        with Connection(daemon.path, ANY_UID) as connection:
-            token = connection.ok("ACQUIRE a once=600000").split()[1]
-            connection.ok(f"RELEASE a {token} done=yes")
-            self.assertRegex(connection.ask("ACQUIRE b"), "^ERR limit")
 
 
 class Clients(OnceCase):

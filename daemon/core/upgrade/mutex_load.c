@@ -334,7 +334,7 @@ bool mutex_load_unlink_lock(struct table_loader *load)
 	owner->backlog.n--;
 	if (acquirer && acquirer != owner)
 		acquirer->backlog.n--;
-	table_credit_lock(load->table, &credentials, owner, 0);
+	table_credit_lock(load->table, &credentials, owner);
 	return true;
 }
 

@@ -270,6 +270,7 @@ const struct record_row pending_rows[] = {
 
 const struct record_row mutex_rows[] = {
 	RECORD_NUMBER(struct mutex, fence_seen, "fence_seen", 0, STORE_FENCE_LIMIT, 0),
+	RECORD_FLAG(struct mutex, forgets_cooldown, "forgets_cooldown"),
 	RECORD_PART(struct mutex, fairness, fairness_rows),
 	/*
 	 * No row: name, section, key_set, next_key_set, leaving. save_mutex() writes the name

@@ -14,7 +14,7 @@
 #include "serve/state.h"
 
 /* The limits of one reply. */
-enum { SECTIONS_MAX = 200, CONF_WARNINGS_MAX = 20 };
+enum { SECTIONS_MAX = 200, CONF_WARNINGS_MAX = 20, OTHER_USERS_WARNINGS_MAX = 20 };
 
 void status_put_item(struct session *session, struct span tag, const char *key, const char *format,
 		     ...)
@@ -155,6 +155,32 @@ static void put_store_warnings(struct session *session, struct span tag,
 	}
 }
 
+/* The argument of put_cooldown_warning(). */
+struct cooldown_reply {
+	struct session *session;
+	struct span tag;
+	unsigned n_others_left; /* how many more warnings may be about other users */
+};
+
+static void put_cooldown_warning(void *arg, uid_t uid, const char *text)
+{
+	struct cooldown_reply *reply = arg;
+
+	if (uid != reply->session->peer.uid) {
+		if (reply->n_others_left == 0)
+			return;
+		reply->n_others_left--;
+	}
+	status_put_item(reply->session, reply->tag, "warning", "%s", text);
+}
+
+static void put_cooldown_warnings(struct session *session, struct span tag, bool of_all_users)
+{
+	struct cooldown_reply reply = {session, tag, of_all_users ? OTHER_USERS_WARNINGS_MAX : 0};
+
+	cooldowns_warnings(&session->server->accounts.cooldowns, put_cooldown_warning, &reply);
+}
+
 /* ------------------------------------------------------------------ the reply */
 
 static void put_counts(struct session *session, struct span tag)
@@ -173,6 +199,7 @@ void status_put(struct session *session, struct span tag)
 	const char *conf_path =
 		server->env.user ? server->env.user->config_path : server->env.conf_path;
 	struct visible_sections visible;
+	bool sees_all;
 
 	status_put_item(session, tag, "version", "%s", PACKAGE_VERSION);
 	status_put_item(session, tag, "pid", "%d", (int)getpid());
@@ -190,7 +217,9 @@ void status_put(struct session *session, struct span tag)
 	put_file_warnings(session, tag);
 	if (*server->holders.proof_warning.text)
 		status_put_item(session, tag, "warning", "%s", server->holders.proof_warning.text);
-	/* These warnings may name any section. */
-	if (visible.n_all == table_n_sections(server->table))
+	/* These warnings may concern any section. */
+	sees_all = visible.n_all == table_n_sections(server->table);
+	put_cooldown_warnings(session, tag, sees_all);
+	if (sees_all)
 		status_put_conf_warnings(session, tag);
 }
