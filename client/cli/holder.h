@@ -75,6 +75,12 @@ bool info_is_kept(const struct redmutex_info *info);
 /* info_in_cooldown - true if the lock or slot is cooling down, without a holder */
 bool info_in_cooldown(const struct redmutex_info *info);
 
+/* info_is_quiet_cooldown - true for a lock that is cooling down, and that nobody waits for */
+static inline bool info_is_quiet_cooldown(const struct redmutex_info *info)
+{
+	return info->slot <= 0 && info_in_cooldown(info) && info_n_waiters(info) == 0;
+}
+
 /* info_expires - true if the end of the lease is known, and means something to the user */
 bool info_expires(const struct redmutex_info *info);
 

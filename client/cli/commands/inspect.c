@@ -46,10 +46,13 @@ const struct subcommand exists_subcommand = {
 
 /* ---- list ---- */
 
+enum { COOLDOWNS_SHOWN = 10 };
+
 struct listing {
-	bool all;	 /* also locks that are free */
-	bool all_hosts;	 /* also locks that only other hosts use */
-	bool names_only; /* for scripts and completion */
+	bool all;	    /* also locks that are free, and every cooldown */
+	bool all_hosts;	    /* also locks that only other hosts use */
+	bool names_only;    /* for scripts and completion */
+	size_t n_cooldowns; /* without waiters; only the first ones get a row */
 	struct text_table table;
 	struct lock_batch batch;
 };
@@ -85,12 +88,25 @@ static void print_batch(struct listing *listing)
 	batch->n = 0;
 }
 
+/* Counts cooldowns, which could bury the held locks. Return: true if the item gets no row. */
+static bool omit_cooldown(struct listing *listing, const struct redmutex_info *item)
+{
+	if (listing->all || listing->names_only)
+		return false;
+	if (!info_is_quiet_cooldown(item))
+		return false;
+	listing->n_cooldowns++;
+	return listing->n_cooldowns > COOLDOWNS_SHOWN;
+}
+
 static void collect_item(redmutex_t *rm, const struct redmutex_info *item, void *arg)
 {
 	struct listing *listing = arg;
 
 	(void)rm;
 	if (!listing->all && item->slot <= 0 && lock_is_idle(item))
+		return;
+	if (omit_cooldown(listing, item))
 		return;
 	if (lock_batch_is_full(&listing->batch, item))
 		print_batch(listing);
@@ -132,6 +148,19 @@ static struct list_scope read_scope(redmutex_t *rm)
 	return redmutex_status(rm, note_section, &scope) == 0 ? scope : (struct list_scope){0};
 }
 
+/* True if Redis may have locks and cooldowns that the daemon has not listed. */
+static bool listing_is_partial(redmutex_t *rm, const struct listing *listing)
+{
+	return !listing->all_hosts && read_scope(rm).has_shared_pattern;
+}
+
+static void print_omitted(size_t n, bool is_partial)
+{
+	printf("%s%zu more %s done or cooling down; use --all%s to list %s.\n",
+	       is_partial ? "At least " : "", n, n == 1 ? "lock is" : "locks are",
+	       is_partial ? " --all-hosts" : "", n == 1 ? "it" : "them");
+}
+
 static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *listing)
 {
 	bool is_partial;
@@ -142,9 +171,12 @@ static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *lis
 	if (error < 0)
 		return error;
 	print_batch(listing);
+	if (listing->n_cooldowns > COOLDOWNS_SHOWN)
+		print_omitted(listing->n_cooldowns - COOLDOWNS_SHOWN,
+			      listing_is_partial(rm, listing));
 	if (listing->table.has_heading || listing->names_only)
 		return EXIT_DONE;
-	is_partial = !listing->all_hosts && read_scope(rm).has_shared_pattern;
+	is_partial = listing_is_partial(rm, listing);
 	printf("No %slocks are %s%s.\n", pattern != NULL ? "matching " : "",
 	       listing->all ? "configured or held" : "held", is_partial ? " on this host" : "");
 	if (is_partial && isatty(STDOUT_FILENO))
@@ -176,7 +208,8 @@ static int list_main(struct invocation *inv)
 	static struct listing listing;
 	bool json = false;
 	const struct option_spec specs[] = {
-		OPT_BOOL('a', "all", &listing.all, "Include configured locks that are free"),
+		OPT_BOOL('a', "all", &listing.all,
+			 "Include free configured locks, and all cooldowns"),
 		OPT_BOOL(0, "all-hosts", &listing.all_hosts,
 			 "Include locks used only on other hosts"),
 		OPT_BOOL(0, "names", &listing.names_only, "Print only the names"),

@@ -109,6 +109,8 @@ static void collect_name(redmutex_t *rm, const struct redmutex_info *item, void 
 	(void)rm;
 	if (item->members >= 0 || item->slot > 0)
 		return;
+	if (info_is_quiet_cooldown(item))
+		return;
 	if (list->n == list->size) {
 		list->size = 2 * list->size + 16;
 		list->names =
@@ -122,7 +124,7 @@ static int compare_names(const void *a, const void *b)
 	return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Asks for the queue of every lock, since one without waiters may still have kept positions. */
+/* Also asks about held locks without waiters, since LIST may omit the waiters on other hosts. */
 static int read_all_queues(const struct connection *conn, struct queue_output *output)
 {
 	redmutex_t *rm = conn->rm;
