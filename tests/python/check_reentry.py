@@ -119,7 +119,7 @@ class Finalizers(Base):
     def test_exit_waits_for_a_thread_that_has_not_run_yet(self) -> None:
         program = """
 import _thread, os, time, redmutex
-redmutex._connection.threads.START_MAX = 60
+redmutex._threads.START_MAX = 60
 start = _thread.start_new_thread
 _thread.start_new_thread = lambda run, _: start(lambda: (time.sleep(0.3), os.write(1, b"ran"), run()), ())
 redmutex.Client("memory://").acquire("a", ttl=60)

@@ -5,6 +5,7 @@ tree_tests = \
 	tests/tree/check_dist.sh \
 	tests/tree/check_entries.sh \
 	tests/tree/check_examples.py \
+	tests/tree/check_imports.py \
 	tests/tree/check_includes.sh \
 	tests/tree/check_install.sh \
 	tests/tree/check_manuals.sh \

@@ -10,6 +10,7 @@ from typing import Callable
 
 MS_NS = 1_000_000
 NEVER_NS = 1 << 63
+NOTICE_NS = 5000 * MS_NS  # EVENT EXPIRING comes this long before a lease ends, or a third of the lease if that is less
 
 now_ns: Callable[[], int]  #: for leases; on Linux, it includes the time that the machine was suspended
 monotonic: Callable[[], float]  #: for timeouts

@@ -14,12 +14,13 @@ from typing import Iterator, Mapping, Optional
 from urllib.parse import quote
 
 from ._address import Url, is_in_memory
-from ._connection.base import ProcessState, all_connections, process_state_for_test
+from ._connection.base import all_connections
 from ._errors import LOSS_CAUSES, AlreadyLocked, Invalid, UnlockFail, Unsupported
 from ._memory.broker import Broker as Store
 from ._memory.broker import Holder, Terms
 from ._memory.settings import UrlSettings
 from ._memory.transport import brokers
+from ._process import ProcessState, process_state_for_test
 
 __all__ = ["Broker", "OtherHolder", "broker"]
 

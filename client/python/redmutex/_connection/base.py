@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import os
 import sys
@@ -11,12 +10,12 @@ import threading
 import weakref
 from abc import ABC, abstractmethod
 from collections import deque
-from typing import Any, Callable, ClassVar, Coroutine, Iterator, Optional, TypeVar
+from typing import Any, Callable, ClassVar, Coroutine, Optional, TypeVar
 
-from .._address import Url
 from .._clock import now_ns
 from .._errors import Closed, Error, TimedOut
 from .._log import deferred, logger, warn_later
+from .._process import ProcessState
 from .._protocol.lock_state import RELEASED, LockState
 from .._protocol.session import Call, Session
 from .._transport import READ_SIZE, RETRY, Output, Transport
@@ -441,65 +440,3 @@ def _after_fork_in_child() -> None:
 
 if sys.platform != "win32":
     os.register_at_fork(after_in_child=_after_fork_in_child)
-
-
-# ---- what all clients in one process have in common
-
-IMPORTER_PID = os.getpid()
-
-
-class ProcessState:
-    """The locks that this process holds.
-
-    A forked child starts with an empty state, and so does a test with its own broker. Clients have separate connections
-    for each state.
-    """
-
-    has_ended = False
-
-    def __init__(self) -> None:
-        self.test_url = _test_url  # if set, all clients use it
-        self.pid = os.getpid()
-        self.locks: dict[str, dict[str, LockState]] = {}  # by name and token; this keeps their clients alive
-        self.mutex: Any = threading.RLock()  # protects the brokers in memory
-
-    # These take no mutex. A finalizer could interrupt its holder, and wait for a connection whose reader needs it.
-
-    def add(self, lock: LockState) -> None:
-        while lock.token not in self.locks.get(lock.name, ()):  # discard() may drop the name at the same time
-            self.locks.setdefault(lock.name, {lock.token: lock})[lock.token] = lock
-
-    def discard(self, lock: LockState) -> None:
-        same_name = self.locks.get(lock.name, {})
-        if same_name.pop(lock.token, None) and not same_name:
-            for added_meanwhile in [*self.locks.pop(lock.name, {}).values()]:
-                self.add(added_meanwhile)
-                if added_meanwhile.gone is not None:
-                    self.discard(added_meanwhile)
-
-
-_processes: dict[int, ProcessState] = {}  # by pid, because uWSGI forks without calling Python's hooks
-_test_url: Optional[Url] = None
-
-if sys.platform != "win32":
-    os.register_at_fork(after_in_child=_processes.clear)
-
-
-def current_process() -> ProcessState:
-    pid = os.getpid()
-    return _processes.get(pid) or _processes.setdefault(pid, ProcessState())
-
-
-@contextlib.contextmanager
-def process_state_for_test(url: Url) -> Iterator[ProcessState]:
-    global _test_url
-    outer = current_process()
-    _test_url = url
-    process = ProcessState()
-    _processes[outer.pid] = process
-    try:
-        yield process
-    finally:
-        process.has_ended = True
-        _processes[outer.pid] = outer
-        _test_url = outer.test_url

@@ -12,11 +12,12 @@ from typing import Mapping, Optional, Protocol, Sequence
 from .._address import Url, daemon_address, is_in_memory, was_stopped
 from .._clock import monotonic
 from .._errors import AlreadyLocked, Closed, ConnectFailed, Error, ShuttingDown, TimedOut, Unavailable
+from .._process import current_process
 from .._protocol.lock_state import LockState
 from .._protocol.session import Call
 from .._transport import RETRY, Transport
 from . import goodbye
-from .base import Connection, Failure, current_process
+from .base import Connection, Failure
 
 RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
 RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock

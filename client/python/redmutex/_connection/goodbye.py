@@ -19,8 +19,9 @@ from .._options import to_ms
 from .._protocol.lock_state import unreported
 from .._protocol.session import Call
 from .._wire import percent_decode
+from .._threads import wait_for_starts
 from .base import Connection, all_connections
-from .threads import run_blocking, wait_for_starts
+from .threads import run_blocking
 
 WAIT_MAX = 5.0  # for the store to confirm the releases of one process
 WAIT_MIN = 0.1

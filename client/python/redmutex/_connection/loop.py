@@ -13,12 +13,13 @@ import weakref
 from typing import Any, AsyncGenerator, Callable, Coroutine, Optional
 
 from .._clock import monotonic, now_ns
+from .._process import ProcessState
 from .._protocol.lock_state import LockState
 from .._protocol.session import Call
+from .._threads import start_thread
 from .._transport import Transport
 from . import goodbye
-from .base import Attempt, Connection, Failure, ProcessState, R
-from .threads import start_thread
+from .base import Attempt, Connection, Failure, R
 
 ENDED_WITH_LOOP = (
     "lock %r was released because its event loop has ended\n"

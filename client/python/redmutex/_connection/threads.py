@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import _thread
 import functools
 import math
 import os
@@ -16,85 +15,18 @@ from typing import Any, Callable, Coroutine, Optional
 from .._clock import monotonic, now_ns
 from .._errors import Deadlock, Error
 from .._log import deferred, logger
+from .._process import ProcessState
 from .._protocol.lock_state import LockState
 from .._protocol.session import Call
+from .._threads import Bell, start_bare_thread, start_thread
 from .._transport import Transport
-from .base import Attempt, Connection, Failure, ProcessState, R, run_all
+from .base import Attempt, Connection, Failure, R, run_all
 
 WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
 WATCHER_IDLE = 1.0  # it exits after this long without work
 MAIN_READ_MAX = 0.02  # how long the main thread reads for its reply, before it leaves that to another thread
 MAIN_STALL = 0.05  # how long other threads follow the main thread, before they take its lead
 MAIN_PAUSE = 1.0  # its longest sleep, because it may have lost the lead, or another thread may have caught a signal
-START_MAX = 1.0  # how long the exit waits for threads that have not run yet
-
-_starting: dict[object, int] = {}  # the functions of those threads, with the pid of their process
-
-
-def tracked(function: Callable[[], object]) -> Callable[[], None]:
-    """Wrap the function of a new thread, for wait_for_starts()."""
-
-    def run() -> None:
-        _starting.pop(function, None)
-        function()
-
-    _starting[function] = os.getpid()
-    return run
-
-
-def wait_for_starts() -> None:
-    """Older Pythons, such as 3.11.2, crash if a thread first runs after the interpreter has been destroyed."""
-    deadline = monotonic() + START_MAX
-    while os.getpid() in _starting.values() and monotonic() < deadline:
-        time.sleep(0.001)
-
-
-def start_bare_thread(function: Callable[[], object]) -> bool:
-    """This needs none of the locks of `threading`, which a finalizer's thread may be holding."""
-    if sys.is_finalizing():  # the thread would never run
-        return False
-    try:
-        _thread.start_new_thread(tracked(function), ())
-    except RuntimeError:  # since Python 3.12.1, atexit handlers cannot start threads
-        _starting.pop(function, None)
-        return False
-    return True
-
-
-def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
-    """Unlike Thread.start(), this does not wait. Waiting would run other greenlets while the caller holds a mutex."""
-
-    def start() -> None:
-        try:
-            thread.start()
-        except RuntimeError:  # no further thread is allowed
-            run()
-
-    run = tracked(function)
-    thread = threading.Thread(target=run, name="redmutex", daemon=True)
-    if start_bare_thread(start):
-        return thread
-    _starting.pop(function, None)
-    return None
-
-
-class Bell:
-    """Wakes one thread. Unlike a threading.Event, it remains usable if a signal handler raises inside it."""
-
-    is_main = False  #: the main thread waits for it in ThreadConnection.wait()
-
-    def __init__(self) -> None:
-        self.silent = threading.Lock()
-        self.silent.acquire()
-
-    def ring(self) -> None:
-        try:
-            self.silent.release()
-        except RuntimeError:
-            pass  # already rung
-
-    def wait(self, timeout: Optional[float]) -> bool:
-        return self.silent.acquire(True, -1 if timeout is None else min(timeout, threading.TIMEOUT_MAX))
 
 
 class Outcome:

@@ -10,12 +10,11 @@ import os
 import time
 from typing import Callable, Iterator, NamedTuple, Optional, Protocol, Union
 
-from .._clock import MS_NS, NEVER_NS, now_ns
-from .._connection.base import current_process
-from .._connection.threads import Bell, start_thread
+from .._clock import MS_NS, NEVER_NS, NOTICE_NS, now_ns
 from .._errors import AlreadyDone, AlreadyLocked, Error, Unavailable
 from .._options import checked_name
-from .._protocol.lock_state import NOTICE_NS
+from .._process import current_process
+from .._threads import Bell, start_thread
 from .settings import UrlSettings
 
 RENEWED_TTL_MS = 24 * 86_400_000  # what a daemon reports for a renewed local lock

@@ -10,9 +10,9 @@ import sys
 from collections import deque
 from typing import TYPE_CHECKING, Callable, Optional
 
-from .._connection.base import IMPORTER_PID, ProcessState
-from .._connection.threads import Bell
 from .._log import warn_later
+from .._process import IMPORTER_PID, ProcessState
+from .._threads import Bell
 from .._transport import Input, Output, Transport
 from .broker import Broker
 from .peer import Peer

@@ -9,7 +9,7 @@ import weakref
 from typing import TYPE_CHECKING, Any, Callable, Optional
 
 from .._callers import Block, Caller
-from .._clock import MS_NS, NEVER_NS, now_ns
+from .._clock import MS_NS, NEVER_NS, NOTICE_NS, now_ns
 from .._errors import Error, Forked, LockLost, UnlockFail
 from .._events import Event, FailedEvent, emit
 from .._options import LockOptions
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
 PAUSE_NS = 10 * MS_NS  # minimum interval between two checks of all leases
 POLL_NS = 1000 * MS_NS  # interval between queries for a lock that gets no events
-NOTICE_NS = 5000 * MS_NS  # EVENT EXPIRING comes this long before a lease ends, or a third of the lease if that is less
 # How long the daemon has to answer a query for a lease that has already ended by our clock:
 LAST_ANSWER_NS = 100 * MS_NS  # if the lease had not been renewed just before its end
 ANSWER_NS = 1000 * MS_NS  # if this process was stopped or busy, so that the lease may have been renewed
@@ -63,8 +62,8 @@ class LockState:
         self.connection = channel.connection
         self.caller = caller
         self.options = options
-        self.name = options.name
-        self.token = grant.words[0]
+        self.name: str = options.name
+        self.token: str = grant.words[0]
         self.fence = grant.number("fence")
         self.slots = grant.slot_list()
         self.is_nested = "depth" in grant.options
