@@ -143,8 +143,7 @@ def stop(container: subprocess.Popen[bytes]) -> None:
 def setUpModule() -> None:
     if os.getuid() != 0 or not (shutil.which("redis-server") and shutil.which("ip")):
         raise unittest.SkipTest("this needs root, redis-server and ip")
-    Path("/mnt/hosts").write_text("127.0.0.1 localhost redis\n")
-    own_machine.mount("--bind", "/mnt/hosts", "/etc/hosts")
+    own_machine.replace_in_etc("hosts", "127.0.0.1 localhost redis\n")
     warnings.simplefilter("ignore", ResourceWarning)  # end_all() reaps the containers
 
 

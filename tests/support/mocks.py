@@ -8,7 +8,6 @@ import select
 import socket
 import struct
 import threading
-from pathlib import Path
 from typing import Callable, Optional
 
 import own_machine
@@ -19,19 +18,9 @@ TYPE_AAAA = 28
 NO_SUCH_NAME = 3
 
 
-def replace_file(path: str, text: str) -> None:
-    """Give a file of the system another content, in this machine's mount namespace."""
-    own_machine.require()
-    own = Path("/mnt", Path(path).name)
-    is_mounted = own.exists()
-    own.write_text(text, encoding="ascii")
-    if not is_mounted and Path(path).exists():
-        own_machine.mount("--bind", str(own), path)
-
-
 def configure_resolver(*lines: str) -> None:
-    replace_file("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n")
-    replace_file("/etc/resolv.conf", "".join(f"{line}\n" for line in lines))
+    own_machine.replace_in_etc("nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n")
+    own_machine.replace_in_etc("resolv.conf", "".join(f"{line}\n" for line in lines))
 
 
 class Mock:

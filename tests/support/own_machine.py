@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """A test that has a machine of its own, as far as `redmutex --user` can see: an empty /tmp, /dev/shm and
-/run/user, homes, network and processes.
+/run/user, a copy of /etc, homes, network and processes.
 
 Without that, it would meet the daemon of whoever runs the test. All processes end with the test.
 tests/run enters the namespaces for each file that imports this module. Other programs call enter().
@@ -49,6 +49,9 @@ done
 mount --rbind $real/build /mnt/build
 umount -l $real/*
 rmdir $real/*
+# A mount on a single file would vanish when the host replaces that file, as useradd(8) does.
+cp -a /etc /mnt/etc 2>/dev/null || [ -e /mnt/etc/passwd ]
+mount --bind /mnt/etc /etc
 [ ! -d /dev/shm ] || mount -t tmpfs -o mode=1777 none /dev/shm
 cd "$PWD"
 shift
@@ -91,15 +94,23 @@ def enter():
 
 def make_homes():
     require()
-    with open("/mnt/passwd", "w", encoding="utf-8") as passwd:
-        for name, uid in (("me", os.environ["OWN_MACHINE_UID"]), ("alice", ALICE), ("mallory", MALLORY)):
-            print(f"{name}:x:{uid}:{uid}::{HOMES}/{name}:/bin/sh", file=passwd)
-            os.makedirs(f"{HOMES}/{name}")
-            if os.environ["OWN_MACHINE_UID"] == "0":
-                os.chown(f"{HOMES}/{name}", int(uid), int(uid))
-        if os.environ["OWN_MACHINE_UID"] != "0":  # the user namespace shows the caller as uid 0
-            print(f"me:x:0:0::{HOMES}/me:/bin/sh", file=passwd)
-    mount("--bind", "/mnt/passwd", "/etc/passwd")
+    passwd = ""
+    for name, uid in (("me", os.environ["OWN_MACHINE_UID"]), ("alice", ALICE), ("mallory", MALLORY)):
+        passwd += f"{name}:x:{uid}:{uid}::{HOMES}/{name}:/bin/sh\n"
+        os.makedirs(f"{HOMES}/{name}")
+        if os.environ["OWN_MACHINE_UID"] == "0":
+            os.chown(f"{HOMES}/{name}", int(uid), int(uid))
+    if os.environ["OWN_MACHINE_UID"] != "0":  # the user namespace shows the caller as uid 0
+        passwd += f"me:x:0:0::{HOMES}/me:/bin/sh\n"
+    replace_in_etc("passwd", passwd)
+
+
+def replace_in_etc(name: str, text: str) -> None:
+    """Never write to a file in /etc directly: it may be a link to a file of the real machine."""
+    require()
+    with open(f"/etc/{name}.new", "x", encoding="utf-8") as file:
+        file.write(text)
+    os.rename(f"/etc/{name}.new", f"/etc/{name}")
 
 
 def mount(*arguments: str) -> None:

@@ -17,6 +17,23 @@ os.symlink(os.environ["srcdir"], "/tmp/rest/link")
 own_machine.remove("/tmp/rest/link/*", "/tmp/r*/*", "/tmp/r*")
 assert not os.path.exists("/tmp/rest")
 """
+# The child stays outside, and replaces the file once its parent is inside.
+ADD_USER = """
+import pwd, socket
+if os.getpid() != 1:
+    inside, outside = socket.socketpair()
+    if os.fork() == 0:
+        inside.close()
+        outside.recv(1)
+        own_machine.replace_in_etc("passwd", "me:x:0:0::/real-home:/bin/sh\\n")
+        outside.send(b"!")
+        os._exit(0)
+    os.dup2(inside.fileno(), 0)
+own_machine.enter()
+os.write(0, b"?")
+assert os.read(0, 1) == b"!"
+print(pwd.getpwuid(0).pw_dir)
+"""
 
 
 class Helpers(unittest.TestCase):
@@ -45,9 +62,15 @@ class Helpers(unittest.TestCase):
                 done = self.run_in_clone(clone, CLEAN_UP, OWN_MACHINE_UID=os.environ["OWN_MACHINE_UID"])
                 self.assertEqual(done.returncode, 0, done.stderr)
 
+    def test_home_stays_when_the_host_adds_a_user(self) -> None:
+        self.addCleanup(own_machine.replace_in_etc, "passwd", Path("/etc/passwd").read_text("utf-8"))
+        done = self.run_in_clone("/tmp/clone", ADD_USER, OWN_MACHINE_UID=os.environ["OWN_MACHINE_UID"])
+        self.assertEqual(done.stdout, f"{own_machine.HOMES}/me\n", done.stderr)
+
     def test_helpers_refuse_to_work_outside(self) -> None:
         calls = [
             "own_machine.remove('../*')",
+            "own_machine.replace_in_etc('hosts', '')",
             "own_machine.end_daemons()",
             "own_machine.mount('-t', 'tmpfs', 'none', '..')",
             "network.ip('link set lo up')",
