@@ -63,8 +63,7 @@ class Base(unittest.TestCase):
             )
 
     def need_sandbox(self) -> None:
-        if not works(f"{BWRAP} true"):
-            self.skipTest("bubblewrap does not work here")
+        world.need_sandbox(BWRAP.replace("$D", "/tmp").split())
 
     def need(self, program: str) -> None:
         if not shutil.which(program):

@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 
 import own_machine
+import world
 from connection import Connection
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
 from user_case import CONTAINER, CRON, HOME, LOGIN, PRIVATE_NETWORK, PRIVATE_TMP, PYTHON, REDMUTEX, REDMUTEXD, UID, User
@@ -93,6 +94,7 @@ class Situations(User):
 
     def test_user_namespace_of_another_user_leaves_root_alone(self):
         self.need_root()
+        world.need_sandbox(["unshare", "--map-root-user"], user=ALICE)
         self.hold("gpu", ["unshare", "--map-root-user"], uid=ALICE)
         self.user("run", "-n", "gpu", "--", "true")
         self.user("run", "-n", "gpu", "--", "true", uid=ALICE, status=1)
@@ -101,6 +103,7 @@ class Situations(User):
         """bwrap(1) maps the user to root, and that root to the user's number again."""
         self.need_root()
         sandbox = ["unshare", "--map-root-user", "unshare", f"--map-user={ALICE}"]
+        world.need_sandbox(sandbox, user=ALICE)
         self.hold("gpu", sandbox, uid=ALICE)
         self.user("run", "-n", "gpu", "--", "true", uid=ALICE, status=1)
         for hidden in (["unshare", "--map-root-user"] * 2, ["unshare", "--user"]):

@@ -27,10 +27,6 @@ CLIENT = "import redmutex\nwith redmutex.Client().lock('gpu', wait=0): pass"
 
 
 class Sandboxes(User):
-    def need(self, sandbox):
-        if not shutil.which(sandbox[0]) or subprocess.run([*sandbox, "true"], capture_output=True).returncode != 0:
-            self.skipTest(f"this sandbox is not available: {' '.join(sandbox)}")
-
     def assert_shares_locks(self, sandbox):
         self.user("start")
         for holder, other in ((sandbox, ()), ((), sandbox)):
@@ -40,7 +36,7 @@ class Sandboxes(User):
         self.assertEqual(len(daemons()), 1)
 
     def assert_uses_but_cannot_start(self, sandbox):
-        self.need(sandbox)
+        world.need_sandbox(sandbox)
         message = self.user("run", "gpu", "--", "true", before=sandbox, status=69)[1]
         self.assertRegex(message, r"\Aredmutex: cannot start the user daemon: cannot write to .*/state/redmutexd: ")
         self.assertTrue(message.endswith(START_HINT), message)
@@ -67,36 +63,36 @@ class Sandboxes(User):
         self.assert_uses_but_cannot_start([*CONFINE, "writes"])
 
     def test_landlock_forbids_abstract_sockets(self):
-        self.need([*CONFINE, "abstract"])
+        world.need_sandbox([*CONFINE, "abstract"])
         self.assert_shares_locks([*CONFINE, "abstract"])
 
     def test_seccomp_forbids_unix_sockets(self):
         sandbox = [*CONFINE, "unix"]
-        self.need(sandbox)
+        world.need_sandbox(sandbox)
         self.user("start")
         message = self.user("run", "gpu", "--", "true", before=sandbox, status=77)[1]
         self.assertRegex(message, r"\Aredmutex: .* blocked by a sandbox .*\nhint: allow Unix sockets.*\n\Z")
         self.assertTrue(self.python_error(sandbox).endswith(message.removeprefix("redmutex: ")))
 
     def test_python_gives_the_advice_of_the_command(self):
-        self.need(READ_ONLY)
+        world.need_sandbox(READ_ONLY)
         message = self.user("ping", before=READ_ONLY, status=69)[1]
         self.assertTrue(self.python_error(READ_ONLY).endswith(message.removeprefix("redmutex: ")))
 
     def test_container_is_another_machine(self):
         if UID != 0:
             self.skipTest("needs root: nested user namespaces hide the user")
-        self.need(ISOLATED)
+        world.need_sandbox(ISOLATED)
         self.hold("gpu")
         self.user("run", "-n", "gpu", "--", "true", before=[*ISOLATED, "--tmpfs", HOME, "--die-with-parent"])
 
     def test_recipe_for_bubblewrap(self):
-        self.need(ISOLATED)
+        world.need_sandbox(ISOLATED)
         self.assert_shares_locks([*ISOLATED, *MOUNT_SOCKET])
 
     def test_recipe_for_a_container(self):
         # As with `docker run --user UID -v DIR:DIR`: new namespaces, no home, and no entry in passwd(5).
-        self.need(ISOLATED)
+        world.need_sandbox(ISOLATED)
         self.write_conf("[mutex *]\nurl = local:\n")
         image = ["--tmpfs", own_machine.HOMES, "--ro-bind", "/dev/null", "/etc/passwd", "--setenv", "HOME", "/"]
         self.assert_shares_locks([*ISOLATED, *image, *MOUNT_SOCKET])
@@ -104,7 +100,7 @@ class Sandboxes(User):
     def test_daemon_that_cannot_see_the_configuration_serves_no_login(self):
         blind = ["bwrap", "--dev-bind", "/", "/", "--tmpfs", f"{HOME}/.config"]
         path = self.write_conf("[mutex *]\nurl = local:\n")
-        self.need(blind)
+        world.need_sandbox(blind)
         self.popen(*blind, REDMUTEXD, "--user")
         until("the daemon", lambda: self.popen(REDMUTEX, "--user", "status").wait() == 0)
         self.assertIn(f"{path} differs between this process", self.user("run", "gpu", "--", "true", status=69)[1])
@@ -120,7 +116,7 @@ class Sandboxes(User):
 
     def test_200_commands_half_of_them_from_sandboxes_share_one_daemon(self):
         writable = ["bwrap", "--dev-bind", "/", "/"]
-        self.need(writable)
+        world.need_sandbox(writable)
         os.makedirs("/tmp/rmx")
         kinds = [(), writable, (), [*writable, "--unshare-net"]]
         job = "mkdir /tmp/rmx/inside && rmdir /tmp/rmx/inside"

@@ -2,7 +2,6 @@
 """A Python program takes a lock that an enclosing `redmutex run` holds."""
 
 import os
-import shutil
 import subprocess
 import sys
 import unittest
@@ -62,8 +61,7 @@ class UserDaemon(Base):
 
     def test_lock_nests_inside_bubblewrap(self):
         sandbox = ["bwrap", "--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc"]
-        if not shutil.which("bwrap") or subprocess.call([*sandbox, "true"]) != 0:
-            self.skipTest("bubblewrap does not work here")
+        world.need_sandbox(sandbox)
         self.assertEqual(self.under_run(*sandbox, *nests()), "True\nTrue\n")
         self.assertEqual(self.output(*sandbox, REDMUTEX, "run", "a", "--", *nests()), "True\nTrue\n")
 

@@ -2,7 +2,6 @@
 """Python finds the same user daemon as the command, and gives the same advice when it cannot."""
 
 import os
-import shutil
 import subprocess
 import sys
 import unittest
@@ -77,8 +76,7 @@ class Setups(unittest.TestCase):
         self.assert_same_advice("redmutexd.ini:2")
 
     def test_read_only_sandbox_uses_the_daemon_or_says_how_to_start_it(self):
-        if not shutil.which("bwrap") or subprocess.call([*READ_ONLY, "true"]) != 0:
-            self.skipTest("bubblewrap does not work here")
+        world.need_sandbox(READ_ONLY)
         self.assert_same_advice("redmutex --user start", before=READ_ONLY)
         self.assertEqual(run(PING).returncode, 0)
         self.assertEqual(

@@ -91,6 +91,15 @@ def python_with(module):
     raise unittest.SkipTest(f"{module} is not installed")
 
 
+def need_sandbox(argv: list[str], **options: object) -> None:
+    """Skip the test unless a sandbox such as bwrap(1) can run a command. The options are for subprocess.run()."""
+    if not shutil.which(argv[0]):
+        raise unittest.SkipTest(f"{argv[0]} is not installed")
+    done = subprocess.run([*argv, "true"], capture_output=True, text=True, **options)
+    if done.returncode != 0:
+        raise unittest.SkipTest(f"{argv[0]} does not work here ({' '.join(done.stderr.split())})")
+
+
 def free_port() -> int:
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
