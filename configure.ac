@@ -136,5 +136,9 @@ AM_CONDITIONAL([STATIC_COMMAND], [test "$static_command" = yes])
 AC_ARG_VAR([VALGRIND], [path to valgrind, for make check-valgrind])
 AC_CHECK_PROGS([VALGRIND], [valgrind])
 
+# make does not notice a changed flag, such as -DSYSCONFDIR, but it does notice a changed config.h.
+AC_DEFINE_UNQUOTED([CONFIGURED_PATHS], ["$prefix $exec_prefix $sbindir $sysconfdir $libdir"],
+	[The paths that programs and libraries contain. This is defined only to rebuild them after a change.])
+
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT

@@ -148,6 +148,21 @@ sys.exit(not any(os.path.exists(f"{sys.argv[1]}{path}/redmutex") for path in sys
 	! find "$ci/dest" ! -type d -o -name '*redmutex*' | grep .
 }
 
+# As when doc/install.md is followed after scripts/quickstart.
+change_prefix()
+{
+	local prefix
+
+	mkdir -p "$ci/prefix"
+	cd "$ci/prefix"
+	for prefix in /opt/first /opt/second; do
+		"$src/configure" -q --prefix=$prefix --disable-static CFLAGS=-O0
+		make -s -j"$(jobs_here)" daemon/redmutexd client/redmutex client/libredmutex.la
+	done
+	grep -q /opt/second/etc/redmutexd.ini daemon/redmutexd
+	! grep /opt/first daemon/redmutexd client/redmutex client/libredmutex.la client/.libs/libredmutex.so
+}
+
 # need_version LINTER VERSION: each version finds other things, so only Debian 12's counts.
 need_version()
 {
