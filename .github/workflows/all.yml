@@ -29,6 +29,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # Ubuntu's AppArmor would deny user namespaces to the ordinary users that tests play.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: .ci/run all
       - uses: actions/upload-artifact@v4
         if: always()

@@ -36,6 +36,8 @@ jobs:
           path: ${{ env.REDMUTEX_CACHE }}
           key: ${{ matrix.group }}-${{ matrix.release }}-${{ github.sha }}
           restore-keys: ${{ matrix.group }}-${{ matrix.release }}-
+      # Ubuntu's AppArmor would deny user namespaces to the ordinary users that tests play.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: .ci/run ${{ matrix.group }}
       - uses: actions/upload-artifact@v4
         if: always()
@@ -55,6 +57,8 @@ jobs:
           hiredis-devel inih-devel uthash-devel systemd-devel openssl openssl-devel check-devel valkey-compat-redis
           go-md2man mandoc python3 nodejs npm iproute procps-ng util-linux binutils findutils diffutils
       - uses: actions/checkout@v4
+      # Ubuntu's AppArmor would deny user namespaces to the ordinary users that tests play.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: scripts/test
         env:
           CONFIGURE_ARGS: --enable-werror
