@@ -24,7 +24,7 @@ jobs:
     steps:
       - run: >-
           apt-get update && apt-get install -y --no-install-recommends
-          git ca-certificates xz-utils python3-venv npm qemu-user redis-server
+          git ca-certificates xz-utils python3-venv npm qemu-user redis-server iproute2
       - uses: actions/checkout@v4
       - name: Check that the tag matches the version
         run: grep -Fx "__version__ = \"${GITHUB_REF_NAME#v}\"" client/python/redmutex/_version.py
