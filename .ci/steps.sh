@@ -25,7 +25,7 @@ c_files()
 # run_tests VARIABLE=VALUE... [WRAPPER...]
 run_tests()
 {
-	(cd "$src" && env "$@" .ci/in-empty-tmp scripts/test)
+	(cd "$src" && env "$@" .ci/in-empty-tmp scripts/test --verbose)
 }
 
 gcc_settings=(CC=gcc CFLAGS="-O2 -g1" CONFIGURE_ARGS="--enable-werror --disable-static" BUILD_DIR="$ci/gcc")
@@ -299,7 +299,7 @@ check_shell()
 	files=$(grep -rlE --exclude='*.md' --exclude-dir='programs-*' '^#!/bin/(ba)?sh' .ci scripts bench client/node/bin tests doc examples debian)
 	# A reader that stops early ends its writer by SIGPIPE, now and then, and pipefail makes it a failure.
 	# shellcheck disable=SC2046,SC2086 # names without spaces
-	shellcheck -x $files scripts/common.sh .ci/steps.sh &&
+	shellcheck -x $files tests/support/summary.sh scripts/common.sh .ci/steps.sh &&
 		! grep -nE '[^|]\| *(head|grep( -[a-zA-Z]+)* -([a-zA-Z]*q|m))' $(grep -l pipefail $files) .ci/steps.sh
 }
 

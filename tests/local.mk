@@ -39,7 +39,9 @@ fast_tests = $(proto_tests) $(util_tests) $(core_tests) $(conf_tests)
 check-fast: $(BUILT_SOURCES)
 	@$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(fast_tests)" \
 		check_PROGRAMS="$(fast_tests)" check_LIBRARIES=
-.PHONY: check-fast require-check
+
+check-programs: require-check $(check_PROGRAMS) $(check_LIBRARIES)
+.PHONY: check-fast check-programs require-check
 
 LOG_DRIVER = $(top_srcdir)/tests/support/driver
 # The tests that need the whole machine, and run alone. Some released programs have short timeouts, and the
@@ -49,6 +51,12 @@ exclusive_tests = \
 	tests/compat/check_programs.py \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits
+# scripts/test starts these first, in this order. The last line of a test's log has its time.
+slow_tests = \
+	tests/client/check_run \
+	tests/client/check_hang \
+	tests/store/check_sentinel \
+	tests/store/check_link
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
 
 EXTRA_DIST += \

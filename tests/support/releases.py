@@ -5,7 +5,7 @@ import os
 import unittest
 from pathlib import Path
 
-REASON = "needs an earlier release"  # scripts/test looks for these words
+REASON = "needs an earlier release"  # summary.sh looks for these words
 
 
 def versions() -> list[str]:
