@@ -283,7 +283,7 @@ class Service(Base):
 
     def release(self, version: str, program: str) -> str:
         prefix = os.environ.get(f"REDMUTEX_{version}", "/nonexistent")
-        return shutil.which(program, path=f"{prefix}/bin:{prefix}/sbin") or self.skipTest(f"no release {version}")
+        return shutil.which(program, path=f"{prefix}/bin:{prefix}/sbin") or self.skipTest("needs an earlier release")
 
     def test_nesting_has_to_be_requested(self) -> None:
         self.serve()

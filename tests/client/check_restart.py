@@ -279,7 +279,7 @@ class Service(ServiceCase):
         until("the release", lambda: self.is_free("local-a"))
 
 
-@unittest.skipUnless(shutil.which("strace"), "needs strace")
+@unittest.skipUnless(shutil.which("strace"), "strace is not installed")
 class LostGrant(Case):
     """The daemon dies after it has recorded a grant, but before its reply."""
 

@@ -161,7 +161,7 @@ def check_outages(prometheus: Prometheus, redis: Redis, client: redmutex.Client)
     until("the alerts about a server that hangs", lambda: expected <= prometheus.alerts())
 
 
-@unittest.skipUnless(PROMETHEUS, "there is no Prometheus")
+@unittest.skipUnless(PROMETHEUS, "Prometheus is not installed")
 class Monitoring(unittest.TestCase):
     def test_rules_are_valid(self):
         promtool("check", "rules", ALERTS)

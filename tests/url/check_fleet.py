@@ -134,7 +134,7 @@ class Cluster(UrlCase):
     def test_waiters_of_0_7_0_are_woken(self) -> None:
         old = os.environ.get("REDMUTEX_0_7")
         if not old:
-            self.skipTest("REDMUTEX_0_7 is not set")
+            self.skipTest("needs an earlier release")
         for verb, name, *rest in (["wait", "a"], ["run", "b", "--", "true"]):
             token = self.lock(name)
             waiter = subprocess.Popen([f"{old}/bin/redmutex", verb, name, *rest], env=environment(self.URL))

@@ -69,7 +69,7 @@ class FirstLogin(UrlCase):
     def test_starter_and_daemon_may_be_of_different_releases(self) -> None:
         old = os.environ.get("REDMUTEX_0_6")
         if not old:
-            self.skipTest("REDMUTEX_0_6 is not set")
+            self.skipTest("needs an earlier release")
         pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd")]
         if not os.path.samefile(f"{world.BUILD}/client/redmutex", world.DAEMON):  # the static file is its own daemon
             pairs.append((f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd"))
