@@ -83,7 +83,6 @@ bool process_read(pid_t pid, struct process *process)
 		.parent = (pid_t)fields[PARENT],
 		.session = (pid_t)fields[SESSION],
 		.uid = status.st_uid,
-		.n_threads = (unsigned)fields[THREADS],
 		.start = fields[START],
 		.own_ticks = fields[UTIME] + fields[STIME],
 		.reaped_ticks = fields[CUTIME] + fields[CSTIME],

@@ -11,7 +11,6 @@
 struct process {
 	pid_t pid, parent, session;
 	uid_t uid;
-	unsigned n_threads;
 	unsigned long long start; /* in clock ticks since boot */
 	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
 	unsigned long long own_ticks, reaped_ticks;

@@ -21,7 +21,6 @@
 #include "client/lib/output.h"
 #include "client/lib/system.h"
 #include "client/lib/warning.h"
-#include "common/process.h"
 #include "proto/line.h"
 #include "proto/name.h"
 
@@ -171,13 +170,6 @@ static bool ends_with_process(struct redmutex *rm)
 	return rm->pid == 1 || !is_shared(rm);
 }
 
-static bool has_other_threads(void)
-{
-	struct process self;
-
-	return !process_read(getpid(), &self) || self.n_threads > 1;
-}
-
 static bool has_waiters(const struct redmutex *rm)
 {
 	const struct rm_call *call;
@@ -208,9 +200,10 @@ static void cancel_waiters(struct redmutex *rm, int64_t until_us)
 		hurry_until_us = rm_time_after(PROTO_GOODBYE_MS);
 }
 
+/* The locks last until the socket closes, since stdio and other libraries have yet to flush. */
 static void leave(struct redmutex *rm, int64_t until_us)
 {
-	say_or_warn(rm, !is_shared(rm) && !has_other_threads(), until_us);
+	say_or_warn(rm, false, until_us);
 }
 
 /* Calls @fn for the connections that end with this process. */

@@ -641,8 +641,9 @@ REDMUTEX_EXPORT int redmutex_goodbye(redmutex_t *rm);
  * their callbacks cannot start new ones. A pending redmutex_release_nowait() is still carried out.
  * No locks are reported as lost.
  *
- * With a URL, this and exit(3) call redmutex_goodbye(), and write its warning to standard error.
- * They don't if a parent or child process still has the connection. Since: 0.1
+ * With a URL, this calls redmutex_goodbye(), and writes its warning to standard error, unless a
+ * parent or child process still has the connection. exit(3) waits and warns in the same way, but
+ * only cuts the leases to 5 seconds: the locks last until the process has ended. Since: 0.1
  */
 REDMUTEX_EXPORT void redmutex_close(redmutex_t *rm);
 

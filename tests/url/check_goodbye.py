@@ -158,12 +158,6 @@ class Program(GoodbyeCase):
 class C(GoodbyeCase):
     client = "c"
 
-    def test_only_thread_releases_at_once(self) -> None:
-        holder = self.contained()
-        holder.lock("a")
-        holder.exit()
-        self.assertFalse(self.is_held("a"))
-
     def test_close_as_pid_1_beside_a_forked_worker_cuts_the_lease(self) -> None:
         holder = self.holder(before=CONTAINER)
         holder.lock("a")

@@ -113,16 +113,16 @@ static void *wait_in_queue(void *arg)
 	return NULL;
 }
 
-static bool lingers;
-
-__attribute__((destructor)) static void linger(void)
+/* stdio calls this when exit(3) flushes its streams, after all destructors. */
+static ssize_t linger(void *cookie, const char *bytes, size_t len)
 {
-	if (!lingers)
-		return;
-	puts("exiting");
-	fflush(stdout);
-	while (getchar() != EOF)
+	const ssize_t n_written = write(STDOUT_FILENO, bytes, len);
+	char byte;
+
+	(void)cookie;
+	while (read(STDIN_FILENO, &byte, 1) > 0)
 		continue;
+	return n_written;
 }
 
 static int obey(struct holder *holder, const char *line)
@@ -156,8 +156,11 @@ static int obey(struct holder *holder, const char *line)
 		if (fork() != 0)
 			exit(EXIT_SUCCESS);
 		redmutex_take_over(holder->rm);
-	} else if (strcmp(line, "exit\n") == 0 || strcmp(line, "linger\n") == 0) {
-		lingers = strcmp(line, "linger\n") == 0;
+	} else if (strcmp(line, "exit\n") == 0) {
+		exit(EXIT_SUCCESS);
+	} else if (strcmp(line, "linger\n") == 0) {
+		fputs("exiting\n",
+		      fopencookie(NULL, "w", (cookie_io_functions_t){.write = linger}));
 		exit(EXIT_SUCCESS);
 	} else {
 		error = redmutex_ping(holder->rm);

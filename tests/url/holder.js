@@ -30,7 +30,11 @@ const verbs = {
     queue: (name) => void client.acquire(name, { wait: Infinity }).then(console.error, console.error),
     fork: () => void spawnSync(process.execPath, [__filename], { input: "lock child 0\n" }),
     exit: () => process.exit(),
-    linger: () => process.on("exit", linger).exit(),
+    linger: () => {
+        process.prependListener("exit", () => Promise.resolve().then(linger)); // it continues after all listeners
+        process.stdin.unref();
+        return new Promise(() => undefined);
+    },
 };
 
 process.on("SIGTERM", () => undefined).on("SIGHUP", () => undefined);

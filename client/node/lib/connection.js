@@ -37,7 +37,6 @@ const { warn } = require("./warning.js");
  * @property {string} input The start of the next line.
  * @property {string} output The unsent requests, other than ACQUIRE.
  * @property {Map<number, string | undefined>} waiters The encoded name of each open ACQUIRE, by tag.
- * @property {() => void} hangUp
  */
 /**
  * @typedef {object} Request
@@ -140,7 +139,6 @@ class Connection {
             input: this.#input,
             output: `\n${this.#output.replace(/^\S+ ACQUIRE .*\n/gm, "")}`, // the last write may have been partial
             waiters: new Map(waiters.map(({ tag, line }) => [tag, line.split(" ")[1]])),
-            hangUp: () => this.#socket.destroy(),
         };
     }
 

@@ -6,7 +6,6 @@ const { fs } = require("./builtins.js");
 const { now } = require("./clock.js");
 const { runProgramSync } = require("./program.js");
 const { decode, hasCode } = require("./protocol.js");
-const { shared } = require("./shared.js");
 const { alarm, keepAlive } = require("./time.js");
 const { warn, warnAtExit } = require("./warning.js");
 
@@ -67,21 +66,13 @@ async function sayGoodbye(connection) {
     }
 }
 
-/** True if something can still work under a lock after the goodbye. Its lease is then only shortened. */
-function mayStillWork() {
-    const { getActiveResourcesInfo } = /** @type {{ getActiveResourcesInfo?: () => string[] }} */ (process);
-    return process.listeners("exit").at(-1) !== sayGoodbyeAtExit ||
-        Object.hasOwn(process, "emit") || // signal-exit wraps it, and runs its handlers after all listeners
-        shared.nWorkers > 0 ||
-        (getActiveResourcesInfo?.() ?? []).some((type) => /^(FSReq|MessagePort|ProcessWrap)/.test(type));
-}
-
+/** Listeners and workers may still run after this, so the leases are only shortened. The locks end with the socket. */
 function sayGoodbyeAtExit() {
-    const [deadline, release] = [nextDeadline(), !mayStillWork()];
+    const deadline = nextDeadline();
     const goodbyes = [...connections].filter((each) => !each.isSettled).map((each) => new Goodbye(each, deadline));
     // All waiters go first, or a lock could pass to a waiter of another connection.
     goodbyes.forEach((goodbye) => goodbye.cancelWaiters());
-    goodbyes.forEach((goodbye) => goodbye.finish(release));
+    goodbyes.forEach((goodbye) => goodbye.finish());
 }
 
 /** The goodbye of one connection at the exit, when the event loop no longer runs. */
@@ -117,17 +108,13 @@ class Goodbye {
         }
     }
 
-    /** @param {boolean} release */
-    finish(release) {
-        const reply = this.#ask("GOODBYE", ` wait=${waitUntil(this.#deadline)} release=${release ? "yes" : "no"}`);
+    finish() {
+        const reply = this.#ask("GOODBYE", ` wait=${waitUntil(this.#deadline)} release=no`);
         const [, code, text = ""] = /^ERR (\w+) (.*)/.exec(reply) ?? [];
-        if (code === "unknown_command" && release) {
-            this.#ask("QUIT"); // release 0.6.0
-        }
         if (code === "unavailable" || this.#state === "silent") {
             warnAtExit(code === "unavailable" ? decode(text) : NO_REPLY);
         } else if (this.#state === "inaccessible") {
-            this.#useCommand(release);
+            this.#useCommand();
         }
     }
 
@@ -172,18 +159,11 @@ class Goodbye {
         }
     }
 
-    /**
-     * For runtimes that hide the descriptor, such as Deno.
-     * @param {boolean} release
-     */
-    #useCommand(release) {
+    /** For runtimes that hide the descriptor, such as Deno. */
+    #useCommand() {
         const { locks, path } = this.#connection;
-        const verb = release ? ["release"] : ["extend", "--ttl", `${GOODBYE_MS}ms`];
-        if (release) {
-            this.#remains.hangUp(); // which cancels the waiters
-        }
         for (const [token, { name }] of [...locks].filter(([, lock]) => !lock.detached)) {
-            const words = ["-s", path, ...verb, "--", name.replaceAll(",", "\\,")];
+            const words = ["-s", path, "extend", "--ttl", `${GOODBYE_MS}ms`, "--", name.replaceAll(",", "\\,")];
             const options = { env: { ...process.env, REDMUTEX_LOCK: token }, timeout: waitUntil(this.#deadline) };
             const status = runProgramSync(words, options)?.status;
             if (status !== 0 && status !== EXIT_NOT_HELD) {

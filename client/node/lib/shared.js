@@ -9,21 +9,14 @@
 const KEY = Symbol.for("redmutex.shared.1");
 
 function create() {
-    const state = {
+    return {
         /** The broker of memory://, once it has been used. */
         broker: /** @type {Broker | undefined} */ (undefined),
         /** The broker of the running test, which replaces every daemon and URL. */
         testBroker: /** @type {TestBroker | undefined} */ (undefined),
         /** The locks of real daemons that are held or waited for. */
         nRealLocks: 0,
-        /** The worker threads that this thread has started, and that still run. */
-        nWorkers: 0,
     };
-    process.on("worker", (worker) => {
-        state.nWorkers++;
-        worker.once("exit", () => state.nWorkers--);
-    });
-    return state;
 }
 
 if (!(KEY in globalThis)) {

@@ -82,20 +82,11 @@ async function startHolder(script) {
     return { daemon, program, child, ended };
 }
 
-for (const [user, release, script] of [
-    ["nothing", "yes", ""],
-    ["a later exit listener", "no", 'process.once("exit", () => {});'],
-    ["a wrapper of emit()", "no", "process.emit = process.emit.bind(process);"],
-    ["a worker", "no", 'new (require("worker_threads").Worker)("setInterval(Date, 1000)", { eval: true }).unref();'],
-    ["a child process", "no", 'require("child_process").spawn("cat"); process.exit();'],
-    ["a file operation", "no", 'require("fs").stat("/", () => {}); process.exit();'],
-]) {
-    test(`the goodbye has release=${release} if ${user} can still use the lock`, async () => {
-        const { daemon, program, ended } = await startHolder(script);
-        (await daemon.expect(new RegExp(`^GOODBYE wait=\\d+ release=${release}$`)))("OK");
-        assert.deepEqual([await ended, program.runs().length], [[0, ""], 1]);
-    });
-}
+test("the goodbye at the exit releases nothing, since the program may still use its locks", async () => {
+    const { daemon, program, ended } = await startHolder("");
+    (await daemon.expect(/^GOODBYE wait=\d+ release=no$/))("OK");
+    assert.deepEqual([await ended, program.runs().length], [[0, ""], 1]);
+});
 
 test("there is no goodbye if everything is settled", async () => {
     const { daemon, ended } = await startHolder("await held.release();");
@@ -116,7 +107,7 @@ for (const [end, script] of [["the exit", ""], ["close()", "await client.close()
     });
 }
 
-test("a grant that crosses the exit leaves no cooldown, and daemon 0.6.0 gets QUIT", async () => {
+test("a grant that crosses the exit leaves no cooldown, also with daemon 0.6.0", async () => {
     const script = 'client.acquire("b", { hold: 600000 }); process.stdin.on("data", () => process.exit());';
     const { daemon, child, ended } = await startHolder(script);
     const grant = await daemon.expect(/^ACQUIRE b/);
@@ -126,11 +117,10 @@ test("a grant that crosses the exit leaves no cooldown, and daemon 0.6.0 gets QU
     (await daemon.expect(/^PING/))("OK");
     await daemon.expect(/^RELEASE b \S+ rest=no$/);
     (await daemon.expect(/^GOODBYE/))("ERR unknown_command unknown command");
-    (await daemon.expect(/^QUIT$/))("OK");
     assert.deepEqual(await ended, [0, ""]);
 });
 
-test("without access to the descriptor, the command releases the locks that are still held", async () => {
+test("without access to the descriptor, the command runs only for the locks that are still held", async () => {
     const [daemon, program] = [await startDaemon(), fakeProgram()];
     program.answer(`socket ${daemon.socket}`);
     const child = start(node(`
