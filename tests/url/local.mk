@@ -15,6 +15,7 @@ url_scripts = \
 	tests/url/check_hosted.py \
 	tests/url/check_loss.py \
 	tests/url/check_login.py \
+	tests/url/check_marks.py \
 	tests/url/check_max_age.py \
 	tests/url/check_names.py \
 	tests/url/check_once.py \

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: MIT
+"""Every daemon stays usable among many marks. tests/serve/check_cooldown_limits.c has the exact limits."""
+
+import json
+import re
+
+from url_case import OTHER_HOST, URL, WAIT_MS, for_clients, not_with, world
+from marks_case import MarksCase
+
+MAX_LOCKS = 100
+IDLE_MAX = 4096  # TABLE_IDLE_MAX
+N_SHOWN = 10
+
+
+@for_clients(["command"])
+@not_with("sidecar", because="it counts and lists marks as the service does")
+class Marks(MarksCase):
+    url = f"{URL}?max_locks_per_user={MAX_LOCKS}&command_timeout_ms={WAIT_MS}"
+
+    def test_locks_work_beyond_the_limit_of_locks(self) -> None:
+        self.drop_root()
+        self.leave_marks(self.connect(), 2 * MAX_LOCKS)
+        self.assertEqual(self.output("run", "a", "--", "echo", "ran"), "ran\n")
+        self.assertEqual([self.output("run", "--once", "1h", "b", "--", "echo", "ran") for _ in "12"], ["ran\n", ""])
+
+    @not_with("url", "user", because="it is slow, and only the service has root among its users")
+    def test_mark_of_root_outlasts_the_memory_of_it(self) -> None:
+        connection = self.connect()
+        self.leave_marks(connection, IDLE_MAX + 3 * MAX_LOCKS)
+        names = self.output("list", "--names").split()
+        self.assertLessEqual(len(names), IDLE_MAX + MAX_LOCKS)
+        self.assertLessEqual({f"event-{n}" for n in range(MAX_LOCKS)}, {*names})
+        forgotten = f"event-{MAX_LOCKS}"
+        self.assertNotIn(forgotten, names)
+        self.assertEqual(self.output("list", "--names", "--all-hosts", forgotten).split(), [forgotten])
+        self.assertRegex(connection.ask(f"ACQUIRE {forgotten} once=1"), "^ERR already_done")
+
+    def test_list_and_queue_show_holders_and_waiters(self) -> None:
+        connection = self.connect()
+        self.leave_marks(connection, 50)
+        connection.ok("ACQUIRE held")
+        self.assertRegex(connection.ask("ACQUIRE event-47 keep=600000 ticket=1"), "^ERR already_locked")
+        connection.say("ACQUIRE event-48 wait=forever")
+        self.holder(OTHER_HOST).send(f"lock event-49 {WAIT_MS}")
+        awaited = ["event-47", "event-48", "event-49"]
+        world.until("the waiters", lambda: re.findall(r"(?m)^event-\d+", self.output("queue")) == awaited)
+
+        _, *rows, summary = self.output("list").splitlines()
+        self.assertLessEqual({"held", *awaited}, {row.split()[0] for row in rows})
+        self.assertEqual(len(rows), 1 + len(awaited) + N_SHOWN)
+        self.assertIn("37 more locks are done", summary)
+        self.assertEqual(self.output("list", "--all").count(" done "), 50)
+        self.assertEqual(len(self.output("list", "--names").split()), 51)
+        self.assertEqual(sum("done" in item for item in json.loads(self.output("list", "--json"))), 50)
+
+    def test_queue_does_not_ask_about_marks_without_waiters(self) -> None:
+        connection = self.connect()
+        self.leave_marks(connection, 20)
+        connection.ok("QUEUE event-0")
+        self.assertEqual(self.output("queue"), "")
+        connection.ok("STATS")
+        self.assertEqual([item.split()[-1] for item in connection.items if '"QUEUE"' in item.upper()], ["1"])
