@@ -162,6 +162,11 @@ class RemovedState(StateCase):
 
 
 class Proofs(StateCase):
+    def start_release(self, version: str) -> None:
+        program = f"{releases.prefix(version)}/sbin/redmutexd"
+        self.daemon.process = world.spawn([program, "-c", self.daemon.ini], self.daemon.log)
+        self.daemon.until_it_listens()
+
     def mount_overlay(self) -> None:
         layers = [f"{layer}dir={self.top}/layers/{layer}" for layer in ("lower", "upper", "work")]
         self.mount("-t", "overlay", "-o", ",".join(layers) + ",index=off", "overlay", self.directory)
@@ -206,26 +211,30 @@ class Proofs(StateCase):
         self.daemon.start()
         self.assertEqual([self.is_locked(f"lock-{n}") for n in range(len(peers))], [True, False] * (len(peers) // 2))
 
-    def test_proofs_are_valid_between_this_release_and_the_last(self) -> None:
-        programs = [releases.prefix("0.5.0") + "/sbin/redmutexd", world.DAEMON]
+    def test_proofs_of_earlier_releases_are_valid(self) -> None:
         self.start(start=False)
-
-        def start(program: str) -> None:
-            self.daemon.process = world.spawn([program, "-c", self.daemon.ini], self.daemon.log)
-            self.daemon.until_it_listens()
-
-        for first, second in (programs, programs[::-1]):
-            start(first)
+        for version in ("0.5.0", "0.8.0"):
+            self.start_release(version)
             living = self.peer()
             dead = self.peer()
             living.acquire("a")
             dead.acquire("b")
             self.end_daemon(CRASH)
             dead.close()
-            start(second)
+            self.daemon.start()
             self.assertEqual((self.is_locked("a"), self.is_locked("b")), (True, False))
             living.close()
             until("the release", lambda: not self.is_locked("a"))
+            self.end_daemon(CRASH)
+
+    def test_holder_resumes_its_lock_after_a_downgrade(self) -> None:
+        self.start(start=False)
+        for version in ("0.5.0", "0.8.0"):
+            self.daemon.start()
+            token = self.peer().acquire(version)
+            self.end_daemon(CRASH)
+            self.start_release(version)
+            self.assertRegex(self.peer().ask(f"RESUME {version} {token}"), "^OK")
             self.end_daemon(CRASH)
 
 
