@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+from pathlib import Path
 from typing import Any
 
 import own_machine
@@ -210,6 +211,37 @@ class Proofs(StateCase):
             peer.close()
         self.daemon.start()
         self.assertEqual([self.is_locked(f"lock-{n}") for n in range(len(peers))], [True, False] * (len(peers) // 2))
+
+    def test_holder_is_not_taken_for_dead_if_a_new_file_has_the_same_inode_number(self) -> None:
+        proofs = Path(f"{self.file}.alive")
+        proofs.mkdir()
+        self.mount("-t", "tmpfs", "-o", "mode=700", "old", str(proofs))
+        self.start()
+        self.peer().acquire("a")
+        self.end_daemon(CRASH)
+        (file,) = proofs.iterdir()
+        old = file.stat()
+        self.mount("-t", "tmpfs", "-o", "mode=700", "new", str(proofs))
+        until("the next tick of the clock", lambda: file.touch() or file.stat().st_mtime_ns != old.st_mtime_ns)
+        if file.stat().st_ino != old.st_ino:
+            self.skipTest("before Linux 5.9, each tmpfs has other inode numbers")
+        self.daemon.start()
+        self.assertTrue(self.is_locked("a"))
+
+    def test_holder_is_still_seen_after_its_file_was_touched(self) -> None:
+        self.start(start=False)
+        leases = "[mutex a]\nexpiration_in_seconds = 0.5\n[mutex b]\nexpiration_in_seconds = 1.5\n"
+        self.daemon.configure(f"[defaults]\nurl = local:\nkey = {{name}}\n{leases}", f"state_file = {self.file}")
+        self.daemon.start()
+        touched = self.peer()
+        self.peer().acquire("b")
+        shutil.rmtree(f"{self.file}.alive")
+        touched.acquire("a")
+        self.end_daemon(CRASH)
+        os.utime(touched.proofs[0], (1, 1))
+        self.daemon.start()
+        until("the end of the unseen holder's lock", lambda: not self.is_locked("b"))
+        self.assertTrue(self.is_locked("a"))
 
     def test_proofs_of_earlier_releases_are_valid(self) -> None:
         self.start(start=False)

@@ -12,12 +12,13 @@
 #include <unistd.h>
 
 #include "util/alloc.h"
+#include "util/keyed_hash.h"
 
 /*
  * A proof's number is the offset of its byte. From the lowest bit on, it has:
  *
  *	RANDOM_BITS	random, but the lowest of them select one of the user's files
- *	FILE_ID_BITS	from the file's inode number, to notice that the file was replaced
+ *	FILE_ID_BITS	from identify_file(), to notice that the file was replaced
  *	flags		release 0.5.0 cannot test a proof that has one, and reports it as unseen
  */
 enum { RANDOM_BITS = 44, FILE_ID_BITS = 16 };
@@ -25,6 +26,8 @@ enum { RANDOM_BITS = 44, FILE_ID_BITS = 16 };
 #define PROOF_SPREAD (UINT64_C(1) << (RANDOM_BITS + FILE_ID_BITS))
 /* The file's id also depends on its mount: see has_locks_per_mount(). */
 #define PROOF_OF_MOUNT (PROOF_SPREAD << 1)
+/* The file's id is a hash. Releases up to 0.8.0 use the inode number, and report this as unseen. */
+#define PROOF_HASHED (PROOF_SPREAD << 2)
 
 /* Each operation walks through all locks on a file, so a user with many clients gets more files. */
 enum { FILES_MIN = 16, FILES_MAX = 1024, CLIENTS_PER_FILE = 8 };
@@ -83,6 +86,21 @@ static bool has_locks_per_mount(const struct directory *directory)
 	       (unsigned long)file_system.f_type == fuse_magic;
 }
 
+/*
+ * The low bits of inode numbers repeat in each allocation group, and on each new file system.
+ * Nothing writes to the file, so st_mtim is the time of its creation.
+ */
+static uint64_t identify_file(const struct stat *status, uint64_t proof)
+{
+	static const uint64_t key[2] = {0, 0}; /* every later daemon must get the same hash */
+	const uint64_t facts[] = {status->st_ino, (uint64_t)status->st_mtim.tv_sec,
+				  (uint64_t)status->st_mtim.tv_nsec};
+
+	if (!(proof & PROOF_HASHED))
+		return status->st_ino;
+	return keyed_hash_with(key, facts, sizeof(facts));
+}
+
 /* Opens the file of a proof. @file_id: out. Return: a descriptor, or a negative errno. */
 static int open_file(const struct directory *directory, uid_t uid, uint64_t proof, int flags,
 		     uint64_t *file_id)
@@ -98,7 +116,9 @@ static int open_file(const struct directory *directory, uid_t uid, uint64_t proo
 		    0400);
 	if (fd < 0)
 		return -errno;
-	*file_id = fstat(fd, &status) == 0 ? low_bits(status.st_ino ^ mount, FILE_ID_BITS) : 0;
+	*file_id = 0;
+	if (fstat(fd, &status) == 0)
+		*file_id = low_bits(identify_file(&status, proof) ^ mount, FILE_ID_BITS);
 	return fd;
 }
 
@@ -120,7 +140,7 @@ static uint64_t make_number(size_t n_clients, struct entropy *entropy)
 		number = low_bits(random, RANDOM_BITS) / FILES_MAX * FILES_MAX;
 	} while (number == 0);
 	file = (random >> RANDOM_BITS) % n_files;
-	return number | file | (file >= FILES_MIN ? PROOF_SPREAD : 0);
+	return number | file | PROOF_HASHED | (file >= FILES_MIN ? PROOF_SPREAD : 0);
 }
 
 int proof_open(const char *path, uid_t uid, size_t n_clients, struct entropy *entropy,
@@ -164,9 +184,8 @@ enum liveness proof_check(const char *path, uid_t uid, uint64_t proof)
 {
 	struct directory directory = {.fd = -1};
 	struct flock byte = byte_of(proof, F_WRLCK);
-	enum liveness liveness = HOLDER_UNSEEN;
 	uint64_t file_id = 0;
-	int fd;
+	int fd, result;
 
 	if (open_directory(path, &directory) < 0)
 		return HOLDER_UNSEEN;
@@ -174,9 +193,14 @@ enum liveness proof_check(const char *path, uid_t uid, uint64_t proof)
 	close(directory.fd);
 	if (fd < 0)
 		return HOLDER_UNSEEN;
-	if (file_id == low_bits(proof >> RANDOM_BITS, FILE_ID_BITS) &&
-	    fcntl(fd, F_OFD_GETLK, &byte) == 0)
-		liveness = byte.l_type == F_UNLCK ? HOLDER_DEAD : HOLDER_ALIVE;
+	result = fcntl(fd, F_OFD_GETLK, &byte);
 	close(fd);
-	return liveness;
+	if (result < 0)
+		return HOLDER_UNSEEN;
+	/* A lock proves life even if the id has changed, as after touch(1). */
+	if (byte.l_type != F_UNLCK)
+		return HOLDER_ALIVE;
+	if (file_id != low_bits(proof >> RANDOM_BITS, FILE_ID_BITS))
+		return HOLDER_UNSEEN;
+	return HOLDER_DEAD;
 }
