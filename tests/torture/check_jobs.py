@@ -3,10 +3,12 @@
 
 import os
 import subprocess
+import tempfile
 import unittest
 from typing import Any
 from unittest import mock
 
+import job_step
 import world
 from job_judge import Job, Kill
 from job_plans import Plan
@@ -17,8 +19,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 class Excuses(unittest.TestCase):
     """Plan 1 has left a background process, and its guard is killed. Then plan 3 of another job reports an overlap."""
 
-    def is_excused(self, *options: str, n_kills: int = 1, **details: Any) -> bool:
-        usual: Any = {"client": "run", "depth": 0, "shared": False, "take": None, "seconds": 0, "dies": False}
+    def is_excused(self, *options: str, n_kills: int = 1, client: str = "run", **details: Any) -> bool:
+        usual: Any = {"client": client, "depth": 0, "shared": False, "take": None, "seconds": 0, "dies": False}
         child = Plan(2, name="log", background=True, **usual)
         plan = Plan(1, name="data", background=False, options=list(options), children=[child], **usual)
         job = mock.Mock(plan=plan, kills=[Kill(10, ends_supervision=True)] * n_kills, may_be_forgotten=lambda: False)
@@ -33,6 +35,22 @@ class Excuses(unittest.TestCase):
             self.assertFalse(self.is_excused("--children", n_kills=n_kills))
             self.assertFalse(self.is_excused(commands=[1, 3], n_kills=n_kills))
             self.assertFalse(self.is_excused(rival=4, n_kills=n_kills))
+            self.assertFalse(self.is_excused(client="c", commands=[1, 3], n_kills=n_kills))
+
+
+class Witnesses(unittest.TestCase):
+    def test_program_is_a_rival_until_it_dies(self) -> None:
+        def overlaps() -> bool:
+            plan = {**held, "number": 2, "client": "run", "children": [], "seconds": 0}
+            return b'"overlap"' in subprocess.check_output(job_step.step("work", plan))
+
+        held = {"number": 1, "client": "c", "name": "data", "depth": 0, "shared": False}
+        with tempfile.TemporaryDirectory() as directory:
+            with mock.patch.dict(os.environ, TORTURE_WITNESSES=directory, TORTURE_SLOTS="0"):
+                with job_step.start_program(["cat"], 1):
+                    self.addCleanup(os.close, *job_step.take_witnesses(held, [1]))
+                    self.assertTrue(overlaps())
+                self.assertFalse(overlaps())
 
 
 class Controls(unittest.TestCase):

@@ -34,8 +34,6 @@ class Kill:
 def may_outlive_lock(plan: Plan, kills: list[Kill], overlap: Any) -> bool:
     """Whether the manuals allow that the plan's work has continued without its lock, after these kills in its job."""
     earlier = [kill for kill in kills if kill.time <= overlap["time"]]
-    if plan.client != "run":
-        return bool(earlier)
     if "--children" in plan.options or plan.number in overlap["commands"]:
         return False
     # If one kill hits the command, its children are background processes at the next kill.

@@ -5,7 +5,10 @@
 
 Whoever works under a lock holds a *witness* for each slot: a lock of fcntl(2) on the byte with the plan's number, in
 the slot's file. All processes that the work starts inherit the witness, so it lasts exactly as long as the lock has to.
-A command also has a witness that is not inherited, in the file "commands".
+A command, and a program that uses a library, also has a witness that is not inherited, in the file "commands".
+
+Node.js cannot call fcntl(2). So `take` holds the slots' witnesses for such a program, and they count only while the
+program's own witness exists. Both kinds are then locks of a process, which Linux drops before it closes any socket.
 
 Reports go to standard output, as lines of "@" and JSON.
 """
@@ -13,6 +16,7 @@ Reports go to standard output, as lines of "@" and JSON.
 from __future__ import annotations
 
 import fcntl
+import functools
 import json
 import os
 import signal
@@ -87,18 +91,23 @@ def report(event: str, plan: dict[str, Any], **details: Any) -> None:
     os.write(1, f"@{json.dumps({'event': event, 'time': time.monotonic(), **about, **details})}\n".encode())
 
 
+def witness_path(name: str) -> str:
+    return f"{os.environ['TORTURE_WITNESSES']}/{name}"
+
+
 def open_witness(name: str) -> int:
-    return os.open(f"{os.environ['TORTURE_WITNESSES']}/{name}", os.O_RDWR | os.O_CREAT)
+    return os.open(witness_path(name), os.O_RDWR | os.O_CREAT)
 
 
-def take_witness(name: str, kind: int, number: int) -> int:
+def take_witness(name: str, kind: int, plan: dict[str, Any]) -> int:
     descriptor = open_witness(name)
-    fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, FLOCK.pack(kind, os.SEEK_SET, number, 1, 0))
+    command = fcntl.F_OFD_SETLK if plan["client"] == "run" else fcntl.F_SETLK
+    fcntl.fcntl(descriptor, command, FLOCK.pack(kind, os.SEEK_SET, plan["number"], 1, 0))
     return descriptor
 
 
 def find_rivals(descriptor: int, kind: int, start: int = 0, end: int = 1 << 32) -> list[int]:
-    """Return the numbers of the other plans whose witnesses conflict with this kind of lock."""
+    """Return the numbers of the plans whose witnesses conflict with this kind of lock."""
     if start == end:
         return []
     answer = fcntl.fcntl(descriptor, fcntl.F_OFD_GETLK, FLOCK.pack(kind, os.SEEK_SET, start, end - start, 0))
@@ -113,16 +122,24 @@ def running_commands() -> list[int]:
         return find_rivals(file.fileno(), fcntl.F_WRLCK)
 
 
+def report_overlap(plan: dict[str, Any], slot: int, rival: int) -> None:
+    commands = running_commands()
+    programs = [number for number in (plan["number"], rival) if os.path.exists(witness_path(f"program.{number}"))]
+    if all(number in commands for number in programs):
+        report("overlap", plan, slot=slot, rival=rival, commands=commands)
+
+
 def take_witnesses(plan: dict[str, Any], slots: list[int]) -> list[int]:
     """Return the descriptors. Each depth has its own files, since nested locks only exclude their siblings."""
     report("granted", plan, slots=slots)
     kind = fcntl.F_RDLCK if plan["shared"] else fcntl.F_WRLCK
     descriptors = []
     for slot in SHARED_SLOTS if plan["shared"] and plan["depth"] == 0 else slots:
-        descriptors.append(take_witness(f"{plan['name']}.{slot}.{plan['depth']}", kind, plan["number"]))
+        descriptors.append(take_witness(f"{plan['name']}.{slot}.{plan['depth']}", kind, plan))
         os.set_inheritable(descriptors[-1], True)
         for rival in find_rivals(descriptors[-1], kind):
-            report("overlap", plan, slot=slot, rival=rival, commands=running_commands())
+            if rival != plan["number"]:
+                report_overlap(plan, slot, rival)
     return descriptors
 
 
@@ -143,13 +160,22 @@ def take_with_run(plan: dict[str, Any]) -> None:
         report("refused" if is_refused else "failed", plan, reason=status)
 
 
+def start_program(argv: list[str], number: int) -> subprocess.Popen[bytes]:
+    """The program takes its own witness before execve(2)."""
+    os.close(open_witness(f"program.{number}"))
+    with open(open_witness("commands"), "rb") as file:
+        take = functools.partial(fcntl.lockf, file, fcntl.LOCK_EX, 1, number)
+        pipe = subprocess.PIPE
+        return subprocess.Popen(argv, stdin=pipe, stdout=pipe, bufsize=0, pass_fds=[file.fileno()], preexec_fn=take)
+
+
 def take_with_library(plan: dict[str, Any]) -> None:
     argv = {
         "c": [os.environ["TORTURE_C_HOLDER"], plan["name"], "shared" if plan["shared"] else "exclusive"],
         "python": [sys.executable, "-S", "-c", PYTHON_HOLDER, json.dumps(plan)],
         "node": ["node", "-e", NODE_HOLDER, json.dumps(plan)],
     }[plan["client"]]
-    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as holder:
+    with start_program(argv, plan["number"]) as holder:
 
         def proceed() -> str:
             assert holder.stdin and holder.stdout
@@ -174,7 +200,7 @@ def take_with_library(plan: dict[str, Any]) -> None:
 
 
 def work(plan: dict[str, Any]) -> None:
-    take_witness("commands", fcntl.F_WRLCK, plan["number"])
+    take_witness("commands", fcntl.F_WRLCK, plan)
     take_witnesses(plan, [int(index) + 1 for index in os.environ["TORTURE_SLOTS"].split(",")])
     children = [(child, subprocess.Popen(step("take", child), close_fds=False)) for child in plan["children"]]
     time.sleep(plan["seconds"])
