@@ -15,6 +15,7 @@
 #include "proto/reply.h"
 
 #include "history/history_file.h"
+#include "history/work_result.h"
 #include "util/alloc.h"
 
 enum {
@@ -79,16 +80,6 @@ uint64_t history_take_lock_id(struct span *line, const char *word)
 	return strtoull(digits, NULL, 16);
 }
 
-static bool is_success(const struct reply *reply)
-{
-	const struct span result = reply_find(reply, MEMBER_RESULT);
-
-	return (span_equals(result, "released") || span_equals(result, "owner_ended")) &&
-	       span_equals(reply_find(reply, MEMBER_STATUS), "0") &&
-	       reply_find(reply, MEMBER_FAILED).len == 0 &&
-	       reply_find(reply, MEMBER_DEPTH).len == 0;
-}
-
 /* @line: an ITEM or BEGIN line without its LF. Return: NULL if the line is damaged */
 static struct history_entry *entry_parse(struct span line)
 {
@@ -129,7 +120,8 @@ static struct history_entry *entry_parse(struct span line)
 	entry->uid = (uid_t)uid;
 	entry->held_ms = held_ms;
 	entry->end_ms = start_ms > INT64_MAX - held_ms ? INT64_MAX : start_ms + held_ms;
-	entry->is_success = is_success(&reply);
+	if (reply_find(&reply, MEMBER_DEPTH).len == 0)
+		entry->is_success = work_result_of_item(&reply) == WORK_SUCCEEDED;
 	command = reply_find(&reply, MEMBER_COMMAND);
 	if (command.len > 0 && reply_find(&reply, MEMBER_STATUS).len > 0)
 		entry->job_hash = job_hash(name, command);

@@ -24,7 +24,8 @@ store_tests = \
 	tests/store/check_tls \
 	tests/store/check_url \
 	tests/store/check_verbs \
-	tests/store/check_watch
+	tests/store/check_watch \
+	tests/store/check_work_result
 check_PROGRAMS += $(store_tests)
 TESTS += $(store_tests)
 
@@ -44,6 +45,7 @@ tests_store_check_server_LDADD = $(store_bench_libs)
 tests_store_check_url_LDADD = $(store_bench_libs)
 tests_store_check_verbs_LDADD = $(store_bench_libs)
 tests_store_check_watch_LDADD = $(store_bench_libs)
+tests_store_check_work_result_LDADD = $(store_bench_libs)
 tests_store_check_replicas_LDADD = $(store_bench_libs)
 tests_store_check_resolve_LDADD = $(store_bench_libs) -ldl
 tests_store_check_restricted_LDADD = $(store_bench_libs)

@@ -124,6 +124,13 @@ class Jobs(LogCase):
         self.assertEqual([(entry["result"], entry["status"]) for entry in self.log()], [("owner_ended", 4)] * 2)
         self.assertIn(" exit 4 ", self.command("log", "a").stdout)
 
+    def test_successes_with_background_children_do_not_displace_the_last_failure(self) -> None:
+        self.command("run", "a", "--", "false", status=1)
+        for _ in range(10):
+            self.command("run", "a", "-c", "sleep 600 &", before=CONTAINER)
+            self.redis.ask("DEL", key_of("a"))
+        self.assertEqual([entry["status"] for entry in self.log("a")], [1] + [0] * 10)
+
     def test_job_whose_background_child_ends_has_one_entry(self) -> None:
         child = self.command("run", "a", "-c", "sleep 600 >&- 2>&- & echo $!; exit 4", status=4).stdout
         self.assertGreater(self.redis.ask("TTL", key_of("a")), 5)

@@ -62,6 +62,12 @@ class Shared(LogCase):
             self.command(*words, "run", name, "-c", "sleep 600 &", before=CONTAINER)
             self.command("-s", service.path, "check", "--max-age", "1h", name)
 
+    def test_success_counts_if_another_connection_releases_the_lock(self) -> None:
+        job = self.connect()
+        token = job.send("JOB command=true status=0", "ACQUIRE a job=yes")[1].split()[1]
+        self.command("release", "a", token)
+        self.check(OK, url=URL)
+
     def test_once_counts_the_run_but_not_a_skip(self) -> None:
         self.command("run", "--once", "1h", "a", "--", "true")
         self.check(OK)
