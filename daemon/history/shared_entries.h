@@ -44,7 +44,7 @@ char *shared_entry_encode_name(struct span name);
 
 /* Adds the entries of stored lines, and skips damaged ones. */
 void shared_entries_parse(struct shared_entries *entries, struct span lines);
-/* Keeps one entry of each lock, and puts the newest first. */
+/* Keeps one entry of each lock, puts the newest first, and makes each `order` unique. */
 void shared_entries_sort(struct shared_entries *entries);
 void shared_entries_deinit(struct shared_entries *entries);
 

@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	shared_entries_sort(&entries);
 	for (size_t i = 0; i < entries.n; i++) {
 		check_entry(&entries.list[i]);
-		CHECK(i == 0 || entries.list[i].order <= entries.list[i - 1].order);
+		CHECK(i == 0 || entries.list[i].order < entries.list[i - 1].order);
 		shared_entries_supersede(&entries, &entries.list[i]);
 		shared_entry_may_be_holder(&entries.list[i], announced);
 	}

@@ -498,8 +498,8 @@ class Stores(LogCase):
         self.assertEqual(self.command("list", "--names", url=url, PATH=f"{old}/bin").stdout, "")
         self.assertEqual(self.command("list", "--names", url=url).stdout, "")
 
-    def test_entries_that_tie_are_ordered_by_their_id(self) -> None:
-        numbers = range(1, 16)
+    def test_entries_that_tie_are_ordered_by_their_id_across_pages(self) -> None:
+        numbers = range(1, 251)
         for number in numbers:
             self.redis.ask("ZADD", JOBS, number, f"{number:012x}0000 ITEM n{number} start=1000 held=0 result=released")
             self.redis.ask("ZADD", JOBS, number, f"{number:012x}0001 ITEM later start=2000 held=0 result=released")
