@@ -29,6 +29,8 @@ enum {
 	CLOSE_MS = 1000,
 };
 
+#define LAST_PREFIX "LAST "
+
 TAILQ_HEAD(history_entries, history_entry);
 
 struct history_user {
@@ -42,8 +44,9 @@ struct history {
 	struct history_entries entries; /* oldest first */
 	struct history_user *users;	/* those that have entries */
 	struct history_entry *begun;	/* those that have a lock_id */
-	size_t n_bytes;
+	size_t n_bytes, max_bytes;
 	uint64_t last_id;
+	struct history *successes; /* has the LAST lines; NULL in that history itself */
 	struct history_file *file; /* NULL: none */
 	size_t file_bytes;	   /* includes entries that were evicted from memory */
 };
@@ -54,6 +57,11 @@ struct history {
 static uint64_t job_hash(struct span name, struct span command)
 {
 	return (keyed_hash(name.at, name.len) * 31 + keyed_hash(command.at, command.len)) | 1;
+}
+
+static uint64_t success_id(struct span name, uid_t uid)
+{
+	return job_hash(name, (struct span){(const char *)&uid, sizeof(uid)});
 }
 
 /* Removes a prefix from the line. Return: false if the line does not begin with it. */
@@ -80,11 +88,12 @@ uint64_t history_take_lock_id(struct span *line, const char *word)
 	return strtoull(digits, NULL, 16);
 }
 
-/* @line: an ITEM or BEGIN line without its LF. Return: NULL if the line is damaged */
+/* @line: an ITEM, BEGIN or LAST line without its LF. Return: NULL if the line is damaged */
 static struct history_entry *entry_parse(struct span line)
 {
 	struct span item = line, text, name, command;
 	const uint64_t lock_id = history_take_lock_id(&item, "BEGIN ");
+	const bool is_last = take_prefix(&item, LAST_PREFIX);
 	char decoded[PROTO_NAME_MAX + 1];
 	int64_t uid, held_ms, start_ms = 0;
 	struct history_entry *entry;
@@ -116,7 +125,7 @@ static struct history_entry *entry_parse(struct span line)
 	if (private_part)
 		entry->public_text.len = (size_t)(private_part - entry->text.at);
 	entry->state = lock_id ? HISTORY_INHERITED : HISTORY_FINISHED;
-	entry->lock_id = lock_id;
+	entry->lock_id = is_last ? success_id(name, (uid_t)uid) : lock_id;
 	entry->uid = (uid_t)uid;
 	entry->held_ms = held_ms;
 	entry->end_ms = start_ms > INT64_MAX - held_ms ? INT64_MAX : start_ms + held_ms;
@@ -175,14 +184,19 @@ static struct history_user *largest_user(const struct history *history)
 	return largest;
 }
 
-/* Takes over the entry, and evicts others to make room for it. */
-static void insert(struct history *history, struct history_entry *entry)
+/* Return: the next entry to evict to make room for @entry; NULL: there is room */
+static struct history_entry *next_to_evict(const struct history *history,
+					   const struct history_entry *entry)
+{
+	if (!history->users || history->n_bytes + entry->line.len <= history->max_bytes)
+		return NULL;
+	return TAILQ_FIRST(&largest_user(history)->entries);
+}
+
+static void link_entry(struct history *history, struct history_entry *entry)
 {
 	struct history_user *user;
 
-	remove_entry(history, begun_find(history, entry->lock_id));
-	while (history->users && history->n_bytes + entry->line.len > HISTORY_BYTES_MAX)
-		remove_entry(history, TAILQ_FIRST(&largest_user(history)->entries));
 	if (entry->lock_id)
 		HASH_ADD(hh, history->begun, lock_id, sizeof(entry->lock_id), entry);
 	user = user_find(history, entry->uid);
@@ -199,6 +213,70 @@ static void insert(struct history *history, struct history_entry *entry)
 	history->n_bytes += entry->line.len;
 }
 
+/* Takes over the entry of a LAST line. */
+static void insert_success(struct history *successes, struct history_entry *entry)
+{
+	struct history_entry *oldest;
+
+	remove_entry(successes, begun_find(successes, entry->lock_id));
+	while ((oldest = next_to_evict(successes, entry)))
+		remove_entry(successes, oldest);
+	entry->is_success = true;
+	link_entry(successes, entry);
+}
+
+/* Nothing is appended to the file, which has the evicted entry until compact() rewrites it. */
+static void keep_success(struct history *history, const struct history_entry *evicted)
+{
+	char line[HISTORY_LINE_MAX];
+	struct history_entry *entry;
+	struct reply_writer w;
+
+	reply_begin(&w, line, sizeof(line), span_of(NULL), LAST_PREFIX "ITEM");
+	reply_name(&w, evicted->name);
+	reply_member_number(&w, MEMBER_START, evicted->end_ms);
+	reply_member_number(&w, MEMBER_UID, evicted->uid);
+	reply_member_number(&w, MEMBER_HELD, 0);
+	entry = entry_parse((struct span){line, reply_end(&w) - 1});
+	if (entry)
+		insert_success(history->successes, entry);
+}
+
+/* Takes over the entry, and evicts others to make room for it. */
+static void insert(struct history *history, struct history_entry *entry)
+{
+	struct span line = entry->line;
+	struct history_entry *oldest;
+
+	if (take_prefix(&line, LAST_PREFIX)) {
+		insert_success(history->successes, entry);
+		return;
+	}
+	remove_entry(history, begun_find(history, entry->lock_id));
+	while ((oldest = next_to_evict(history, entry))) {
+		if (oldest->is_success)
+			keep_success(history, oldest);
+		remove_entry(history, oldest);
+	}
+	link_entry(history, entry);
+}
+
+static struct history *entries_new(size_t max_bytes)
+{
+	struct history *history = xcalloc(1, sizeof(*history));
+
+	TAILQ_INIT(&history->entries);
+	history->max_bytes = max_bytes;
+	return history;
+}
+
+static void entries_free(struct history *history)
+{
+	while (history->users)
+		remove_entry(history, TAILQ_FIRST(&history->users->entries));
+	free(history);
+}
+
 const struct history_entry *history_next(const struct history *history,
 					 const struct history_entry *newer)
 {
@@ -208,12 +286,19 @@ const struct history_entry *history_next(const struct history *history,
 
 /* ------------------------------------------------------------------ the file */
 
-/* Return: the lines of all entries, history->n_bytes long; to be freed. */
+static size_t all_bytes(const struct history *history)
+{
+	return history->successes->n_bytes + history->n_bytes;
+}
+
+/* Return: the lines of all entries, all_bytes() long; to be freed. */
 static char *all_lines(const struct history *history)
 {
-	char *bytes = xcalloc(history->n_bytes + 1, 1), *end = bytes;
+	char *bytes = xcalloc(all_bytes(history) + 1, 1), *end = bytes;
 	const struct history_entry *entry;
 
+	TAILQ_FOREACH (entry, &history->successes->entries, entry)
+		end = mempcpy(end, entry->line.at, entry->line.len);
 	TAILQ_FOREACH (entry, &history->entries, entry)
 		end = mempcpy(end, entry->line.at, entry->line.len);
 	return bytes;
@@ -222,8 +307,8 @@ static char *all_lines(const struct history *history)
 /* Replaces the file by the entries in memory. */
 static void compact(struct history *history)
 {
-	history_file_replace(history->file, all_lines(history), history->n_bytes);
-	history->file_bytes = history->n_bytes;
+	history_file_replace(history->file, all_lines(history), all_bytes(history));
+	history->file_bytes = all_bytes(history);
 }
 
 /* Queues lines for the file. Call it after the change in memory, which compact() may write instead.
@@ -246,9 +331,9 @@ char *history_path(const char *state_file)
 
 static struct history *history_new(const char *path)
 {
-	struct history *history = xcalloc(1, sizeof(*history));
+	struct history *history = entries_new(HISTORY_BYTES_MAX);
 
-	TAILQ_INIT(&history->entries);
+	history->successes = entries_new(HISTORY_SUCCESS_BYTES_MAX);
 	history->file = path ? history_file_new(path) : NULL;
 	return history;
 }
@@ -296,9 +381,8 @@ void history_close(struct history *history)
 	if (history->file)
 		history_file_flush(history->file, CLOSE_MS);
 	history_file_free(history->file);
-	while (history->users)
-		remove_entry(history, TAILQ_FIRST(&history->users->entries));
-	free(history);
+	entries_free(history->successes);
+	entries_free(history);
 }
 
 /* ------------------------------------------------------------------ merging */
@@ -336,9 +420,10 @@ void history_move(const char *from, const char *to, bool keep)
 		char *lines;
 
 		load(target);
+		merge(merged, target->successes, source->successes);
 		merge(merged, target, source);
 		lines = all_lines(merged);
-		if (history_file_write(target->file, lines, merged->n_bytes) && !keep)
+		if (history_file_write(target->file, lines, all_bytes(merged)) && !keep)
 			unlink(source_path);
 		free(lines);
 	}
@@ -581,7 +666,7 @@ int64_t history_covered_ms(const struct history *history, int64_t now_ms)
 	const struct history_user *largest = largest_user(history);
 	int64_t shortest_ms = INT64_MAX;
 
-	if (history->n_bytes + slack < HISTORY_BYTES_MAX)
+	if (history->n_bytes + slack < history->max_bytes)
 		return INT64_MAX;
 	for (const struct history_user *user = history->users; user; user = user->hh.next) {
 		const int64_t oldest_ms = age_ms(TAILQ_FIRST(&user->entries), now_ms);
@@ -592,17 +677,32 @@ int64_t history_covered_ms(const struct history *history, int64_t now_ms)
 	return shortest_ms;
 }
 
-struct last_success history_last_success(const struct history *history, struct span name,
-					 int64_t now_ms)
+/* Return: the later one of @latest and the name's last success in the history; NULL: neither */
+static const struct history_entry *find_success(const struct history *history, struct span name,
+						const struct history_entry *latest)
 {
 	const struct history_entry *entry;
 
-	TAILQ_FOREACH_REVERSE (entry, &history->entries, history_entries, entry)
-		if (entry->is_success && entry->name.len == name.len &&
-		    memcmp(entry->name.at, name.at, name.len) == 0)
-			break;
+	TAILQ_FOREACH (entry, &history->entries, entry) {
+		if (!entry->is_success || entry->name.len != name.len)
+			continue;
+		if (memcmp(entry->name.at, name.at, name.len) != 0)
+			continue;
+		/* One user's entries are in their true order, even if the clock was set back. */
+		if (!latest || entry->uid == latest->uid || entry->end_ms > latest->end_ms)
+			latest = entry;
+	}
+	return latest;
+}
+
+struct last_success history_last_success(const struct history *history, struct span name,
+					 int64_t now_ms)
+{
+	const struct history_entry *evicted = find_success(history->successes, name, NULL);
+	const struct history_entry *entry = find_success(history, name, evicted);
+
 	return (struct last_success){
 		.age_ms = entry ? age_ms(entry, now_ms) : INT64_MAX,
-		.covered_ms = history_covered_ms(history, now_ms),
+		.covered_ms = history_covered_ms(history->successes, now_ms),
 	};
 }

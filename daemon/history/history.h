@@ -11,9 +11,11 @@
  *	ITEM name ...		a finished lock
  *	BEGIN id ITEM name ...	a lock was granted; this is its entry if its end remains unknown
  *	END id			discard that entry; an ITEM follows, unless the lock was never used
+ *	LAST ITEM name ...	the time of a user's last success among the evicted entries
  *
- * Release 0.5.0 skips the last two. When the history is full, the user with the most bytes loses
- * their oldest entry. So a flood cannot reduce another user to less than an equal share.
+ * Each release skips the lines that it does not know. When the history is full, the user with the
+ * most bytes loses their oldest entry. So a flood cannot reduce another user to less than an equal
+ * share. The LAST lines follow the same rule, with a limit of their own.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -24,7 +26,8 @@
 #include "util/keyed_hash.h"
 
 enum {
-	HISTORY_BYTES_MAX = 1 << 20, /* of all lines; the file has at most twice that */
+	HISTORY_BYTES_MAX = 1 << 20,	     /* of all entries; the file has at most twice that */
+	HISTORY_SUCCESS_BYTES_MAX = 1 << 18, /* of all LAST lines */
 	HISTORY_LINE_MAX = PROTO_REPLY_MAX - 128, /* leaves room in a reply for a tag */
 	HISTORY_NO_STATUS = -1,
 };
@@ -62,7 +65,7 @@ struct history_entry {
 	TAILQ_ENTRY(history_entry) entry, user_entry;
 	uint64_t id; /* ascending; valid within one process */
 	enum history_state state;
-	uint64_t lock_id;  /* of an entry from history_begin(); otherwise 0 */
+	uint64_t lock_id;  /* BEGIN: the id. LAST: a hash of name and user. Otherwise 0 */
 	UT_hash_handle hh; /* by lock_id, unless that is 0 */
 	uint64_t added_id; /* the lock_id of an entry that this process has finished; otherwise 0 */
 	uid_t uid;

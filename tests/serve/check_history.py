@@ -5,6 +5,7 @@ import os
 import random
 import signal
 import socket
+import time
 import unittest
 from pathlib import Path
 from typing import Dict, List, Optional
@@ -197,6 +198,19 @@ class History(unittest.TestCase):
         self.assertEqual([entry["command"] for entry in entries], ["new", "old"])
         self.restart()
         self.assertEqual(self.client.log(), entries)
+
+    def test_evicted_successes_follow_each_users_share(self) -> None:
+        now_ms = int(time.time() * 1000)
+        jobs = [("backup", ALICE), *((f"order-{n}", BOB) for n in range(10000))]
+        self.daemon.stop()
+        self.file.touch(0o600)
+        self.file.write_text("".join(f"LAST ITEM {name} start={now_ms} uid={uid} held=0\n" for name, uid in jobs))
+        self.daemon.start()
+        client = self.connect()
+        self.assertEqual(client.log(), [])
+        for name, is_kept in ("backup", True), ("order-0", False), ("order-9999", True):
+            client.ok(f"LOG {name} success=yes")
+            self.assertEqual("succeeded=" in client.items[0], is_kept, name)
 
     def test_an_entry_has_the_slots(self) -> None:
         self.client.ok("JOB command=train")

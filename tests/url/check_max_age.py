@@ -157,13 +157,29 @@ class Local(LogCase):
         self.check(OK)
         self.check(CRITICAL, age="0")
 
+    def flood(self, names: list[str]) -> None:
+        """Add successes of about a kilobyte each."""
+        client = Client(self.daemon.path)
+        client.send(f"JOB command={'c' * 400} dir={'d' * 400} status=0")
+        for first in range(0, len(names), 100):
+            client.cycle(names[first : first + 100], f"job=yes note={'x' * 200}")
+
+    def test_success_outlasts_its_entry_and_a_restart(self) -> None:
+        self.run_job("a", "true")
+        self.flood([f"job-{n % 100}" for n in range(2500)])
+        for _ in range(2):
+            self.assertIn("may be missing", self.command("-s", self.daemon.path, "log", "a").stderr)
+            self.check(OK)
+            self.check(CRITICAL, age="1ms")
+            self.check(CRITICAL, "never")
+            self.daemon.stop()
+            self.daemon.start()
+
     def test_record_that_may_have_been_displaced(self) -> None:
         self.run_job("a", "true")
-        client = Client(self.daemon.path)
-        for _ in range(8):
-            client.cycle([f"job-{n}" for n in range(500)], f"job=yes note={'x' * 250}")
+        self.flood([f"job-{n:028}" for n in range(5000)])
+        self.check(OK, f"job-{2000:028}")
         self.check(UNKNOWN)
-        self.assertIn("may be missing", self.command("-s", self.daemon.path, "log", "a").stderr)
 
     def test_lock_in_redis_needs_the_shared_history(self) -> None:
         self.run_job("remote", "true")
