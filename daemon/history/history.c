@@ -27,6 +27,8 @@ enum {
 	/* How long to wait for the file: clients notice a slow upgrade, but not a slow exit. */
 	FLUSH_MS = 100,
 	CLOSE_MS = 1000,
+	/* A success that lies further in the future has no known age, as in successes.lua. */
+	CLOCK_STEP_MAX_MS = 60000,
 };
 
 #define LAST_PREFIX "LAST "
@@ -677,32 +679,38 @@ int64_t history_covered_ms(const struct history *history, int64_t now_ms)
 	return shortest_ms;
 }
 
-/* Return: the later one of @latest and the name's last success in the history; NULL: neither */
-static const struct history_entry *find_success(const struct history *history, struct span name,
-						const struct history_entry *latest)
+struct success_search {
+	struct span name;
+	int64_t now_ms;
+	int64_t age_ms;	   /* the lowest so far */
+	bool is_in_future; /* the success that was recorded last */
+};
+
+static void find_successes(const struct history *history, struct success_search *search)
 {
 	const struct history_entry *entry;
 
 	TAILQ_FOREACH (entry, &history->entries, entry) {
-		if (!entry->is_success || entry->name.len != name.len)
+		if (!entry->is_success || entry->name.len != search->name.len)
 			continue;
-		if (memcmp(entry->name.at, name.at, name.len) != 0)
+		if (memcmp(entry->name.at, search->name.at, search->name.len) != 0)
 			continue;
-		/* One user's entries are in their true order, even if the clock was set back. */
-		if (!latest || entry->uid == latest->uid || entry->end_ms > latest->end_ms)
-			latest = entry;
+		search->is_in_future = entry->end_ms > search->now_ms + CLOCK_STEP_MAX_MS;
+		if (!search->is_in_future && age_ms(entry, search->now_ms) < search->age_ms)
+			search->age_ms = age_ms(entry, search->now_ms);
 	}
-	return latest;
 }
 
 struct last_success history_last_success(const struct history *history, struct span name,
 					 int64_t now_ms)
 {
-	const struct history_entry *evicted = find_success(history->successes, name, NULL);
-	const struct history_entry *entry = find_success(history, name, evicted);
+	struct success_search search = {.name = name, .now_ms = now_ms, .age_ms = INT64_MAX};
 
+	find_successes(history->successes, &search);
+	find_successes(history, &search);
 	return (struct last_success){
-		.age_ms = entry ? age_ms(entry, now_ms) : INT64_MAX,
-		.covered_ms = history_covered_ms(history->successes, now_ms),
+		.age_ms = search.age_ms,
+		.covered_ms =
+			search.is_in_future ? 0 : history_covered_ms(history->successes, now_ms),
 	};
 }

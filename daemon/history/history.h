@@ -80,7 +80,10 @@ struct history_entry {
 	char bytes[];
 };
 
-/* What a history knows about the last success of a name. */
+/*
+ * What a history knows about the last success of a name. If that lies in the future, it does not
+ * count, and covered_ms is 0.
+ */
 struct last_success {
 	int64_t age_ms;	    /* INT64_MAX: none is recorded */
 	int64_t covered_ms; /* older successes may have been dropped; INT64_MAX: none was */

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import signal
 import time
+from pathlib import Path
 
 from url_case import CONTAINER, PORT, URL, key_of, world
 from check_log import ACL, ACL_URL, READER, Client, LogCase
@@ -48,6 +49,15 @@ class Shared(LogCase):
         self.assertEqual(self.redis.ask("ZCARD", SUCCESSES), 1)
         self.backdate("a", 51)
         self.assertEqual(self.check(CRITICAL), "CRITICAL: a: last success 2d3h ago\n")
+
+    def test_success_in_the_future_is_unknown_until_the_next_one(self) -> None:
+        self.command("run", "a", "--", "true", before=CONTAINER)
+        self.redis.ask("ZINCRBY", SUCCESSES, 30_000, "a")
+        self.check(OK)
+        self.backdate("a", -1000)
+        self.assertIn("in the future", self.check(UNKNOWN))
+        self.command("run", "a", "--", "true", before=CONTAINER)
+        self.check(OK)
 
     def test_every_kind_of_job_counts(self) -> None:
         url = f"{URL}?slots.slot=2"
@@ -154,6 +164,17 @@ class Local(LogCase):
         self.run_job("a", "false", status=1)
         self.daemon.stop()
         self.daemon.start()
+        self.check(OK)
+        self.check(CRITICAL, age="0")
+
+    def test_success_in_the_future_is_unknown_until_the_next_one(self) -> None:
+        self.run_job("a", "true")
+        self.daemon.stop()
+        [file] = Path(self.daemon.directory).glob("*.history")
+        file.write_text(file.read_text().replace(" start=", " start=1"))
+        self.daemon.start()
+        self.assertIn("in the future", self.check(UNKNOWN))
+        self.run_job("a", "true")
         self.check(OK)
         self.check(CRITICAL, age="0")
 

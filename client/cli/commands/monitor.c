@@ -89,6 +89,8 @@ static struct verdict judge_age(redmutex_t *rm, const char *name, int64_t max_ag
 
 	if (error < 0) {
 		verdict.text = text_of("%s", error_reason(name, error, redmutex_error_text(NULL)));
+	} else if (age_ms > max_age_ms && covered_ms == 0) {
+		verdict.text = text_of("a recorded success lies in the future; check the clock");
 	} else if (age_ms > max_age_ms && covered_ms < max_age_ms) {
 		verdict.text =
 			text_of("no success in the last %s, and the history goes back no further",

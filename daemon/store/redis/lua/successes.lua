@@ -13,6 +13,8 @@ local key, wanted_name, added, sender_ms = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
 
 local NAMES_MAX = 1000
 local TTL_MS = 3456000000 -- 40 days
+-- A success that lies further in the future has no known age, as in history/history.c.
+local CLOCK_STEP_MAX_MS = 60000
 
 local time = redis.call('TIME')
 local now_ms = time[1] * 1000 + math.floor(time[2] / 1000)
@@ -27,6 +29,7 @@ if added == '' then
   local last_score = redis.call('ZREVRANGE', key, NAMES_MAX - 1, NAMES_MAX - 1, 'WITHSCORES')[2]
   local line = score and 'OK succeeded=' .. age(score) or
     'OK covered=' .. age(math.max(last_score or 0, now_ms - TTL_MS))
+  if score and score - now_ms > CLOCK_STEP_MAX_MS then line = 'OK covered=0' end
   --include probe_write
   return {SCRIPT_DONE, line, why_unwritable}
 end
@@ -35,7 +38,8 @@ end
 local is_new = redis.call('PEXPIRE', key, tostring(TTL_MS)) == 0
 for ended_ms, name in string.gmatch(added, '(%d+) (%S+)') do
   local score = now_ms - (sender_ms - ended_ms)
-  if score > tonumber(redis.call('ZSCORE', key, name) or 0) then
+  local old_score = tonumber(redis.call('ZSCORE', key, name) or 0)
+  if score > old_score or old_score > now_ms then
     redis.call('ZADD', key, string.format('%.0f', score), name)
   end
 end
