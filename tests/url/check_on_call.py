@@ -4,7 +4,7 @@
 import tempfile
 from pathlib import Path
 
-from url_case import CONTAINER, PASSWORD, URL, UrlCase, key_of, world
+from url_case import CONTAINER, PASSWORD, URL, WAIT_MS, UrlCase, key_of, world
 from versions import need_channel_rules
 
 
@@ -77,6 +77,18 @@ class Monitoring(UrlCase):
         self.redis.kill()
         for url in URL, f"{URL}/0":
             self.assertRegex(self.command("check", "a", url=url, status=2).stdout, r"^CRITICAL: a: .*\n$")
+
+    def test_check_counts_the_waiters_of_all_hosts_only_with_a_url(self) -> None:
+        monitor = f"{URL}/0"
+        service = world.Daemon(f"[mutex *]\nurl = {URL}\nannounce = yes\n")
+        self.holder().lock("a")
+        for url in URL, URL, f"{URL}?pool_size=1":
+            self.holder(url).send(f"lock a {WAIT_MS}")
+        world.until("all", lambda: '"waiters_elsewhere":3' in self.command("info", "--json", "a", url=monitor).stdout)
+        for url in monitor, URL:
+            self.assertIn("3 waiting;", self.command("check", "--max-waiters", "2", "a", url=url, status=1).stdout)
+            self.command("check", "--max-waiters", "3", "a", url=url)
+        self.assertIn("3 on other hosts", self.command("-s", service.path, "check", "--max-waiters", "2", "a").stdout)
 
     def test_top_and_status_say_what_they_count(self) -> None:
         for subcommand in "top", "status":

@@ -19,6 +19,7 @@ enum check_status { CHECK_OK = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_U
 /* INT64_MAX: no limit */
 struct check_limits {
 	int64_t held_ms, waiters, age_ms;
+	bool counts_all_hosts; /* for `waiters` */
 };
 
 struct verdict {
@@ -47,6 +48,8 @@ static struct verdict judge_lock(const struct check_limits *limits,
 	struct text text = info_holder(info, DETAIL_PUBLIC);
 	const struct text trouble = store_trouble(info);
 	struct text silent = silent_trouble(info);
+	const int64_t n_waiters =
+		limits->counts_all_hosts ? info_n_waiters(info) : count_or_zero(info->waiters);
 	enum check_status status = CHECK_OK;
 
 	for (int i = 0; i < n_slots; i++) {
@@ -62,11 +65,11 @@ static struct verdict judge_lock(const struct check_limits *limits,
 	if (trouble.s[0] != '\0' || silent.s[0] != '\0' ||
 	    (held_ms > limits->held_ms && !info_in_cooldown(info)))
 		status = CHECK_CRITICAL;
-	else if (info->waiters > limits->waiters)
+	else if (n_waiters > limits->waiters)
 		status = CHECK_WARNING;
 
-	text_add(&text, ", %jd waiting", count_or_zero(info->waiters));
-	if (info->waiters_elsewhere > 0)
+	text_add(&text, ", %jd waiting", n_waiters);
+	if (!limits->counts_all_hosts && info->waiters_elsewhere > 0)
 		text_add(&text, " on this host and %jd on other hosts", info->waiters_elsewhere);
 	if (trouble.s[0] != '\0')
 		text_add(&text, "; %s", trouble.s);
@@ -123,14 +126,15 @@ static int print_unknown(const char *name, int error, const char *text)
 
 static int check_main(struct invocation *inv)
 {
-	struct check_limits limits = {INT64_MAX, INT64_MAX, INT64_MAX};
+	struct check_limits limits = {
+		.held_ms = INT64_MAX, .waiters = INT64_MAX, .age_ms = INT64_MAX};
 	const struct option_spec specs[] = {
 		OPT_TIME(0, "max-age", &limits.age_ms, 0, TIME_MAX_MS,
 			 "Report CRITICAL if no job has succeeded within TIME"),
 		OPT_TIME(0, "max-held", &limits.held_ms, 0, TIME_MAX_MS,
 			 "Report CRITICAL if the lock is held for longer than TIME"),
 		OPT_NUMBER(0, "max-waiters", &limits.waiters, "N", 0, INT32_MAX,
-			   "Report WARNING if this host has more than N waiters"),
+			   "Report WARNING if there are more than N waiters"),
 	};
 	struct connection *conn = &inv->conn;
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
@@ -156,6 +160,8 @@ static int check_main(struct invocation *inv)
 	n_slots = connection_list_slots(conn, &info, &slots);
 	if (n_slots < 0)
 		return print_unknown(inv->name, n_slots, redmutex_error_text(NULL));
+	/* With a URL, this command usually has a daemon of its own, where nobody waits. */
+	limits.counts_all_hosts = conn->url != NULL;
 	verdict = judge_lock(&limits, &info, slots, n_slots);
 	if (limits.age_ms != INT64_MAX)
 		verdict = combine(judge_age(conn->rm, inv->name, limits.age_ms), verdict);
