@@ -75,6 +75,14 @@ void names_warn_if_misleading(const char *name)
 			     name);
 }
 
+void names_warn_if_pattern(const char *name)
+{
+	if (name != NULL && strchr(name, '*') != NULL)
+		print_notice("warning: '%s' was taken literally, as the name of one lock" HINT
+			     "only 'redmutex list' matches patterns",
+			     name);
+}
+
 const char *names_outer_item(const char *variable, const char *name)
 {
 	const char *names = getenv("REDMUTEX_NAME"), *item = getenv(variable), *next;

@@ -90,6 +90,17 @@ class Monitoring(UrlCase):
             self.command("check", "--max-waiters", "3", "a", url=url)
         self.assertIn("3 on other hosts", self.command("-s", service.path, "check", "--max-waiters", "2", "a").stdout)
 
+    def test_pattern_is_said_to_be_taken_literally(self) -> None:
+        self.holder().lock("order-1")
+        self.assertIn("literally", self.command("check", "--max-held", "0", "order-*").stdout)
+        for subcommand in "log", "info":
+            self.assertIn("literally", self.command(subcommand, "order-*").stderr)
+        self.assertEqual(self.command("log", "*").stderr, "")
+
+    def test_name_with_a_star_that_is_in_use_needs_no_warning(self) -> None:
+        self.assertNotIn("literally", self.command("run", "a*", "--", "redmutex", "check", "a*").stdout)
+        self.assertEqual(self.command("log", "a*").stderr, "")
+
     def test_top_and_status_say_what_they_count(self) -> None:
         for subcommand in "top", "status":
             self.assertIn("0 waiting through this daemon", self.command(subcommand).stdout)

@@ -12,6 +12,7 @@
 #include "client/cli/json.h"
 #include "client/cli/log_entry.h"
 #include "client/cli/message.h"
+#include "client/cli/names.h"
 
 enum { WAITERS_SHOWN = 10 };
 
@@ -227,6 +228,8 @@ static int info_main(struct invocation *inv)
 		json_info_with_slots(inv->conn.rm, &info, slots, n_slots);
 	else
 		print_info(inv->conn.rm, &info, slots, n_slots);
+	if (!json && info.locked != REDMUTEX_LOCKED)
+		names_warn_if_pattern(inv->name);
 	return n_slots < 0 ? n_slots : EXIT_DONE;
 }
 

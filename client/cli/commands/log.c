@@ -13,6 +13,7 @@
 #include "client/cli/json.h"
 #include "client/cli/log_entry.h"
 #include "client/cli/message.h"
+#include "client/cli/names.h"
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
 #include "common/input.h"
@@ -214,6 +215,11 @@ static void warn_of_gaps(const struct log_selection *selection, int64_t dropped_
 			log_entry_start(&gap, true).s);
 }
 
+static bool means_all(const char *name)
+{
+	return name == NULL || strcmp(name, "*") == 0;
+}
+
 static int log_main(struct invocation *inv)
 {
 	struct log_selection selection = {0};
@@ -245,6 +251,8 @@ static int log_main(struct invocation *inv)
 		print_json(&selection);
 	else if (error == 0)
 		print_table(&selection);
+	if (error == 0 && selection.n == 0 && !means_all(inv->name))
+		names_warn_if_pattern(inv->name);
 	if (error == 0)
 		warn_of_gaps(&selection, dropped_ms);
 	if (error == 0 && (all_hosts || inv->conn.url != NULL))

@@ -165,6 +165,8 @@ static int check_main(struct invocation *inv)
 	verdict = judge_lock(&limits, &info, slots, n_slots);
 	if (limits.age_ms != INT64_MAX)
 		verdict = combine(judge_age(conn->rm, inv->name, limits.age_ms), verdict);
+	if (info.locked != REDMUTEX_LOCKED && strchr(inv->name, '*') != NULL)
+		text_add(&verdict.text, "; the name was taken literally, not as a pattern");
 	return print_verdict(verdict.status, inv->name, verdict.text.s);
 }
 
