@@ -36,8 +36,9 @@ void usage_error(const struct invocation *inv, const char *format, ...)
 			    subcommand->usage);
 	else
 		print_error("%s" HINT "see 'redmutex --help'", text);
-	finish(subcommand != NULL && subcommand->usage_status != 0 ? subcommand->usage_status
-								   : EXIT_USAGE);
+	if (subcommand != NULL && subcommand->usage_failed != NULL)
+		finish(subcommand->usage_failed(text));
+	finish(EXIT_USAGE);
 }
 
 void exit_with_version(void)

@@ -22,8 +22,9 @@ struct subcommand {
 	int (*main)(struct invocation *inv);
 	int min_args, max_args; /* the number of arguments other than options */
 	bool runs_command;	/* the options end at the first argument, since a command follows */
-	int usage_status;	/* the exit status for a usage error; 0: EXIT_USAGE */
-	const char *usage;	/* the arguments, as --help shows them */
+	/* Called after a usage error; returns the exit status. NULL: that is EXIT_USAGE */
+	int (*usage_failed)(const char *problem);
+	const char *usage;   /* the arguments, as --help shows them */
 	const char *summary; /* an imperative sentence without a full stop, of at most 65 columns */
 	const char *notes;   /* printed by --help after the options; may be NULL */
 	const char *examples; /* lines, each indented by two spaces; may be NULL */

@@ -101,6 +101,12 @@ class Monitoring(UrlCase):
         self.assertNotIn("literally", self.command("run", "a*", "--", "redmutex", "check", "a*").stdout)
         self.assertEqual(self.command("log", "a*").stderr, "")
 
+    def test_usage_error_is_a_status_line(self) -> None:
+        for words, problem in ("--max-age a|b a", "'a/b'"), ("", "missing lock name"), (f"a {URL}", "unexpected"):
+            output = self.command("check", *words.split(), status=3).stdout
+            self.assertRegex(output, rf"^UNKNOWN: .*{problem}.*\n$")
+            self.assertNotIn(PASSWORD, output)
+
     def test_top_and_status_say_what_they_count(self) -> None:
         for subcommand in "top", "status":
             self.assertIn("0 waiting through this daemon", self.command(subcommand).stdout)

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
@@ -124,6 +125,14 @@ static int print_unknown(const char *name, int error, const char *text)
 	return print_verdict(CHECK_UNKNOWN, name, error_reason(name, error, text));
 }
 
+/* NRPE and most other monitors show only standard output. */
+static int check_usage_failed(const char *problem)
+{
+	if (!isatty(STDOUT_FILENO))
+		print_verdict(CHECK_UNKNOWN, "redmutex check", problem);
+	return CHECK_UNKNOWN;
+}
+
 static int check_main(struct invocation *inv)
 {
 	struct check_limits limits = {
@@ -175,7 +184,7 @@ const struct subcommand check_subcommand = {
 	.main = check_main,
 	.min_args = 1,
 	.max_args = 1,
-	.usage_status = CHECK_UNKNOWN,
+	.usage_failed = check_usage_failed,
 	.usage = "[OPTIONS] NAME",
 	.summary = "Check the health of a lock, for Nagios or Icinga",
 	.notes = "Exit status: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.\n",
