@@ -24,6 +24,7 @@ enum {
 struct table_row {
 	const char *colour;
 	char *cells[TABLE_COLUMNS_MAX];
+	char *remark; /* NULL: none */
 };
 
 void table_append(struct text_table *table, const char *colour, const char *const *cells)
@@ -37,8 +38,14 @@ void table_append(struct text_table *table, const char *colour, const char *cons
 	}
 	row = &table->rows[table->n_rows++];
 	row->colour = colour;
+	row->remark = NULL;
 	for (size_t i = 0; i < table->n_columns; i++)
 		row->cells[i] = check_allocation(strdup(cells[i]));
+}
+
+void table_add_remark(struct text_table *table, const char *remark)
+{
+	table->rows[table->n_rows - 1].remark = check_allocation(strdup(remark));
 }
 
 /* ---- the layout ---- */
@@ -143,6 +150,9 @@ void table_flush(struct text_table *table)
 		struct table_row *row = &table->rows[i];
 
 		print_line(table, row->colour, (const char *const *)row->cells);
+		if (row->remark != NULL)
+			printf("%*s%s\n", GAP, "", row->remark);
+		free(row->remark);
 		for (size_t k = 0; k < table->n_columns; k++)
 			free(row->cells[k]);
 	}

@@ -41,6 +41,9 @@ struct text_table {
 /* table_append - add a row. @cells: one for each column, without control characters; copied */
 void table_append(struct text_table *table, const char *colour, const char *const *cells);
 
+/* table_add_remark - add a line below the last row, which is never cut. Once for a row; copied */
+void table_add_remark(struct text_table *table, const char *remark);
+
 /*
  * table_flush - print and remove the rows
  *

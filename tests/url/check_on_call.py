@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: MIT
 """The log of the URL daemon, and what the commands for monitoring say with a URL."""
 
+import os
+import subprocess
 import tempfile
 from pathlib import Path
+from urllib.parse import quote
 
-from url_case import CONTAINER, PASSWORD, URL, WAIT_MS, UrlCase, key_of, world
+from url_case import CONTAINER, PASSWORD, URL, WAIT_MS, UrlCase, environment, key_of, world
 from versions import need_channel_rules
 
 
@@ -106,6 +109,22 @@ class Monitoring(UrlCase):
             output = self.command("check", *words.split(), status=3).stdout
             self.assertRegex(output, rf"^UNKNOWN: .*{problem}.*\n$")
             self.assertNotIn(PASSWORD, output)
+
+    def test_log_shows_the_result_and_the_whole_cause_at_any_width(self) -> None:
+        cause = "its key has disappeared from the store"
+        entry = "ITEM nightly-report-of-the-shop start=1000 host=shop-report-29976543-x7k2p user=app held=242000"
+        entry += f" result=unavailable cause={quote(cause)} note=python3"
+        self.redis.ask("ZADD", "{red_mutex_lock:\x1f}:jobs", 1, f"{1:016} {entry}")
+        for columns in 80, 120:
+            screen, terminal = os.openpty()
+            self.addCleanup(os.close, screen)
+            self.addCleanup(os.close, terminal)
+            script = f"stty cols {columns} <&1 && redmutex log && echo END"
+            subprocess.run(script, shell=True, env=environment(URL, NO_COLOR="1"), stdout=terminal, check=True)
+            output = b""
+            while b"END" not in output:
+                output += os.read(screen, 4096)
+            self.assertRegex(output.decode(), rf"x7k2p .* lost \(unavailable\).*\n  cause: {cause}\r")
 
     def test_top_and_status_say_what_they_count(self) -> None:
         for subcommand in "top", "status":

@@ -22,9 +22,9 @@
 static const struct table_column columns[] = {
 	{"START", 0},
 	{"NAME", COLUMN_NAME},
-	{"HOST", COLUMN_OPTIONAL},
+	{"HOST", COLUMN_OPTIONAL | COLUMN_NAME},
 	{"USER", COLUMN_MINOR},
-	{"WAITED", 0},
+	{"WAITED", COLUMN_MINOR},
 	{"HELD", 0},
 	{"SLOTS", COLUMN_OPTIONAL},
 	{"RESULT", 0},
@@ -163,11 +163,13 @@ static void print_table(const struct log_selection *selection)
 	};
 	struct tm today = midnight(time(NULL));
 	const int64_t today_ms = mktime(&today) * INT64_C(1000);
+	/* A terminal would cut off the last column, so there a cause gets a line of its own. */
+	const bool has_cause_lines = table.width > 0;
 	bool with_date = false;
 
 	for (size_t i = 0; i < selection->n; i++) {
 		with_date |= selection->entries[i].start_ms < today_ms;
-		if (selection->entries[i].cause[0] != '\0')
+		if (!has_cause_lines && selection->entries[i].cause[0] != '\0')
 			table.n_columns = COUNT(columns);
 	}
 	for (size_t i = selection->n; i-- > 0;) {
@@ -182,6 +184,8 @@ static void print_table(const struct log_selection *selection)
 				log_entry_has_unknown_end(entry) ? "" : time_text(entry->held_ms).s,
 				slots_text(entry->slot_mask, 1).s, log_entry_result(entry).s,
 				log_entry_command(entry).s, printable(entry->cause).s});
+		if (has_cause_lines && entry->cause[0] != '\0')
+			table_add_remark(&table, text_of("cause: %s", printable(entry->cause).s).s);
 	}
 	table_flush(&table);
 	if (selection->n == 0 && isatty(STDOUT_FILENO))
