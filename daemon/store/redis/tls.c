@@ -508,10 +508,10 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 	}
 	if (SSL_is_init_finished(session->ssl))
 		return false;
-	/* Redis refuses a connection before the handshake, and so cannot send the reason. */
+	/* A Redis that exits looks like one at its limit, which hangs up before the handshake. */
 	message_format(why, size,
-		       "TLS connection to '%s' failed: %s; hint: check the server's connection "
-		       "limit (maxclients)",
+		       "TLS connection to '%s' failed: %s; hint: the server may be restarting; "
+		       "if this persists, check its maxclients",
 		       session->name,
 		       system_error ? strerror(system_error) : "the server closed the connection");
 	return true;
