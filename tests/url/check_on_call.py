@@ -126,6 +126,14 @@ class Monitoring(UrlCase):
                 output += os.read(screen, 4096)
             self.assertRegex(output.decode(), rf"x7k2p .* lost \(unavailable\).*\n  cause: {cause}\r")
 
+    def test_status_warns_of_a_metrics_socket_that_the_unit_hides(self) -> None:
+        for script, warns in ('SYSTEMD_EXEC_PID=$$ exec "$0" "$@"', True), ('exec "$0" "$@"', False):
+            service = world.Daemon("", start=False, before=["sh", "-c", script])
+            service.configure("[mutex a]\nurl = local:\n", "metrics_listen = /tmp/metrics.sock\n")
+            service.start()
+            self.assertEqual("PrivateTmp=" in self.command("-s", service.path, "status", "--json").stdout, warns)
+            service.stop()
+
     def test_top_and_status_say_what_they_count(self) -> None:
         for subcommand in "top", "status":
             self.assertIn("0 waiting through this daemon", self.command(subcommand).stdout)

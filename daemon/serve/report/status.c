@@ -12,6 +12,7 @@
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
 #include "serve/state.h"
+#include "util/path_error.h"
 
 /* The limits of one reply. */
 enum { SECTIONS_MAX = 200, CONF_WARNINGS_MAX = 20, OTHER_USERS_WARNINGS_MAX = 20 };
@@ -105,6 +106,18 @@ static void put_file_warnings(struct session *session, struct span tag)
 				"the last reload failed, so the previous configuration is still in "
 				"use" PROTO_TEXT_HINT "see 'redmutexd %s-t'",
 				server->env.user ? "--user " : "");
+}
+
+static void put_metrics_warning(struct session *session, struct span tag)
+{
+	const char *address = session->server->conf->metrics_listen;
+
+	if (address && path_is_in_private_tmp(address))
+		status_put_item(session, tag, "warning",
+				"PrivateTmp= in the unit hides the metrics socket %s from other "
+				"processes" PROTO_TEXT_HINT
+				"set metrics_listen to a path in /run/redmutexd",
+				address);
 }
 
 /* The argument of put_store_warning(). */
@@ -215,6 +228,7 @@ void status_put(struct session *session, struct span tag)
 	put_sections(session, tag, &visible);
 	put_store_warnings(session, tag, &visible);
 	put_file_warnings(session, tag);
+	put_metrics_warning(session, tag);
 	if (*server->holders.proof_warning.text)
 		status_put_item(session, tag, "warning", "%s", server->holders.proof_warning.text);
 	/* These warnings may concern any section. */
