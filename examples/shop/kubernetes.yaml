@@ -4,6 +4,10 @@
 #
 #	kubectl create secret generic shop --from-env-file=shop.env
 #	kubectl apply -f kubernetes.yaml
+#
+# After the first deployment, run the report once, or the alert fires until the next night:
+#
+#	kubectl rollout status deployment/shop && kubectl create job --from=cronjob/shop-report shop-report-first
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: shop}
@@ -80,6 +84,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 0
+      # Kubernetes would keep the last failed Job, and the alert would never clear. This lasts until the next check.
+      ttlSecondsAfterFinished: 3900
       template:
         spec:
           restartPolicy: Never

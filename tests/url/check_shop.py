@@ -179,6 +179,12 @@ class Source(unittest.TestCase):
         argv = [world.python_with(MODULES), "-m", "pytest", "-p", "no:cacheprovider"]
         subprocess.run(argv, cwd=SHOP, env={**ENVIRONMENT, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}, check=True)
 
+    def test_a_failed_alert_outlasts_the_next_check_but_not_two(self) -> None:
+        job = (SHOP / "kubernetes.yaml").read_text().partition("{name: shop-alert}")[2]
+        self.assertRegex(job, r'schedule: "\d+ \* \* \* \*"')
+        [ttl_s] = re.findall(r"ttlSecondsAfterFinished: (\d+)", job)
+        self.assertIn(int(ttl_s), range(3601, 7200))
+
     def test_the_guide_quotes_it(self) -> None:
         page = Path(SRCDIR, "doc/application.md").read_text()
         excerpts = re.findall(r"(?s)```python\n# examples/shop/(\S+)\n(.*?)```", page)
