@@ -15,6 +15,7 @@
 #include "common/url_control.h"
 #include "process/background.h"
 #include "process/clock.h"
+#include "process/identity.h"
 #include "process/impersonate.h"
 #include "process/lifecycle.h"
 #include "process/random.h"
@@ -287,6 +288,11 @@ static int start(struct program *program, const struct options *options)
 	return lifecycle_run(program, conf);
 }
 
+static bool is_started_by_client(const struct options *options)
+{
+	return options->for_url || (options->user && options->background);
+}
+
 int main(int argc, char **argv)
 {
 	static struct program program = {.listen_fd = -1, .user_fd = -1};
@@ -303,6 +309,8 @@ int main(int argc, char **argv)
 		program.exit_idle_s = options.user ? USER_EXIT_IDLE_S : 0;
 	seed_hashes();
 	log_open();
+	if (is_started_by_client(&options) && !identity_settle(options.user))
+		return EX_OSERR;
 	if (options.for_url)
 		return url_daemon_run();
 	if (options.test || options.dump)

@@ -18,6 +18,7 @@ include tests/python/local.mk
 include tests/node/local.mk
 include tests/packages/local.mk
 include tests/url/local.mk
+include tests/security/local.mk
 include tests/compat/local.mk
 include tests/sim/local.mk
 include tests/fuzz/local.mk

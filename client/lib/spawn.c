@@ -15,12 +15,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "proto/error_texts.h"
 
 #define SELF "/proc/self/exe"
+#define INSTALLED SBINDIR "/redmutexd"
+
+/* True in a program that has more rights than its caller, such as a set-uid one. */
+static bool is_privileged(void)
+{
+	return getauxval(AT_SECURE) != 0;
+}
 
 /* ---- which program ---- */
 
@@ -36,6 +44,29 @@ static bool find_self(char path[PATH_MAX])
 	return len > 0;
 }
 
+/* True if only root and @owner control the absolute path, from its first directory on. */
+static bool is_protected(const char *path, uid_t owner)
+{
+	const char *const directory_end = strrchr(path, '/');
+	char part[PATH_MAX];
+	struct stat st;
+
+	for (const char *end = path; *end != '\0';) {
+		end = strchrnul(end + 1, '/');
+		snprintf(part, sizeof(part), "%.*s", (int)(end - path), path);
+		if (lstat(part, &st) < 0)
+			return false;
+		if (st.st_uid != owner && st.st_uid != 0)
+			return false;
+		if (S_ISLNK(st.st_mode) || !(st.st_mode & S_IWOTH))
+			continue;
+		/* The sticky bit protects a subdirectory, but a file may be anybody's hard link. */
+		if (!(st.st_mode & S_ISVTX) || end >= directory_end)
+			return false;
+	}
+	return true;
+}
+
 /* True if neither the file nor its directory was put there by a third party. @owner: ours */
 static bool is_trusted(const char *path, uid_t owner)
 {
@@ -43,6 +74,9 @@ static bool is_trusted(const char *path, uid_t owner)
 	const char *const parts[] = {path, directory};
 	struct stat st;
 
+	/* With a hard link, the caller can choose the directory that a program runs from. */
+	if (is_privileged())
+		return is_protected(path, owner);
 	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
 	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++)
 		if (lstat(parts[i], &st) < 0 ||
@@ -144,11 +178,14 @@ static void add_streams(posix_spawn_file_actions_t *actions, const struct rm_spa
 
 int rm_spawn_daemon(const struct rm_spawn *spawn, pid_t *pid)
 {
-	char *const *argv = spawn->argv, *const *environment = spawn->environment;
+	char *const no_variables[] = {NULL};
+	char *const *environment = is_privileged() ? no_variables : spawn->environment;
+	char *const *argv = spawn->argv;
 	posix_spawn_file_actions_t actions;
 	posix_spawnattr_t attributes;
 	char path[PATH_MAX];
 	sigset_t signals;
+	struct stat st;
 	int error = ENOENT;
 
 	posix_spawn_file_actions_init(&actions);
@@ -162,12 +199,10 @@ int rm_spawn_daemon(const struct rm_spawn *spawn, pid_t *pid)
 
 	if (find_companion(path))
 		error = posix_spawn(pid, path, &actions, &attributes, argv, environment);
-	if (error == ENOENT)
+	if (error == ENOENT && stat(INSTALLED, &st) == 0)
+		error = posix_spawn(pid, INSTALLED, &actions, &attributes, argv, environment);
+	if (error == ENOENT && !is_privileged())
 		error = posix_spawnp(pid, argv[0], &actions, &attributes, argv, environment);
-	/* EACCES may only mean that PATH has a directory that cannot be searched. */
-	if (error == ENOENT || (error == EACCES && access(SBINDIR "/redmutexd", X_OK) == 0))
-		error = posix_spawn(pid, SBINDIR "/redmutexd", &actions, &attributes, argv,
-				    environment);
 	posix_spawnattr_destroy(&attributes);
 	posix_spawn_file_actions_destroy(&actions);
 	return error;
@@ -175,7 +210,12 @@ int rm_spawn_daemon(const struct rm_spawn *spawn, pid_t *pid)
 
 void rm_spawn_explain(int error, const char *sandbox_hint, char *why, size_t size)
 {
-	if (error == ENOENT)
+	if (error == ENOENT && is_privileged())
+		snprintf(why, size,
+			 "%s does not exist" PROTO_TEXT_HINT
+			 "install it there; a set-uid or otherwise privileged program ignores PATH",
+			 INSTALLED);
+	else if (error == ENOENT)
 		snprintf(why, size,
 			 "'redmutexd' is not in PATH" PROTO_TEXT_HINT
 			 "install redmutexd, or add its directory to PATH");

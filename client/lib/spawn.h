@@ -6,8 +6,9 @@
 #include <sys/types.h>
 
 struct rm_spawn {
-	char *const *argv, *const *environment;
-	int in_fd, out_fd; /* for standard input, and for both outputs; -1: /dev/null */
+	char *const *argv;
+	char *const *environment; /* a set-uid program passes no variables, whatever this is */
+	int in_fd, out_fd;	  /* for standard input, and for both outputs; -1: /dev/null */
 };
 
 /* @pid: out: the child, which the caller reaps. Return: 0, or an errno. */

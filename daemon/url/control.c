@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -211,10 +212,22 @@ bool control_init(struct control *control, int fd)
 	return socket_files_init(&control->files, fd);
 }
 
+/* The caller of a set-gid program can reach the socket too, but must not choose the URL. */
+static bool may_choose_url(int fd)
+{
+	struct peer peer;
+
+	if (!getauxval(AT_SECURE))
+		return true;
+	return peer_init(&peer, fd) == 0 && peer.gid == getegid();
+}
+
 bool control_read_first(struct control *control)
 {
 	control->first_fd = accept_own(control->fd);
-	return control->first_fd >= 0 && receive_request(control->first_fd, &control->first);
+	if (control->first_fd < 0 || !may_choose_url(control->first_fd))
+		return false;
+	return receive_request(control->first_fd, &control->first);
 }
 
 static void watch_socket(struct control *control)

@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: MIT
+# What SECURITY.md promises about the other users of a machine.
+noinst_PROGRAMS += tests/security/connector
+tests_security_connector_LDADD = $(client_libs)
+
+TESTS += tests/security/check_identity.py
