@@ -6,6 +6,7 @@ common_libcommon_a_SOURCES = \
 	common/process.c \
 	common/secrets.c \
 	common/suggest.c \
+	common/trusted_file.c \
 	common/url_control.c \
 	common/url_text.c \
 	common/user_alias.c \

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/getent.h"
+#include "common/trusted_file.h"
 #include "common/user_socket.h"
 
 /* The state directory and its parents, below the home. */
@@ -193,7 +194,10 @@ void user_link_set(const struct user_files *files, const char *name, const char 
 /* An unreadable file counts, too: ignoring it would silently fall back to local locks. */
 static bool may_exist(const char *path)
 {
-	return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+	struct stat st;
+
+	/* In a set-uid program, access(2) would answer for the caller. */
+	return stat(path, &st) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
 bool user_config_find(const struct user_files *files, char path[PATH_MAX])
@@ -233,9 +237,11 @@ static bool is_meant_for_user(const char *directory)
 
 static bool has_config(const char *directory, const char *below, char path[PATH_MAX])
 {
+	struct stat st;
+
 	return directory != NULL && directory[0] == '/' &&
 	       snprintf(path, PATH_MAX, "%s%s/" USER_CONFIG_NAME, directory, below) < PATH_MAX &&
-	       access(path, F_OK) == 0 && is_meant_for_user(directory);
+	       stat(path, &st) == 0 && is_meant_for_user(directory);
 }
 
 bool user_config_in_environment(char path[PATH_MAX])
@@ -250,6 +256,23 @@ bool user_config_in_environment(char path[PATH_MAX])
 		home = default_home;
 	}
 	return has_config(home, "/.config", path);
+}
+
+bool user_config_has_changed_hands(const char *path, uid_t *owner)
+{
+	char copy[PATH_MAX], *directory;
+	struct stat st;
+
+	if (lstat(path, &st) < 0 || !uid_is_stranger(st.st_uid))
+		return false;
+	*owner = st.st_uid;
+	snprintf(copy, sizeof(copy), "%s", path);
+	directory = dirname(copy);
+	if (is_meant_for_user(directory))
+		return false;
+	if (strcmp(basename(directory), ".config") != 0)
+		return true;
+	return !is_meant_for_user(dirname(directory));
 }
 
 void user_config_offer(const struct user_files *files, const char *path)

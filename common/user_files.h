@@ -11,6 +11,7 @@
  */
 #include <limits.h>
 #include <stdbool.h>
+#include <sys/types.h>
 
 #define USER_CONFIG_NAME "redmutexd.ini"
 #define USER_CONFIG_BELOW_HOME "/.config/" USER_CONFIG_NAME
@@ -54,6 +55,11 @@ bool user_config_find(const struct user_files *files, char path[PATH_MAX]);
  * still name another user's directories, which do not count. Return: false if there is none.
  */
 bool user_config_in_environment(char path[PATH_MAX]);
+/*
+ * True if a file that was recorded now belongs to a stranger, and so does the directory that HOME
+ * or XDG_CONFIG_HOME named. @owner: out
+ */
+bool user_config_has_changed_hands(const char *path, uid_t *owner);
 /* Makes @path the daemon's configuration, unless the daemon has one or is missing one. */
 void user_config_offer(const struct user_files *files, const char *path);
 /* Identifies a file as "DEVICE:INODE". @path: NULL, or a missing file, gives "none" */

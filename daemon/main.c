@@ -233,17 +233,18 @@ static int check_config(struct program *program, const struct options *options)
 	return status;
 }
 
-/* An upgrade in place never changes the file. */
-static void choose_user_config(const struct program *program)
+/* An upgrade in place never changes the file. Return: false after an error. */
+static bool choose_user_config(const struct program *program)
 {
 	struct journal_now now = {.clock = boot_clock()};
 
 	if (program->upgrade_fd < 0) {
 		journal_boot_id(kernel_entropy(), now.boot);
-		config_choose_at_start(&now);
-	} else if (upgrade_is_from_before(program->upgrade_fd, "0.5.0")) {
-		config_choose_as_before();
+		return config_choose_at_start(&now);
 	}
+	if (upgrade_is_from_before(program->upgrade_fd, "0.5.0"))
+		config_choose_as_before();
+	return true;
 }
 
 /* Starts the daemon, or continues after an upgrade. Return: the exit status */
@@ -266,8 +267,8 @@ static int start(struct program *program, const struct options *options)
 		if (options->user)
 			program->user_fd = singleton_take(options->background, &program->listen_fd);
 	}
-	if (options->user && !options->conf_path)
-		choose_user_config(program);
+	if (options->user && !options->conf_path && !choose_user_config(program))
+		return EX_CONFIG;
 	program->is_starting = true;
 	conf = load_initial_config(program, before,
 				   options->upgrade_check ? print_conf_error : log_conf_error);

@@ -14,6 +14,7 @@
 #include "client/lib/system.h"
 #include "client/lib/url.h"
 #include "client/lib/user_start.h"
+#include "common/trusted_file.h"
 #include "common/user_alias.h"
 #include "common/user_client.h"
 #include "common/user_files.h"
@@ -96,6 +97,17 @@ static bool sees_other_config(const struct user_client *client, char seen[PATH_M
 	       !has_id(seen, client->config_id);
 }
 
+/* Refuses the environment's file if it is a stranger's, so that it is never recorded. */
+static int check_config_owner(const struct redmutex *rm)
+{
+	char path[PATH_MAX], why[TRUSTED_WHY_SIZE];
+
+	if (!user_config_in_environment(path) || !trusted_file_is_refused(path, why))
+		return 0;
+	errno = EPERM;
+	return rm_error_note(rm, REDMUTEX_ECONNECT, "%s: %s", path, why);
+}
+
 static void offer_config(const char *path)
 {
 	struct user_files files;
@@ -138,8 +150,12 @@ static int connect_nowait(struct redmutex *rm, bool is_first)
 	struct user_client client;
 	enum user_search result;
 	char why[WHY_SIZE];
-	int error = is_first ? check_config_locally(rm) : 0;
+	int error = is_first ? check_config_owner(rm) : 0;
 
+	if (error < 0)
+		return error;
+	if (is_first)
+		error = check_config_locally(rm);
 	result = user_client_open(&client, 0);
 	/* Without a daemon, nothing is decided: the one that starts may choose this process's file.
 	 */
@@ -186,6 +202,8 @@ static int connect_wait(struct redmutex *rm, bool is_first)
 			may_upgrade = false;
 		} else if (is_first && sees_other_config(&client, seen)) {
 			user_client_close(&client);
+			if (check_config_owner(rm) < 0)
+				return REDMUTEX_ECONNECT;
 			if (has_offered)
 				return config_differs(rm, client.config_path, seen);
 			offer_config(seen);

@@ -124,6 +124,8 @@ struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg);
  * mounted later, and stores read these files at each connect.
  */
 struct conf *conf_load_early(const char *path, conf_error_fn *on_error, void *arg);
+/* As conf_load(), but refuses files that a stranger could have placed: see trusted_file.h. */
+struct conf *conf_load_trusted(const char *path, conf_error_fn *on_error, void *arg);
 /* As conf_load_early(), from a text. */
 struct conf *conf_load_text(const char *text, conf_error_fn *on_error);
 /* The configuration of a URL daemon: every name, in the store at @url, with its parameters. */

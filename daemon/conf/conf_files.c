@@ -5,12 +5,14 @@
 #include "conf/conf_state.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/trusted_file.h"
 #include "util/alloc.h"
 
 #define HOW_TO_WRITE_ONE                                                                           \
@@ -33,6 +35,27 @@ static void report_unopened(struct conf_load *load, const char *why, const char 
 			   load->conf->files[load->now.file], why, detail);
 }
 
+/* Return: NULL after an error, which was reported. */
+static FILE *open_file(struct conf_load *load, const char *path)
+{
+	char why[TRUSTED_WHY_SIZE] = "";
+	const int fd = load->refuses_planted ? trusted_file_open(path, O_RDONLY, why)
+					     : open(path, O_RDONLY | O_CLOEXEC);
+	FILE *file = fd >= 0 ? fdopen(fd, "r") : NULL;
+	const int error = errno;
+
+	if (file)
+		return file;
+	if (fd >= 0)
+		close(fd);
+	if (why[0])
+		report_unopened(load, why, "", "");
+	else
+		report_unopened(load, "cannot open: ", strerror(error),
+				error == ENOENT ? HOW_TO_WRITE_ONE : "");
+	return NULL;
+}
+
 static void read_file(struct conf_load *load, const char *path)
 {
 	struct conf *conf = load->conf;
@@ -44,13 +67,9 @@ static void read_file(struct conf_load *load, const char *path)
 	conf->files = xrealloc(conf->files, conf->n_files + 1, sizeof(char *));
 	conf->files[conf->n_files++] = xstrdup(path);
 	load->now = whole;
-	file = fopen(path, "re");
-	if (!file) {
-		error = errno;
-		report_unopened(load, "cannot open: ", strerror(error),
-				error == ENOENT ? HOW_TO_WRITE_ONE : "");
+	file = open_file(load, path);
+	if (!file)
 		return;
-	}
 	if (fstat(fileno(file), &st) == 0 && (S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode))) {
 		/*
 		 * The mode exposes no passwords if the file has no name, like the memfd of an

@@ -58,15 +58,14 @@ static struct conf *finish(struct conf_load *load, conf_error_fn *on_error, void
 	return conf;
 }
 
-static struct conf *load_file(const char *path, bool files_may_be_late, conf_error_fn *on_error,
+/* @load: has only its options set */
+static struct conf *load_file(const char *path, struct conf_load *load, conf_error_fn *on_error,
 			      void *arg)
 {
-	struct conf_load load = {.conf = xcalloc(1, sizeof(struct conf)),
-				 .files_may_be_late = files_may_be_late};
-
-	load.conf->path = xstrdup(path);
-	conf_read(&load, path);
-	return finish(&load, on_error, arg);
+	load->conf = xcalloc(1, sizeof(struct conf));
+	load->conf->path = xstrdup(path);
+	conf_read(load, path);
+	return finish(load, on_error, arg);
 }
 
 struct conf *conf_load_url(const char *url, conf_error_fn *on_error, void *arg)
@@ -80,12 +79,17 @@ struct conf *conf_load_url(const char *url, conf_error_fn *on_error, void *arg)
 
 struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg)
 {
-	return load_file(path, false, on_error, arg);
+	return load_file(path, &(struct conf_load){0}, on_error, arg);
 }
 
 struct conf *conf_load_early(const char *path, conf_error_fn *on_error, void *arg)
 {
-	return load_file(path, true, on_error, arg);
+	return load_file(path, &(struct conf_load){.files_may_be_late = true}, on_error, arg);
+}
+
+struct conf *conf_load_trusted(const char *path, conf_error_fn *on_error, void *arg)
+{
+	return load_file(path, &(struct conf_load){.refuses_planted = true}, on_error, arg);
 }
 
 struct conf *conf_load_text(const char *text, conf_error_fn *on_error)

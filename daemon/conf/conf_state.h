@@ -58,6 +58,7 @@ struct conf_note {
 struct conf_load {
 	struct conf *conf;
 	bool files_may_be_late;		     /* as in conf_load_early() */
+	bool refuses_planted;		     /* as in conf_load_trusted() */
 	struct conf_location now;	     /* the line being read */
 	struct conf_section *top, *defaults; /* [redmutexd], [defaults]; or NULL */
 	struct conf_section **mutexes;

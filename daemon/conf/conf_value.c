@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/input.h"
+#include "common/trusted_file.h"
 #include "util/alloc.h"
 
 /* The place and key of a value, for warnings. */
@@ -252,6 +253,15 @@ static char *beside(const char *file, const char *path)
 	return whole;
 }
 
+static bool is_in_working_directory(const struct conf_load *load, const char *path)
+{
+	char why[TRUSTED_WHY_SIZE];
+
+	if (access(path, F_OK) < 0)
+		return false;
+	return !load->refuses_planted || !trusted_file_is_refused(path, why);
+}
+
 /* Expands ~ or a variable in a path, and makes a CONF_FILE absolute. Return: to be freed. */
 static char *path_value(const struct value *v, enum conf_writing writing, const char *text)
 {
@@ -260,7 +270,7 @@ static char *path_value(const struct value *v, enum conf_writing writing, const 
 	if (writing == CONF_PATH || !*path || *path == '/' || *path == '$')
 		return path;
 	other = beside(v->load->conf->files[v->at.file], path);
-	if (access(other, F_OK) < 0 && access(path, F_OK) == 0) {
+	if (access(other, F_OK) < 0 && is_in_working_directory(v->load, path)) {
 		warn(v, "using %s from the working directory, because %s does not exist", path,
 		     other);
 		free(other);

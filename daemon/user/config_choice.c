@@ -9,9 +9,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/trusted_file.h"
 #include "common/user_files.h"
 #include "conf/conf.h"
 #include "user/state.h"
+#include "util/log.h"
 
 static char dropped[PATH_MAX]; /* see config_dropped() */
 
@@ -85,7 +87,7 @@ static bool may_name_redis(const char *path)
 
 	if (access(path, F_OK) < 0 && errno == ENOENT)
 		return links_to(USER_LINK_REDIS, path);
-	conf = conf_load(path, ignore_error, NULL);
+	conf = conf_load_trusted(path, ignore_error, NULL);
 	if (!conf)
 		return true;
 	for (size_t i = 0; i < conf->n_mutexes; i++)
@@ -186,15 +188,19 @@ bool config_overrides(const char *own, const char *usual)
 	return has_temporary_home(own) || links_to(USER_LINK_CONFIG, usual) || may_name_redis(own);
 }
 
-void config_choose_at_start(const struct journal_now *now)
+bool config_choose_at_start(const struct journal_now *now)
 {
 	const struct user_files *files = user_state_files();
-	char own[PATH_MAX], usual[PATH_MAX];
+	char own[PATH_MAX], usual[PATH_MAX], why[TRUSTED_WHY_SIZE];
 	const bool has_own = user_config_in_environment(own);
 
+	if (has_own && trusted_file_is_refused(own, why)) {
+		log_error("%s: %s", own, why);
+		return false;
+	}
 	forget_passing_files(has_own ? own : NULL, now);
 	if (!has_own)
-		return;
+		return true;
 	if (!user_config_find(files, usual))
 		user_config_offer(files, own);
 	else if (config_overrides(own, usual))
@@ -202,6 +208,7 @@ void config_choose_at_start(const struct journal_now *now)
 	if (has_temporary_home(own) && !is_established(own) && user_config_find(files, usual) &&
 	    strcmp(usual, own) == 0)
 		user_link_set(files, USER_LINK_TEMPORARY, own);
+	return true;
 }
 
 void config_choose_as_before(void)

@@ -12,8 +12,11 @@
 
 #include "journal/journal.h"
 
-/* To be called once, by a daemon that starts. @now: for a look at the state file */
-void config_choose_at_start(const struct journal_now *now);
+/*
+ * To be called once, by a daemon that starts. @now: for a look at the state file
+ * Return: false if the environment names a stranger's file, which was logged.
+ */
+bool config_choose_at_start(const struct journal_now *now);
 
 /* The file with Redis that the previous daemon read, and this one has given up; NULL: none. */
 const char *config_dropped(void);

@@ -21,6 +21,7 @@ struct source {
 };
 
 static struct source loaded;
+static bool is_preview; /* user_config_preview() has chosen the path, and not the option -c */
 
 /*
  * The path of the socket file. Node.js cannot use the abstract socket, so if somebody else has the
@@ -71,6 +72,8 @@ static bool is_same_content(const struct stat *a, const struct stat *b)
 	const bool is_same_time =
 		a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec;
 
+	if (a->st_uid != b->st_uid) /* the owner may decide whether the file is refused */
+		return false;
 	return is_same_file && is_same_time && a->st_size == b->st_size;
 }
 
@@ -100,6 +103,7 @@ char *user_config_preview(void)
 	if (!user_config_in_environment(own) ||
 	    (source.path[0] && !config_overrides(own, source.path)))
 		return NULL; /* user_config_load() finds the same */
+	is_preview = true;
 	return xstrdup(own);
 }
 
@@ -129,6 +133,35 @@ static void report_missing(conf_error_fn *report, void *arg)
 	free(text);
 }
 
+/* Reports a recorded link that now leads to a stranger's file. Return: true if it is one. */
+static bool report_stale_link(const char *name, conf_error_fn *report, void *arg)
+{
+	char path[PATH_MAX], *text;
+	uid_t owner;
+
+	if (!user_link_read(user_state_files(), name, path) || strcmp(path, loaded.path) != 0)
+		return false;
+	if (!user_config_has_changed_hands(path, &owner))
+		return false;
+	user_link_find(user_state_files(), name, path);
+	text = xasprintf("this file now belongs to another user (uid %u)" PROTO_TEXT_HINT
+			 "to stop using it: rm '%s'",
+			 (unsigned)owner, path);
+	report(arg, loaded.path, 0, text);
+	free(text);
+	return true;
+}
+
+/* Loads a file that the daemon has found by itself. */
+static struct conf *load_found_file(conf_error_fn *report, void *arg)
+{
+	if (report_stale_link(USER_LINK_OVERRIDE, report, arg))
+		return NULL;
+	if (report_stale_link(USER_LINK_CONFIG, report, arg))
+		return NULL;
+	return conf_load_trusted(loaded.path, report, arg);
+}
+
 static bool names_redis(const struct conf *conf)
 {
 	for (size_t i = 0; i < conf->n_mutexes; i++)
@@ -148,10 +181,12 @@ struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg
 	}
 	if (!path)
 		set_home(loaded.path);
-	if (loaded.path[0])
-		conf = conf_load(loaded.path, report, arg);
-	else
+	if (!loaded.path[0])
 		conf = conf_load_text("[mutex *]\nurl = local:\n", report);
+	else if (path && !is_preview)
+		conf = conf_load(path, report, arg);
+	else
+		conf = load_found_file(report, arg);
 	if (!conf)
 		return NULL;
 	conf_set_socket(conf, socket_path(), user_state_file());

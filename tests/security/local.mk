@@ -3,4 +3,6 @@
 noinst_PROGRAMS += tests/security/connector
 tests_security_connector_LDADD = $(client_libs)
 
-TESTS += tests/security/check_identity.py
+TESTS += \
+	tests/security/check_config_owner.py \
+	tests/security/check_identity.py

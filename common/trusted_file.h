@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_COMMON_TRUSTED_FILE_H
+#define REDMUTEX_COMMON_TRUSTED_FILE_H
+/*
+ * Opens a file unless a stranger could have placed it. A stranger is anybody but this user and
+ * root.
+ *
+ * The file's owner alone does not tell: a mount or the user's own link may lead to anybody's file,
+ * and a stranger's link may lead to one of the user's. So each name on the way is checked. A name
+ * is *planted* if a stranger owns it in somebody else's directory that others can write to, such as
+ * /tmp. Below a planted directory, only the links and files of the user and of root count.
+ */
+#include <stdbool.h>
+#include <sys/types.h>
+
+enum { TRUSTED_WHY_SIZE = 400 };
+
+/*
+ * @flags: for open(2)
+ * @why: out: the reason for a refusal, with a hint; otherwise ""
+ * Return: a descriptor; -1 with errno set, which is EPERM after a refusal.
+ */
+int trusted_file_open(const char *path, int flags, char why[TRUSTED_WHY_SIZE]);
+
+/* True if trusted_file_open() refuses the file. Other errors don't count. */
+bool trusted_file_is_refused(const char *path, char why[TRUSTED_WHY_SIZE]);
+
+bool uid_is_stranger(uid_t uid);
+
+#endif
