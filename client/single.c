@@ -7,9 +7,13 @@
 
 #include "client/single.h"
 
+#include <link.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "common/process.h"
 
@@ -21,6 +25,30 @@
 #endif
 
 static char daemon_name[] = "redmutexd";
+
+/*
+ * Makes the relocated constants read-only, such as tables of functions. That is the job of the
+ * dynamic linker, and musl omits it in a static program.
+ */
+static int protect_relro(struct dl_phdr_info *program, size_t size, void *arg)
+{
+	const uintptr_t page_mask = ~((uintptr_t)sysconf(_SC_PAGESIZE) - 1);
+
+	(void)size;
+	(void)arg;
+	for (size_t i = 0; i < program->dlpi_phnum; i++) {
+		const ElfW(Phdr) *segment = &program->dlpi_phdr[i];
+		const uintptr_t address = program->dlpi_addr + segment->p_vaddr;
+		const uintptr_t start = address & page_mask;
+		const uintptr_t end = (address + segment->p_memsz) & page_mask;
+
+		if (segment->p_type != PT_GNU_RELRO)
+			continue;
+		if (mprotect((void *)start, end - start, PROT_READ) < 0)
+			perror("redmutex: warning: cannot make relocations read-only");
+	}
+	return 1; /* the program is the first object */
+}
 
 static int run_daemon(int argc, char **argv)
 {
@@ -56,6 +84,7 @@ int main(int argc, char **argv)
 {
 	const char *slash = strrchr(argv[0], '/');
 
+	dl_iterate_phdr(protect_relro, NULL);
 	if (strcmp(slash ? slash + 1 : argv[0], daemon_name) == 0)
 		return run_daemon(argc, argv);
 	if (argc > 1 && strcmp(argv[1], "daemon") == 0)
