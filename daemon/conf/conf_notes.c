@@ -6,9 +6,23 @@
 
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/input.h"
 #include "util/alloc.h"
+#include "util/text.h"
+
+/* Ends a note at a password inside a value that it quotes, unless that is masked already. */
+static void cut_at_password(char *text, size_t size)
+{
+	const char *at = text, *end = text + strlen(text);
+
+	do
+		at = text_find_password(at, end);
+	while (at && strncmp(at, "***", strlen("***")) == 0);
+	if (at)
+		snprintf(text + (at - text), size - (size_t)(at - text), "***");
+}
 
 void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location at,
 		   const char *format, ...)
@@ -19,6 +33,7 @@ void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
+	cut_at_password(text, sizeof(text));
 	load->notes = xrealloc(load->notes, load->n_notes + 1, sizeof(*load->notes));
 	load->notes[load->n_notes] = (struct conf_note){
 		.is_warning = is_warning,

@@ -12,6 +12,7 @@
 
 #include "store/url.h"
 #include "util/alloc.h"
+#include "util/text.h"
 
 #define SLOTS_OF "slots." /* and a name or pattern */
 #define SPACES " \t\r\n"
@@ -127,7 +128,10 @@ static void add_parameter(struct url_reader *r, const char *name, const char *va
 static bool take_parameter(struct url_reader *r, const char *text)
 {
 	const size_t name_len = strcspn(text, "=");
-	const char *encoded = text + name_len + (text[name_len] == '=');
+	/* Messages quote the values. But other hosts may rely on a key, however it was mistyped. */
+	const bool is_key = strncmp(text, "key=", strlen("key=")) == 0;
+	char *shown = is_key ? xstrdup(text) : text_hide_password(text, text + strlen(text));
+	const char *encoded = shown + name_len + (text[name_len] == '=');
 	char *name = decode(text, name_len), *value;
 	const bool is_taken = name && is_for_daemon(name);
 
@@ -137,6 +141,7 @@ static bool take_parameter(struct url_reader *r, const char *text)
 		free(value);
 	}
 	free(name);
+	secret_free(shown);
 	return is_taken;
 }
 
@@ -171,7 +176,7 @@ static char *harmless_parameter(const char *text)
 		strchr(whole, '=') && (is_for_daemon(name) || !url_has_password(whole));
 
 	free(name);
-	if (is_harmless)
+	if (is_harmless && !text_find_password(whole, whole + strlen(whole)))
 		return whole;
 	secret_free(whole);
 	return NULL;

@@ -180,6 +180,18 @@ static char *url_decode(struct parser *p, const char *text, const char *end, con
 	return NULL;
 }
 
+/* As url_decode(), for a part that messages show. With a password inside, it names nothing anyway.
+ */
+static char *url_decode_shown(struct parser *p, const char *text, const char *end, const char *what)
+{
+	char *shown = text_hide_password(text, end);
+	char *decoded = url_decode(p, shown, shown + strlen(shown), what);
+
+	p->may_be_secret |= text_find_password(text, end) != NULL;
+	free(shown);
+	return decoded;
+}
+
 /* ------------------------------------------------------------------ parts */
 
 static const struct kind *kind_find(const char *text, size_t len)
@@ -332,6 +344,11 @@ static enum url_parameter parameter_find(struct span name)
 	return PARAMETER_UNKNOWN;
 }
 
+static bool is_password(enum url_parameter parameter)
+{
+	return parameter == PARAMETER_PASSWORD || parameter == PARAMETER_SENTINEL_PASSWORD;
+}
+
 /* Also reads the values of ssl_cert_reqs. For a client, `optional` is the same as `required`. */
 static bool parse_choice(struct parser *p, enum url_choice *to, const char *name, const char *value)
 {
@@ -404,7 +421,7 @@ static bool parse_query(struct parser *p)
 {
 	if (!p->parts.query || !*p->parts.query)
 		return true;
-	p->may_be_secret = strchr(p->parts.query, '@');
+	p->may_be_secret |= strchr(p->parts.query, '@') != NULL;
 	for (const char *query = p->parts.query; query;) {
 		const char *end = strchrnul(query, '&'), *equals = find_any(query, end, "=");
 		char *name, *value;
@@ -414,7 +431,12 @@ static bool parse_query(struct parser *p)
 			return invalid(p,
 				       "invalid query in the url; expected name=value after '?'");
 		name = url_decode(p, query, equals, "parameters");
-		value = name ? url_decode(p, equals + 1, end, "parameters") : NULL;
+		if (!name)
+			return false;
+		if (is_password(parameter_find((struct span){name, strlen(name)})))
+			value = url_decode(p, equals + 1, end, "parameters");
+		else
+			value = url_decode_shown(p, equals + 1, end, "parameters");
 		good = value && parse_parameter(p, name, value);
 		free(name);
 		secret_free(value);
@@ -451,7 +473,7 @@ static bool parse_host(struct parser *p, const char *text, const char *end, char
 	if (*port < 1)
 		return invalid(p, "the url's port must be a number from 1 to 65535 (put an IPv6 "
 				  "address in [ ], and a password before '@')");
-	*host = url_decode(p, text, host_end, "host");
+	*host = url_decode_shown(p, text, host_end, "host");
 	return *host != NULL;
 }
 
@@ -495,7 +517,7 @@ static bool parse_master(struct parser *p)
 	if (name == end || url_number(name, end, URL_DB_MAX) >= 0)
 		return invalid(p, "missing master name; expected "
 				  "redis-sentinel://host:port,host:port/master-name[/db]");
-	p->url->master = url_decode(p, name, end, "master name");
+	p->url->master = url_decode_shown(p, name, end, "master name");
 	return p->url->master && parse_path_db(p, end);
 }
 
@@ -610,7 +632,7 @@ static bool parse_url(struct parser *p)
 {
 	const struct url_parts *parts = &p->parts;
 	struct url *url = p->url;
-	char db[24] = "";
+	char db[24] = "", *address;
 	bool db_is_in_path;
 
 	for (const char *c = parts->start; *c; c++) {
@@ -639,8 +661,9 @@ static bool parse_url(struct parser *p)
 	/* The name for people has no login, and no parameter but the database. */
 	if (!db_is_in_path && url->db > 0)
 		snprintf(db, sizeof(db), "?db=%d", url->db);
-	url->name = xasprintf("%s%.*s%s", parts->kind->name, (int)(parts->path_end - parts->hosts),
-			      parts->hosts, db);
+	address = text_hide_password(parts->hosts, parts->path_end);
+	url->name = xasprintf("%s%s%s", parts->kind->name, address, db);
+	free(address);
 	return true;
 }
 
@@ -693,25 +716,33 @@ static bool parameter_is_harmless(const char *name, const char *name_end, const 
 	const enum url_parameter parameter =
 		parameter_find((struct span){name, (size_t)(name_end - name)});
 
-	return name_end < end && parameter != PARAMETER_UNKNOWN &&
-	       parameter != PARAMETER_PASSWORD && parameter != PARAMETER_SENTINEL_PASSWORD &&
-	       !memchr(name, '#', (size_t)(end - name));
+	if (parameter == PARAMETER_UNKNOWN || is_password(parameter))
+		return false;
+	if (text_find_password(name, end))
+		return false;
+	return name_end < end && !memchr(name, '#', (size_t)(end - name));
 }
 
 /* Appends a url with `***` in place of secrets, and of parts that can't be understood. */
 static char *url_put_masked(char *out, const char *text, const char *url_end)
 {
 	const struct url_parts p = url_split(text, url_end);
-	const char *colon, *at = p.query;
+	const char *colon, *misplaced, *at = p.query;
 
 	out = put(out, p.start, p.login ? p.login : p.hosts);
 	if (p.is_ambiguous)
 		return stpcpy(out, "***");
 	if (p.login) {
 		colon = find_any(p.login, p.login_end, ":");
+		misplaced = text_find_password(p.login, colon);
+		if (misplaced)
+			return stpcpy(put(out, p.login, misplaced), "***");
 		out = put(out, p.login, colon);
 		out = stpcpy(out, colon < p.login_end ? ":***@" : "@");
 	}
+	misplaced = text_find_password(p.hosts, p.path_end);
+	if (misplaced)
+		return stpcpy(put(out, p.hosts, misplaced), "***");
 	out = put(out, p.hosts, p.path_end);
 	if (at)
 		*out++ = at[-1];

@@ -5,10 +5,14 @@
 #include "util/text.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+
+#include "util/alloc.h"
 
 bool refuse(char *why, size_t size, const char *format, ...)
 {
@@ -36,6 +40,33 @@ const char *text_strip(const char *text, size_t *len)
 bool text_is_utf16(const char *text, size_t len)
 {
 	return len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
+}
+
+static bool begins_with(const char *text, const char *end, const char *word)
+{
+	return (size_t)(end - text) >= strlen(word) && strncasecmp(text, word, strlen(word)) == 0;
+}
+
+const char *text_find_password(const char *text, const char *end)
+{
+	for (const char *at = text; at < end; at++) {
+		const bool begins_word = at == text || !isalpha((unsigned char)at[-1]);
+
+		if (begins_with(at, end, "password="))
+			return at + strlen("password=");
+		if (begins_word && begins_with(at, end, "pass="))
+			return at + strlen("pass=");
+	}
+	return NULL;
+}
+
+char *text_hide_password(const char *text, const char *end)
+{
+	const char *password = text_find_password(text, end);
+
+	if (!password)
+		return xstrndup(text, (size_t)(end - text));
+	return xasprintf("%.*s***", (int)(password - text), text);
 }
 
 bool address_valid(const char *text)

@@ -19,6 +19,14 @@ const char *text_strip(const char *text, size_t *len);
 /* Does the text begin with a byte order mark of UTF-16, which Windows calls "Unicode"? */
 bool text_is_utf16(const char *text, size_t len);
 
+/*
+ * Finds a password that a wrong separator has made a part of another value, as in
+ * `pool_size=5?password=X`. Return: its first byte; NULL: there is none before @end.
+ */
+const char *text_find_password(const char *text, const char *end);
+/* Copies [text, end), with `***` for such a password and all that follows. Return: to be freed. */
+char *text_hide_password(const char *text, const char *end);
+
 /* Is the text like 127.0.0.1:9121 or [::1]:9121? Host names are refused: they need a lookup. */
 bool address_valid(const char *text);
 
