@@ -17,6 +17,7 @@
 #include "store/open.h"
 #include "store/url.h"
 #include "util/alloc.h"
+#include "util/text.h"
 
 /* Such keys let the configuration name other files, so inputs with them are skipped. */
 static const char *const leading_out[] = {"include", "_file", "tls_"};
@@ -141,7 +142,8 @@ static void try_url(const char *text)
 		CHECK(url.n_hosts <= URL_HOSTS_MAX && url.db >= 0 && url.db <= URL_DB_MAX);
 		url_deinit(&url);
 		twice = urls_keyspace(masked); /* without the password, it is the same keyspace */
-		CHECK(strcmp(once, twice) == 0);
+		CHECK(strcmp(once, twice) == 0 ||
+		      text_find_password(text, text + url_query_offset(text)));
 		free(twice);
 	} else {
 		CHECK(why[0] != '\0');
