@@ -34,7 +34,8 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/watch.c \
 	daemon/store/settings.c \
 	daemon/store/slots.c \
-	daemon/store/url.c
+	daemon/store/url.c \
+	daemon/store/url_servers.c
 
 # The scripts in Lua, and the blocks that they include. Each script becomes a string of C.
 lua_scripts = \
