@@ -1,6 +1,6 @@
 -- Writes the fence of next_fence.lua to the counter, once the lock is granted.
 --
--- Needs: counter_key, counter_ttl_ms, fence, had_counter, least, is_unsaved
+-- Needs: counter_key, counter_ttl_ms, fence, had_counter, next_count, is_unsaved
 
 -- The counter's expiry is renewed whenever the fence, a time, passes a multiple of this.
 local RENEW_EVERY_US = 600000000
@@ -10,8 +10,8 @@ local INT32_LEN_MAX = 11
 if is_unsaved then
   -- %d is faster than %.0f, but prints too few digits on 32-bit servers.
   local digits = string.format('%d', fence)
-  if #digits < INT32_LEN_MAX + 1 then digits = string.format('%.0f', fence) end
-  if had_counter and least > fence - fence % RENEW_EVERY_US then
+  if #digits <= INT32_LEN_MAX then digits = string.format('%.0f', fence) end
+  if had_counter and next_count > fence - fence % RENEW_EVERY_US then
     redis.call('SET', counter_key, digits, 'KEEPTTL')
     -- A short-lived counter must outlast this fence, too, in case the clock steps back.
     local min_ms = math.min(math.abs(counter_ttl_ms), MIN_TTL_MS)
