@@ -303,6 +303,11 @@ check_shell()
 		! grep -nE '[^|]\| *(head|grep( -[a-zA-Z]+)* -([a-zA-Z]*q|m))' $(grep -l pipefail $files) .ci/steps.sh
 }
 
+check_lua()
+{
+	"$src/scripts/lint-lua"
+}
+
 check_black()
 {
 	local programs

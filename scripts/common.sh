@@ -107,6 +107,8 @@ strace             cmd strace
 bubblewrap         cmd bwrap
 fakeroot           cmd fakeroot
 shellcheck         cmd shellcheck
+lua-check          cmd luacheck
+lua5.1             cmd luac5.1
 systemd            cmd systemd-analyze
 systemd-container  cmd systemd-nspawn
 mmdebstrap         cmd mmdebstrap
