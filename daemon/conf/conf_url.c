@@ -28,7 +28,7 @@ static const struct url_key limit_keys[] = {
 	{"max_locks_per_client", "100000"},
 	{"max_clients", NULL},
 	{"max_clients_per_user", NULL},
-	{"max_pending_per_client", NULL},
+	{"max_pending_per_client", "100000"},
 	{"max_waiters", NULL},
 	{"max_waiters_per_user", NULL},
 	/* A client may lose all of its locks at once, and gets an event for each. */

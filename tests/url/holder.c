@@ -18,10 +18,11 @@ struct holder {
 	const char *url;
 	bool uses_loop; /* connects and acquires without blocking */
 	redmutex_t *rm;
-	char name[REDMUTEX_NAME_SIZE];
+	char name[REDMUTEX_NAME_SIZE], queued_name[REDMUTEX_NAME_SIZE];
 	struct redmutex_lock lock;
 	bool is_answered, is_lost;
 	int error;
+	int n_open, n_granted; /* of a crowd */
 	char reply[1024];
 };
 
@@ -102,6 +103,38 @@ static int acquire(struct holder *holder, int64_t wait_ms, int64_t hold_ms)
 	return holder->error;
 }
 
+static void on_crowd_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+{
+	struct holder *holder = arg;
+
+	(void)rm;
+	holder->n_granted += result->lock != NULL;
+	holder->is_answered = --holder->n_open == 0;
+}
+
+static int acquire_crowd(struct holder *holder, int n_locks)
+{
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+
+	options.wait_ms = REDMUTEX_FOREVER;
+	holder->is_answered = false;
+	holder->n_open = n_locks;
+	holder->n_granted = 0;
+	for (int i = 0; i < n_locks; i++) {
+		char name[16];
+		int error;
+
+		snprintf(name, sizeof(name), "n%d", i);
+		error = redmutex_acquire_async(holder->rm, name, &options, on_crowd_answer, holder,
+					       NULL);
+		if (error < 0)
+			return error;
+	}
+	dispatch_until(holder, &holder->is_answered);
+	snprintf(holder->reply, sizeof(holder->reply), "ok %d", holder->n_granted);
+	return 0;
+}
+
 static void *wait_in_queue(void *arg)
 {
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
@@ -109,7 +142,7 @@ static void *wait_in_queue(void *arg)
 
 	options.wait_ms = REDMUTEX_FOREVER;
 	fprintf(stderr, "the wait has ended with %d\n",
-		redmutex_acquire(holder->rm, holder->name, &options, &holder->lock));
+		redmutex_acquire(holder->rm, holder->queued_name, &options, &holder->lock));
 	return NULL;
 }
 
@@ -127,7 +160,7 @@ static ssize_t linger(void *cookie, const char *bytes, size_t len)
 
 static int obey(struct holder *holder, const char *line)
 {
-	int wait_ms, hold_ms = 0, error = 0;
+	int n_locks, wait_ms, hold_ms = 0, error = 0;
 	pthread_t thread;
 
 	if (sscanf(line, "lock %255s %d %d", holder->name, &wait_ms, &hold_ms) >= 2) {
@@ -135,6 +168,8 @@ static int obey(struct holder *holder, const char *line)
 		snprintf(holder->reply, sizeof(holder->reply), "ok %s", holder->lock.lock);
 	} else if (strcmp(line, "release\n") == 0) {
 		error = redmutex_release(holder->rm, holder->name, holder->lock.lock);
+	} else if (sscanf(line, "crowd %d", &n_locks) == 1) {
+		error = acquire_crowd(holder, n_locks);
 	} else if (strcmp(line, "lost\n") == 0) {
 		dispatch_until(holder, &holder->is_lost);
 		strcpy(holder->reply, "lost");
@@ -143,7 +178,7 @@ static int obey(struct holder *holder, const char *line)
 	} else if (strcmp(line, "close\n") == 0) {
 		redmutex_close(holder->rm);
 		holder->rm = NULL;
-	} else if (sscanf(line, "queue %255s", holder->name) == 1) {
+	} else if (sscanf(line, "queue %255s", holder->queued_name) == 1) {
 		pthread_create(&thread, NULL, wait_in_queue, holder);
 	} else if (strcmp(line, "fork\n") == 0) {
 		if (fork() == 0)

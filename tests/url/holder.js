@@ -22,6 +22,10 @@ const verbs = {
         lock = await client.acquire(name, { wait: Number(wait), hold: hold && Number(hold) });
         return `ok ${lock.token}`;
     },
+    crowd: async (length) => {
+        const results = await Promise.allSettled(Array.from({ length }, (_, i) => client.acquire(`n${i}`)));
+        return `ok ${results.filter(({ status }) => status === "fulfilled").length}`;
+    },
     release: () => lock.release(),
     lost: async () => (lock.signal.aborted || (await once(lock.signal, "abort"))) && "lost",
     list: async () => ["ok", ...(await client.list()).filter((info) => info.locked).map((info) => info.name)].join(" "),

@@ -51,6 +51,10 @@ async def serve(client: Any) -> None:
                 times = {key: int(ms) / 1000 for key, ms in zip(("wait", "hold"), words[1:])}
                 lock = await result_of(client.acquire(words[0], **times))
                 reply = f"ok {lock.token}"
+            elif verb == "crowd":
+                calls = (client.acquire(f"n{i}", wait=3600) for i in range(int(words[0])))
+                crowd = await asyncio.gather(*calls, return_exceptions=True)
+                reply = f"ok {sum(not isinstance(result, Exception) for result in crowd)}"
             elif verb == "release":
                 await result_of(lock.release())
             elif verb == "lost":
