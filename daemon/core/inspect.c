@@ -458,6 +458,9 @@ void wait_check_done(struct task *task)
 	uint64_t taken;
 
 	pending->wait_check = NULL;
+	/* The failure of an ACQUIRE stays: a server that is full still answers a LOOK. */
+	if (task_is_at_current_keys(task) && op_is_answered(op) && pending->queue.n == 0)
+		mutex_note_success(mutex);
 	if (!task_is_at_current_keys(task)) {
 		pending->wait_check_us = 0;
 	} else if (!op_is_answered(op)) {

@@ -232,6 +232,19 @@ START_TEST(a_wait_for_a_free_mutex_ends_at_once)
 	}
 END_TEST
 
+START_TEST(a_wait_that_outlasts_an_outage_finds_the_mutex_locked)
+	{
+		world_begin();
+		wait_for(&ra, 500);
+		world_reply(STORE_LOOK, STORE_REFUSED);
+		world_pass_ms(499);
+		world_reply(STORE_LOOK, STORE_HELD);
+		world_pass_ms(1);
+		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);
+		world_end();
+	}
+END_TEST
+
 START_TEST(one_command_ends_all_waits_when_the_holder_releases)
 	{
 		enum { N = 100 };
@@ -429,6 +442,7 @@ static Suite *suite(void)
 	tc = tcase_create("WAIT");
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, a_wait_for_a_free_mutex_ends_at_once);
+	tcase_add_test(tc, a_wait_that_outlasts_an_outage_finds_the_mutex_locked);
 	tcase_add_test(tc, one_command_ends_all_waits_when_the_holder_releases);
 	tcase_add_test(tc, a_wait_goes_on_while_another_host_has_the_lock);
 	tcase_add_test(tc, a_wait_that_is_over_finds_it_locked);
