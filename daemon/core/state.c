@@ -74,6 +74,13 @@ const char *mutex_failure(const struct mutex *mutex)
 	return NULL;
 }
 
+const char *mutex_wait_failure(const struct mutex *mutex)
+{
+	const struct failure *failure = &mutex->pending->failure;
+
+	return failure->any || failure->found_data ? failure->text : mutex_failure(mutex);
+}
+
 bool mutex_is_cooling_down(const struct mutex *mutex)
 {
 	const struct wait_state *wait = &mutex->pending->wait;

@@ -74,6 +74,8 @@ bool mutex_is_cooling_down(const struct mutex *mutex);
 int64_t mutex_waiting_since_us(const struct mutex *mutex);
 /* Why the store fails to renew the mutex's locks or to serve its waiters; NULL: it does not. */
 const char *mutex_failure(const struct mutex *mutex);
+/* Like mutex_failure(), but also for requests of WAIT, and for a key that holds other data. */
+const char *mutex_wait_failure(const struct mutex *mutex);
 struct store *mutex_store(const struct mutex *mutex);
 const struct store_key *mutex_key(const struct mutex *mutex);
 /* Number of keys at which a lock may be stored; after a reload to fewer slots, the old number. */

@@ -44,6 +44,7 @@ struct call *call_new(struct session *session, const struct request *request)
 	TAILQ_INSERT_TAIL(&session->calls, call, entry);
 	session->n_calls++;
 	session->n_waits += call->waits;
+	server->report.may_have_waiters |= call->waits;
 	account_charge(session->account, call->waits ? ACCOUNT_WAITERS : ACCOUNT_CALLS, 1);
 
 	call->open = true;

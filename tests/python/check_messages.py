@@ -130,15 +130,3 @@ class Mistakes(unittest.TestCase):
                 r"\(no socket at .*-missing\)\n"
                 r"hint: set REDMUTEX_URL .* REDMUTEX_SOCKET=user",
             )
-
-
-@unittest.mock.patch("redmutex._connection.base.LONG_WAIT", 0.05)
-class FailingStore(unittest.TestCase):
-    def test_waiter_is_told_the_reason_once(self):
-        with world.Daemon("[mutex *]\nurl = unix:///nonexistent/redis\n") as daemon:
-            with redmutex.Client(daemon.path) as client, self.assertLogs("redmutex", "WARNING") as logs:
-                world.until("the failure", lambda: client.info("a").failure)
-                self.assertRaises(redmutex.Unavailable, client.acquire, "a", wait=1)
-                client.info("a")  # by now, the client's own query has been answered
-        self.assertEqual(len(logs.output), 1)
-        self.assertRegex(logs.output[0], "still waiting for lock 'a': .*/nonexistent/redis")

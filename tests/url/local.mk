@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 noinst_PROGRAMS += tests/url/holder
 tests_url_holder_LDADD = $(client_libs)
+EXTRA_tests_url_holder_DEPENDENCIES = tests/test_clock_preload.so
 
 url_scripts = \
 	tests/url/check_across.py \
@@ -19,6 +20,7 @@ url_scripts = \
 	tests/url/check_max_age.py \
 	tests/url/check_names.py \
 	tests/url/check_once.py \
+	tests/url/check_outage.py \
 	tests/url/check_releases.py \
 	tests/url/check_sandboxes.py \
 	tests/url/check_shop.py \

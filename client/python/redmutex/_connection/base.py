@@ -25,7 +25,7 @@ R = TypeVar("R")
 IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
 BATCH_MAX = 8  # requests in one write; with more, the daemon would be idle while they are collected
-LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
+LONG_WAIT = 10.0  # until a waiter warns of a possible deadlock
 
 
 class Failure:
@@ -60,8 +60,6 @@ class Connection(ABC):
         self.closed = False  # the program has called close()
         self.reconnecting = False  # a background thread or task is reconnecting
         self.backlog: dict[str, dict[Call, None]] = {}  # ACQUIREs that are not sent yet, by name and in order
-        self.store_query: Optional[Call] = None  # the open INFO of check_store()
-        self.failure = ""  # the store's error in the last reply to it
         _connections.add(weakref.ref(self, _connections.discard))
 
     # ---- implemented for threads and for asyncio
@@ -262,36 +260,15 @@ class Connection(ABC):
         while not self._send(call):
             await self.wait(lambda: False, RETRY)
         waited = 0.0
-        pause = LONG_WAIT
-        while call.options.get("wait", "0") != "0" and (timeout is None or waited + pause < timeout):
-            if await self.wait(lambda: call.done, pause, call):
+        if call.on_long_wait is not None and (timeout is None or timeout > LONG_WAIT):
+            if await self.wait(lambda: call.done, LONG_WAIT, call):
                 return
-            if call.on_long_wait is not None and not waited:
-                call.on_long_wait(pause)
-            self.check_store(call.words[0])
-            waited = waited + pause
-            pause = waited
+            call.on_long_wait(LONG_WAIT)
+            waited = LONG_WAIT
         while not await self.wait(lambda: call.done, timeout and timeout - waited, call):
             if not call.has_progressed:
                 raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
             call.has_progressed = False
-
-    def check_store(self, name: str) -> None:
-        """Log a warning if a wait is long because the store is failing. This does not wait for the reply."""
-
-        def report() -> None:
-            previous = self.failure
-            self.store_query = None
-            self.failure = "" if query.error else query.reply.decoded("failure") or ""
-            if self.failure not in ("", previous):
-                warn_later("still waiting for lock %r: %s", name, self.failure)
-
-        with self.mutex:
-            if self.session.ended is None and self.store_query is None:  # one query serves a crowd of waiters
-                query = self.session.start("INFO", [name])
-                self.store_query = query
-                query.wake = report
-                self.flush()
 
     # ---- the program's code, which finalizers and signal handlers run at any point of ours
 

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: MIT
+"""Nobody waits through an outage in silence."""
+
+from __future__ import annotations
+
+import signal
+
+from url_case import PASSWORD, Holder, UrlCase, for_clients, key_of, world
+
+from connection import Connection
+from daemon_clock import DaemonClock
+
+DAY_MS = 86_400_000
+STEP_S = 5  # how often the daemon checks its waiters
+WARNING = "still waiting"
+ONCE = ("run", "--once", "1h", "a", "--", "echo", "ok")
+
+
+class OutageCase(UrlCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.clock = DaemonClock(self)
+
+    def pass_time(self, seconds: int) -> None:
+        for _ in range(seconds // STEP_S):
+            self.clock.advance(STEP_S)
+            self.command("ping")
+
+    def until_failure(self, cause: str) -> None:
+        world.until("the waiter", lambda: self.command("queue", "a").stdout)
+        world.until("the failure", lambda: cause in self.command("info", "--json", "a").stdout)
+
+    def assert_warns(self, holder: Holder, cause: str) -> None:
+        self.pass_time(40)
+        world.until("the warning", lambda: WARNING in holder.errors())
+        self.assertRegex(holder.errors(), f"'a': {WARNING}.*{cause}")
+        self.assertNotIn(PASSWORD, holder.errors())
+
+
+@for_clients()
+class Waiter(OutageCase):
+    def test_lasting_outage_is_reported_and_waited_out(self) -> None:
+        holder = self.holder()
+        holder.ask("ping")
+        with self.outage():
+            holder.send(f"lock a {DAY_MS}")
+            self.until_failure("refused")
+            self.assert_warns(holder, "refused")
+        holder.expect("ok")
+
+    def test_full_server_is_reported(self) -> None:
+        self.redis.ask("CONFIG", "SET", "maxmemory", 1)
+        holder = self.holder()
+        holder.send(f"lock a {DAY_MS}")
+        self.until_failure("memory")
+        self.assert_warns(holder, "memory")
+
+
+@for_clients(["command"])
+class Command(OutageCase):
+    def start(self, *words: str) -> Holder:
+        self.holders.append(Holder(["redmutex", *words], self.client_environment()))
+        return self.holders[-1]
+
+    def wait_behind_another_host(self, *words: str) -> Holder:
+        self.redis.ask("SET", key_of("a"), "other", "PX", DAY_MS)
+        job = self.start(*words)
+        world.until("the waiter", lambda: self.command("queue", "a").stdout)
+        return job
+
+    def assert_runs_silently(self, job: Holder) -> None:
+        self.redis.ask("DEL", key_of("a"))
+        job.expect("ok")
+        job.exit()
+        self.assertEqual(job.errors(), "")
+
+    def test_once_reports_an_outage_that_begins_during_its_wait(self) -> None:
+        job = self.wait_behind_another_host(*ONCE)
+        with self.outage():
+            self.pass_time(10)
+            self.assert_warns(job, "refused")
+
+    def test_once_reports_data_at_its_key(self) -> None:
+        self.redis.ask("RPUSH", key_of("a"), "task")
+        job = self.start(*ONCE)
+        self.until_failure("holds a list")
+        self.assert_warns(job, "holds a list")
+
+    def test_once_is_silent_in_a_long_wait_with_a_brief_outage(self) -> None:
+        job = self.wait_behind_another_host(*ONCE)
+        self.pass_time(40)
+        with self.outage():
+            self.pass_time(10)
+        self.assert_runs_silently(job)
+
+    def test_quiet_hides_the_warning(self) -> None:
+        job = self.wait_behind_another_host("run", "--quiet", *ONCE[1:])
+        with self.outage():
+            self.pass_time(50)
+        self.assert_runs_silently(job)
+
+
+class Rule(OutageCase):
+    """What any client gets from the daemon."""
+
+    daemon_kind = "service"
+
+    def connect(self, *requests: str) -> Connection:
+        client = Connection(self.client_environment()["REDMUTEX_SOCKET"])
+        client.say("\n".join(f"@{tag} {request} wait=forever" for tag, request in enumerate(requests)))
+        return client
+
+    def count_warnings(self, client: Connection, seconds: int) -> int:
+        self.pass_time(seconds)
+        client.say("@ping PING")
+        return sum(line.startswith("EVENT WARNING") for line in iter(client.hear, "@ping OK"))
+
+    def test_crowd_gets_one_warning_whenever_the_outage_has_doubled(self) -> None:
+        with self.outage():
+            client = self.connect("ACQUIRE a", "ACQUIRE a", "ACQUIRE b")
+            counts = [self.count_warnings(client, seconds) for seconds in (15, 30, 45, 90)]
+        self.assertEqual(counts, [0, 1, 1, 1])
+
+    def test_wait_is_warned_only_while_the_outage_lasts(self) -> None:
+        self.redis.ask("SET", key_of("a"), "other", "PX", DAY_MS)
+        with self.outage():
+            client = self.connect("WAIT a")
+            self.assertEqual(self.count_warnings(client, 45), 1)
+        world.until("the recovery", lambda: "failure" not in self.command("info", "--json", "a").stdout)
+        self.command("wait", "-w", "0.2", "a", status=1)
+        self.assertEqual(self.count_warnings(client, 90), 0)
+
+    def test_waiter_is_warned_after_an_upgrade(self) -> None:
+        with self.outage():
+            client = self.connect("ACQUIRE a")
+            self.until_failure("refused")
+            self.file_daemon.server.signal(signal.SIGUSR2)
+            self.file_daemon.server.until_it_logs("took over")
+            self.assertEqual(self.count_warnings(client, 45), 1)
