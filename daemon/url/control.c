@@ -275,6 +275,22 @@ void control_decide(struct control *control, enum url_daemon_verdict verdict, co
 	}
 }
 
+void control_forget_verdict(struct control *control)
+{
+	control->reply.verdict = URL_DAEMON_OTHER;
+}
+
+bool control_has_waiting_starter(const struct control *control)
+{
+	const struct starter *starter;
+
+	TAILQ_FOREACH (starter, &control->starters, entry) {
+		if (starter->is_waiting)
+			return true;
+	}
+	return false;
+}
+
 bool control_is_abandoned(const struct control *control)
 {
 	return control->reply.verdict == URL_DAEMON_OTHER && TAILQ_EMPTY(&control->starters);

@@ -42,6 +42,10 @@ void control_replace_socket(struct control *control, int fd);
  */
 void control_decide(struct control *control, enum url_daemon_verdict verdict, const char *text,
 		    const char *warnings);
+/* Makes further starters wait for another control_decide(). */
+void control_forget_verdict(struct control *control);
+/* True if a starter waits for control_decide(). */
+bool control_has_waiting_starter(const struct control *control);
 /* Removes the socket files, and sends remaining starters elsewhere. May be called again. */
 void control_close(struct control *control);
 

@@ -55,6 +55,7 @@ static void looked(struct store_op *op)
 		login->store->has_hash_slots && stats->connects > stats->disconnects;
 	const bool works = op_is_answered(op) || is_key_denied || has_other_shard;
 
+	login->is_looking = false;
 	if (login->is_over)
 		return;
 	snprintf(login->failure, sizeof(login->failure), "%s", works ? "" : op->text);
@@ -67,6 +68,7 @@ static void looked(struct store_op *op)
 /* Reads a key. Unlike a login, that also needs a master, a cluster's map, or a majority. */
 static void look(struct first_login *login)
 {
+	login->is_looking = true;
 	login->op = (struct store_op){.verb = STORE_LOOK, .key = &login->key, .done = looked};
 	store_submit(login->store, &login->op);
 }
@@ -81,6 +83,13 @@ static void retry_cb(evutil_socket_t fd, short what, void *arg)
 	look(login);
 }
 
+static void begin(struct first_login *login)
+{
+	login->is_over = false;
+	login->server->store_env.is_logging_in = true;
+	snprintf(login->failure, sizeof(login->failure), "%s: no reply", login->store->name);
+}
+
 void first_login_start(struct first_login *login, struct server *server)
 {
 	const struct conf_mutex *mutex = &server->conf->mutexes[0];
@@ -92,12 +101,18 @@ void first_login_start(struct first_login *login, struct server *server)
 	free(key);
 	login->usual_us =
 		max_us(USUAL_MS, mutex->store.connect_timeout_ms + AFTER_CONNECT_MS) * MS_US;
-	server->store_env.is_logging_in = true;
 	server->store_env.delayed_us = &login->delayed_us;
-	snprintf(login->failure, sizeof(login->failure), "%s: no reply", login->store->name);
 	evtimer_assign(&login->retry, server->base, retry_cb, login);
 	evtimer_assign(&login->finish, server->base, finish_cb, login);
+	begin(login);
 	look(login);
+}
+
+void first_login_repeat(struct first_login *login)
+{
+	begin(login);
+	if (!login->is_looking)
+		start_timer(&login->retry, 0);
 }
 
 void first_login_describe(const struct first_login *login, int64_t since_us,

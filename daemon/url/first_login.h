@@ -13,10 +13,11 @@
 struct server;
 
 struct first_login {
-	/* Called once, from the event loop. @failure: the reason; NULL: the store works */
+	/* Ends each login, from the event loop. @failure: the reason; NULL: the store works */
 	void (*done)(struct first_login *login, const char *failure);
 
 	struct store *store; /* set by first_login_start() */
+	bool is_over;
 
 	/* Private. */
 	struct server *server;
@@ -25,12 +26,14 @@ struct first_login {
 	struct event retry, finish;
 	int64_t usual_us;   /* how long a login may take */
 	int64_t delayed_us; /* see struct store_env; 0: never */
-	bool is_over;
-	char failure[900]; /* of the last attempt */
+	bool is_looking;    /* the store has `op` */
+	char failure[900];  /* of the last attempt */
 };
 
 /* @login: its `done` is set; must outlive the server */
 void first_login_start(struct first_login *login, struct server *server);
+/* Starts over, after done() was called. */
+void first_login_repeat(struct first_login *login);
 /* Writes the notice for a starter that has been waiting since @since_us. */
 void first_login_describe(const struct first_login *login, int64_t since_us,
 			  struct url_daemon_reply *notice);

@@ -47,6 +47,7 @@ struct url_daemon {
 	char start_directory[PATH_MAX]; /* the working directory of the starter; "": not known */
 	struct event signal_event, exit_timer;
 	uint64_t n_visits;   /* clients and starters so far, as of the start of exit_timer */
+	bool has_served;     /* a login has succeeded */
 	bool is_terminating; /* a signal has asked the daemon to exit */
 	int64_t unneeded_us; /* if is_terminating: since when nobody needs it; 0: somebody does */
 };
@@ -83,18 +84,32 @@ static bool has_unconfirmed(struct server *server)
 static bool is_needed(const struct url_daemon *daemon)
 {
 	struct server *server = daemon->server;
-	const bool is_logging_in = daemon->control.reply.verdict == URL_DAEMON_OTHER;
 
-	if (server->n_sessions > 0 || server->holders.owners || is_logging_in)
+	if (server->n_sessions > 0 || server->holders.owners || !daemon->login.is_over)
 		return true;
 	/* Detached locks stay in the store. Only EXTEND needs their daemon. */
-	if (daemon->is_terminating)
-		return false;
-	return has_locks(server) || shared_history_has_backlog(server->report.shared_history);
+	return !daemon->is_terminating && has_locks(server);
 }
 
-static void stop(struct url_daemon *daemon)
+/* True if the daemon has a reason to stay, although no client needs it. */
+static bool must_stay(const struct url_daemon *daemon)
 {
+	if (daemon->is_terminating)
+		return false;
+	return shared_history_has_backlog(daemon->server->report.shared_history) ||
+	       zombies_prevent_exit();
+}
+
+/*
+ * A daemon that must stay logs in again for its next starter. So in an outage, that client gets the
+ * same error as from a new daemon.
+ */
+static void retire(struct url_daemon *daemon)
+{
+	if (daemon->has_served && (is_needed(daemon) || must_stay(daemon))) {
+		control_forget_verdict(&daemon->control);
+		return;
+	}
 	control_close(&daemon->control);
 	server_stop(daemon->server);
 }
@@ -107,8 +122,8 @@ static void exit_cb(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	server_tick(daemon->server);
 	/* If the daemon stays, plan_exit() starts this timer again. */
-	if (!is_needed(daemon) && (daemon->is_terminating || !zombies_prevent_exit()))
-		stop(daemon);
+	if (!is_needed(daemon))
+		retire(daemon);
 }
 
 /* After a signal, cleanups get as much time as in a client's goodbye. */
@@ -195,9 +210,10 @@ static void logged_in(struct first_login *login, const char *failure)
 
 	if (failure) {
 		control_decide(control, URL_DAEMON_FAILED, failure, "");
-		stop(daemon);
+		retire(daemon);
 		return;
 	}
+	daemon->has_served = true;
 	for (size_t i = 0; i < conf->n_warnings; i++)
 		add_warning(&warnings, conf->warnings[i].text);
 	if (*daemon->log_warning)
@@ -243,7 +259,9 @@ static void plan(void *arg)
 {
 	struct url_daemon *daemon = arg;
 
-	if (control_is_abandoned(&daemon->control))
+	if (daemon->login.is_over && control_has_waiting_starter(&daemon->control))
+		first_login_repeat(&daemon->login);
+	else if (!daemon->login.is_over && control_is_abandoned(&daemon->control))
 		first_login_give_up(&daemon->login);
 	else if (daemon->server->n_sessions > 0)
 		outer_jobs_plan(&daemon->outer_jobs);
@@ -364,7 +382,7 @@ static int configure_and_serve(struct url_daemon *daemon, int signal_fd)
 		return EX_OSERR;
 	}
 	serve(daemon, conf, listen_fd, signal_fd);
-	return control->reply.verdict == URL_DAEMON_READY ? EXIT_SUCCESS : EX_UNAVAILABLE;
+	return daemon->has_served ? EXIT_SUCCESS : EX_UNAVAILABLE;
 }
 
 int url_daemon_run(void)

@@ -4,16 +4,22 @@
 from __future__ import annotations
 
 import signal
+from pathlib import Path
 
-from url_case import PASSWORD, Holder, UrlCase, for_clients, key_of, world
+from url_case import HOLDERS, OTHER_HOST, PASSWORD, Holder, UrlCase, daemons, for_clients, key_of, own_machine, world
 
 from connection import Connection
 from daemon_clock import DaemonClock
+from versions import has_node
 
 DAY_MS = 86_400_000
 STEP_S = 5  # how often the daemon checks its waiters
 WARNING = "still waiting"
 ONCE = ("run", "--once", "1h", "a", "--", "echo", "ok")
+
+
+def state_of(pid: int) -> str:
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0]
 
 
 class OutageCase(UrlCase):
@@ -137,3 +143,48 @@ class Rule(OutageCase):
             self.file_daemon.server.signal(signal.SIGUSR2)
             self.file_daemon.server.until_it_logs("took over")
             self.assertEqual(self.count_warnings(client, 45), 1)
+
+
+class IdleDaemon(OutageCase):
+    """A URL daemon that stays beyond its idle time treats the next client as a new daemon would."""
+
+    def stay_idle(self, seconds: int) -> None:
+        """Wakes the daemon without becoming its client."""
+        (daemon,) = daemons()
+        for _ in range(seconds // STEP_S):
+            self.clock.advance(STEP_S)
+            with self.paused(daemon):
+                world.until("the pause", lambda: state_of(daemon) == "T")
+            world.until("the daemon's timers", lambda: state_of(daemon) == "S")
+
+    def assert_first_calls_fail(self) -> None:
+        holders = [self.holder(client=client) for client in HOLDERS if client != "node" or has_node()]
+        for holder in holders:
+            holder.send(f"lock a {DAY_MS}")
+        for holder in holders:
+            holder.expect("error 69")
+            self.assertIn("refused", holder.errors())
+
+    def test_daemon_that_stays_for_its_history(self) -> None:
+        job = self.holder()
+        job.lock("job")
+        staying = daemons()
+        with self.outage():
+            job.exit()
+            self.stay_idle(180)
+            self.assert_first_calls_fail()
+            self.assertEqual(daemons(), staying)
+        self.command("run", "a", "--", "true")
+        world.until("the entry", lambda: "exit 0" in self.command("log", "job", url=OTHER_HOST).stdout)
+
+    def test_daemon_that_stays_because_pid_1_does_not_reap(self) -> None:
+        """This process is pid 1."""
+        self.command("ping")
+        own_machine.end_daemons()
+        self.command("ping")
+        staying = daemons()
+        self.stay_idle(20)
+        with self.outage():
+            self.assert_first_calls_fail()
+        self.command("run", "a", "--", "true")
+        self.assertEqual(daemons(), staying)
