@@ -87,6 +87,10 @@ tests_client_check_threads_LINK = $(libtool_link)
 noinst_PROGRAMS += tests/client/resuming_holder
 tests_client_resuming_holder_LDADD = $(client_libs)
 
+noinst_PROGRAMS += tests/client/periods
+tests_client_periods_SOURCES = tests/client/periods.c client/cli/run/calendar.c
+tests_client_periods_LDADD = common/libcommon.a proto/libproto.a
+
 # The examples are programs that these tests run.
 client_examples = \
 	examples/event_service \
@@ -112,6 +116,7 @@ examples_synchronize_LINK = $(libtool_link)
 
 client_scripts = \
 	tests/client/check_situations.py \
+	tests/client/check_calendar.py \
 	tests/client/check_golden.py \
 	tests/client/check_jobs.py \
 	tests/client/check_detached.py \

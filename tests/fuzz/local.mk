@@ -5,6 +5,7 @@ fuzz_targets = \
 	tests/fuzz/fuzz_conf \
 	tests/fuzz/fuzz_history \
 	tests/fuzz/fuzz_journal \
+	tests/fuzz/fuzz_period \
 	tests/fuzz/fuzz_proto \
 	tests/fuzz/fuzz_reply \
 	tests/fuzz/fuzz_serve \
@@ -22,6 +23,8 @@ tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz_history.c $(fuzz_main)
 tests_fuzz_fuzz_history_LDADD = $(daemon_libs)
 tests_fuzz_fuzz_journal_SOURCES = tests/fuzz/fuzz_journal.c tests/fuzz/fuzz_log.c $(fuzz_world) $(fuzz_main)
 tests_fuzz_fuzz_journal_LDADD = $(daemon_libs)
+tests_fuzz_fuzz_period_SOURCES = tests/fuzz/fuzz_period.c client/cli/run/calendar.c $(fuzz_main)
+tests_fuzz_fuzz_period_LDADD = common/libcommon.a proto/libproto.a
 tests_fuzz_fuzz_proto_SOURCES = tests/fuzz/fuzz_proto.c $(fuzz_main)
 tests_fuzz_fuzz_proto_LDADD = common/libcommon.a proto/libproto.a
 tests_fuzz_fuzz_reply_SOURCES = tests/fuzz/fuzz_reply.c $(fuzz_main)
