@@ -19,6 +19,7 @@ struct lock_options {
 	/* The minimum time for which others are kept out. In the core, -1 means: as configured. */
 	int64_t hold_ms;
 	int64_t once_ms;  /* how long the work counts as done after a success; 0: not at all */
+	int64_t period;	  /* identifies a period that ends once_ms after the request; 0: none */
 	int64_t newest;	  /* only the waiter with the highest number keeps waiting; 0: not used */
 	int64_t priority; /* 0 to LOCK_PRIORITY_MAX: the highest is served first */
 	int64_t keep_ms;  /* how long the place in the queue is kept after a wait without a lock */

@@ -337,7 +337,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 		wait->cooldown_ended_us = 0; /* the mutex is no longer in cooldown */
 	wait->cooldown_until_us = cooling && op->pttl_ms >= 0 ? now_us + op->pttl_ms * MS_US : 0;
 	if (op->kind == STORE_KIND_DONE || (cooling && CORE_MISTAKE(once_hold_taken_as_mark)))
-		once_refuse_waiters(mutex);
+		once_refuse_waiters(mutex, op->period);
 	if (may_linger_elsewhere(mutex, op) && mutex->pending->queue.n_tries > 0 &&
 	    (!wait->retry_until_us || now_us < wait->retry_until_us)) {
 		/* Another daemon may release a lingering claim now, so look again soon. */

@@ -17,6 +17,7 @@ void claim_forget(struct claim *claim)
 	claim->late_ttl_ms = 0;
 	claim->hold_until_us = claim->longer_gone_us = 0;
 	claim->is_done = false;
+	claim->period = 0;
 }
 
 void claim_note_late_command(struct claim *claim, int64_t ttl_ms, int64_t now_us)
@@ -67,4 +68,23 @@ int64_t claim_gone_us(const struct claim *claim)
 int64_t claim_hold_left_us(const struct claim *claim, int64_t now_us)
 {
 	return max_us(0, claim->hold_until_us - now_us);
+}
+
+void claim_make_cooldown(const struct claim *claim, struct entropy *entropy, char out[TOKEN_SIZE])
+{
+	if (claim->is_done)
+		token_make_mark(entropy, claim->period, out);
+	else
+		token_make_cooldown(entropy, out);
+}
+
+int64_t claim_cooldown_ttl_ms(const char *cooldown, int64_t left_us)
+{
+	/* The next period has to begin on time, and the drift of a month is 22 minutes. */
+	if (token_period(cooldown) && !CORE_MISTAKE(once_period_outlasted))
+		return left_us / MS_US + 1;
+	if (CORE_MISTAKE(cooldown_cut_short))
+		return (left_us - left_us / 4) / MS_US + 1;
+	/* Other cooldowns must not end early, even if the store's clock is fast. */
+	return (left_us + lease_drift_us(left_us)) / MS_US + 1;
 }

@@ -13,7 +13,7 @@
 
 /* Clients see the fence claim.fence * FENCE_STEP + claim.passes_in_lease. */
 #define FENCE_STEP 1024
-/* A mark (once.h) lasts at least this long, so that waiters see it however long the work took. */
+/* A mark (once.h) without a period lasts at least this long, so that all waiters get to see it. */
 #define MARK_MIN_US (5 * SECOND_US)
 
 struct claim {
@@ -43,6 +43,7 @@ struct claim {
 	int64_t longer_gone_us;
 	/* The end of the hold: other clients are kept out until then; 0: no hold. */
 	int64_t hold_until_us;
+	int64_t period; /* with is_done: the period of the mark; 0: none */
 	/* Only the answer to a command that was sent after this time can clear `unsettled`. */
 	int64_t unsettled_since_us;
 	/* The shortest ttl that a late command may still give the key; 0: there is none. */
@@ -84,5 +85,9 @@ void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms);
 int64_t claim_gone_us(const struct claim *claim);
 /* How much of the hold is left; 0: it is over. */
 int64_t claim_hold_left_us(const struct claim *claim, int64_t now_us);
+/* Writes the value that replaces the claim for the rest of its hold. */
+void claim_make_cooldown(const struct claim *claim, struct entropy *entropy, char out[TOKEN_SIZE]);
+/* The ttl for a value from claim_make_cooldown(), if @left_us of the hold are left. */
+int64_t claim_cooldown_ttl_ms(const char *cooldown, int64_t left_us);
 
 #endif

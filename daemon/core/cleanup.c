@@ -41,7 +41,7 @@ static struct task *cleanup_new(struct mutex *mutex, const struct claim *claim, 
 	task->journal_cell = claim->journal_cell;
 	if (claim->hold_until_us > mutex_now_us(mutex) && !claim->shared) {
 		op->verb = STORE_COOLDOWN;
-		token_make_cooldown(mutex->table->env.entropy, claim->is_done, op->next);
+		claim_make_cooldown(claim, mutex->table->env.entropy, op->next);
 		task->hold_until_us = claim->hold_until_us;
 		key_set_address(task->key_set, op, claim->slot_no ? claim->slot_no : 1);
 	}

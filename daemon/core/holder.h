@@ -120,7 +120,8 @@ struct lock {
 	int64_t granted_us;
 	int64_t waited_ms;	 /* before the grant */
 	int64_t hold_until_us;	 /* end of the hold: others are kept out until then; 0: no hold */
-	int64_t once_ms;	 /* see lock_options.once_ms */
+	int64_t once_ms;	 /* see lock_options.once_ms; it counts from granted_us */
+	int64_t period;		 /* see lock_options.period */
 	char *note;		 /* owned; NULL: none */
 	struct holder *owner;	 /* never NULL */
 	struct holder *acquirer; /* NULL: that session has ended */

@@ -133,8 +133,10 @@ static void unqueue(struct lock_request *request)
 /* Makes the mutex cool down for the hold that a child asks for. */
 static void add_hold(struct lock *root, int64_t hold_ms)
 {
-	const int64_t until_us = mutex_now_us(root->mutex) + hold_ms * MS_US;
+	int64_t until_us = mutex_now_us(root->mutex) + hold_ms * MS_US;
 
+	if (root->period) /* claim_cooldown_ttl_ms() adds no drift to its mark */
+		until_us += lease_drift_us(hold_ms * MS_US);
 	root->hold_until_us = max_us(root->hold_until_us, until_us);
 	root->slot->claim.hold_until_us = max_us(root->slot->claim.hold_until_us, until_us);
 	lock_journal(root);

@@ -209,6 +209,16 @@ int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *re
 					     : mutex->section->settings.hold_ms;
 }
 
+int64_t request_once_ms(const struct lock_request *request)
+{
+	int64_t waited_ms;
+
+	if (!request->options.period || CORE_MISTAKE(once_period_from_grant))
+		return request->options.once_ms;
+	waited_ms = (mutex_now_us(request->mutex) - request->arrived_us) / MS_US;
+	return max_us(request->options.once_ms - waited_ms, 1);
+}
+
 int64_t request_due_us(const struct lock_request *request, int64_t from_us)
 {
 	if (request_is_try(request))

@@ -117,6 +117,8 @@ int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *req
 int64_t request_claim_ttl_ms(const struct mutex *mutex, const struct lock_request *request);
 /* The minimum time for which the request keeps others out, or the default. */
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request);
+/* The once_ms of a lock that is granted now. For a period, that is the time until its end. */
+int64_t request_once_ms(const struct lock_request *request);
 /* The deadline of a wait that begins at from_us. A try gets command_timeout_ms for the store. */
 int64_t request_due_us(const struct lock_request *request, int64_t from_us);
 /* Like request_answer(), but also says why the store failed, or how long the cooldown lasts. */

@@ -19,6 +19,7 @@ void released_note(struct released_list *list, const char *mutex, const struct c
 	released->slot_no = claim->slot_no;
 	released->shared = claim->shared;
 	released->is_done = claim->is_done;
+	released->period = claim->period;
 	strcpy(released->value, claim->value);
 	memcpy(released->mutex, mutex, size);
 	if (!list->ring)

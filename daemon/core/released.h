@@ -19,6 +19,7 @@ enum { RELEASED_MAX = 16384 };
 struct released {
 	int64_t gone_us;       /* if the value comes back, it has expired by this time */
 	int64_t hold_until_us; /* as in struct claim */
+	int64_t period;	       /* as in struct claim */
 	unsigned slot_no;      /* as in struct claim */
 	bool shared;
 	bool is_done;

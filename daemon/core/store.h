@@ -285,6 +285,7 @@ struct store_slot {
 	enum store_kind kind; /* of the value */
 	int64_t pttl_ms;      /* as in struct store_op */
 	const char *holder;   /* tells who has the lock; NULL: not known */
+	int64_t period;	      /* as in struct store_op */
 };
 
 /* The answer to a LOOK. A single key counts as one slot. */
@@ -375,6 +376,7 @@ struct store_op {
 	enum store_status status;
 	/* HELD: the kind of the value. If taken slots have different kinds, it is LOCK. */
 	enum store_kind kind;
+	int64_t period; /* ACQUIRE, LOOK with STORE_KIND_DONE: token_period() of the mark */
 	/* HELD: time left until the stored value expires; -1: it does not; -2: not known. */
 	int64_t pttl_ms;
 	bool lasting; /* REFUSED: do not retry before an administrator has changed something */
@@ -436,7 +438,7 @@ struct store_op {
  */
 #define STORE_WRITER_LEFT_MS 300
 
-/* The kind of a value. token_make_cooldown() describes the values of cooldowns. */
+/* The kind of a value. token.h describes the values of cooldowns. */
 static inline enum store_kind store_kind(const char *value)
 {
 	if (*value != '~' || strncmp(value, STORE_TURN_PREFIX, strlen(STORE_TURN_PREFIX)) == 0)
@@ -620,6 +622,7 @@ struct store {
 static inline void store_op_clear(struct store_op *op)
 {
 	op->kind = STORE_KIND_LOCK;
+	op->period = 0;
 	op->pttl_ms = -2;
 	op->leftover = op->writer_waits = false;
 	op->queued = (struct store_queued){0};

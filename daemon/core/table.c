@@ -427,6 +427,7 @@ static void release_again(struct timer *timer)
 		claim.shared = released->shared;
 		claim.hold_until_us = released->hold_until_us;
 		claim.is_done = released->is_done;
+		claim.period = released->period;
 		/* A reload may have removed the slot. */
 		claim.slot_no = released->slot_no <= mutex->key_set->n_keys ? released->slot_no : 0;
 		cleanup_start(mutex, &claim, 0, released->gone_us);
@@ -595,13 +596,13 @@ bool table_has_nested_locks(const struct table *table)
 	return table->n_nests > 0;
 }
 
-bool table_uses_once(struct table *table)
+bool table_uses_once(struct table *table, bool only_periods)
 {
 	const struct mutex *mutex;
 
 	table_take_over(table, SIZE_MAX);
 	TAILQ_FOREACH (mutex, &table->mutexes, entry)
-		if (once_is_in_use(mutex))
+		if (only_periods ? once_has_period(mutex) : once_is_in_use(mutex))
 			return true;
 	return false;
 }

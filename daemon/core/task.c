@@ -124,7 +124,7 @@ void task_submit(struct task *task)
 		const int64_t left_us = task->hold_until_us - now_us;
 
 		if (left_us > 0)
-			op->ttl_ms = (left_us + lease_drift_us(left_us)) / MS_US + 1;
+			op->ttl_ms = claim_cooldown_ttl_ms(op->next, left_us);
 		else
 			task_release_at_once(task);
 	}

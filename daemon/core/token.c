@@ -4,6 +4,9 @@
 
 #include "core/token.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -28,13 +31,35 @@ void token_make(struct entropy *entropy, char out[TOKEN_SIZE])
 	*p = '\0';
 }
 
-void token_make_cooldown(struct entropy *entropy, bool is_mark, char out[TOKEN_SIZE])
+void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE])
 {
 	token_make(entropy, out);
 	memmove(out + 1, out, TOKEN_LEN - 1);
 	*out = '~';
-	if (is_mark)
-		memcpy(out, TOKEN_MARK_PREFIX, sizeof(TOKEN_MARK_PREFIX) - 1);
+}
+
+void token_make_mark(struct entropy *entropy, int64_t period, char out[TOKEN_SIZE])
+{
+	char *tag = out + strlen(TOKEN_MARK_PREFIX);
+	int len;
+
+	token_make_cooldown(entropy, out);
+	memcpy(out, TOKEN_MARK_PREFIX, sizeof(TOKEN_MARK_PREFIX) - 1);
+	if (!period)
+		return;
+	len = snprintf(tag, TOKEN_SIZE - strlen(TOKEN_MARK_PREFIX), "%" PRId64, period);
+	tag[len] = '.'; /* not in the alphabet, so random digits never pass for a period */
+}
+
+int64_t token_period(const char *value)
+{
+	int64_t period;
+	char *end;
+
+	if (strncmp(value, TOKEN_MARK_PREFIX, strlen(TOKEN_MARK_PREFIX)) != 0)
+		return 0;
+	period = strtoll(value + strlen(TOKEN_MARK_PREFIX), &end, 10);
+	return *end == '.' ? period : 0;
 }
 
 bool token_is_well_formed(const char *text)

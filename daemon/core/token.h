@@ -13,11 +13,17 @@ void token_make(struct entropy *entropy, char out[TOKEN_SIZE]);
 
 #define TOKEN_MARK_PREFIX "~done."
 
+/* Writes the value for the key of a mutex in cooldown: `~`, then random up to a token's length. */
+void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE]);
+
 /*
- * Writes the value for the key of a mutex in cooldown. It is as long as a token, and random after
- * its prefix, which is `~` or, for a mark (once.h), TOKEN_MARK_PREFIX.
+ * Writes a cooldown value that is a mark (once.h). It begins with TOKEN_MARK_PREFIX. Unless @period
+ * is 0, that number and a dot follow.
  */
-void token_make_cooldown(struct entropy *entropy, bool is_mark, char out[TOKEN_SIZE]);
+void token_make_mark(struct entropy *entropy, int64_t period, char out[TOKEN_SIZE]);
+
+/* Return: the period in any value of a key; 0: it is no mark, or a mark without a period. */
+int64_t token_period(const char *value);
 
 /* True if token_make() could have written this text. */
 bool token_is_well_formed(const char *text);

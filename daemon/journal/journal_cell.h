@@ -92,6 +92,7 @@ struct journal_extra {
 	int64_t request_id;
 	int64_t once_ms;
 	uint64_t is_done; /* 1: see claim.is_done */
+	int64_t period;
 };
 
 enum journal_nesting {

@@ -127,6 +127,7 @@ static struct claim claim_of(const struct journal_entry *entry, uint32_t cell)
 		.extra_slots = entry->extra_slots,
 		.hold_until_us = entry->lease_known ? entry->lock.hold_until_us : 0,
 		.is_done = entry->is_done,
+		.period = entry->is_done ? entry->lock.period : 0,
 	};
 
 	memcpy(claim.value, entry->value, sizeof(claim.value));

@@ -240,6 +240,7 @@ static void memory_report(struct memory *memory, struct store_op *op, int64_t no
 		if (!entry)
 			continue;
 		memory->slots[i].kind = store_kind(entry->value);
+		memory->slots[i].period = token_period(entry->value);
 		memory->slots[i].pttl_ms = memory_left_ms(entry, now_us);
 		memory->slots[i].holder = entry->announced;
 	}
@@ -422,6 +423,7 @@ static void memory_join(struct memory *memory, struct store_op *op, struct memor
 		op->status = STORE_HELD;
 		op->acquire.other = store_other(obstacle->value);
 		op->kind = is_other ? store_kind(entry->value) : STORE_KIND_SHARED;
+		op->period = token_period(obstacle->value);
 		op->pttl_ms = memory_left_ms(obstacle, now_us);
 		return;
 	}

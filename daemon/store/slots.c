@@ -22,6 +22,7 @@ enum store_status slots_sum_up(struct store_op *op, const struct store_slot *fou
 		if (!slot->taken)
 			continue;
 		op->kind = n_taken++ == 0 || slot->kind == op->kind ? slot->kind : STORE_KIND_LOCK;
+		op->period = slot->period;
 		op->look.taken |= UINT64_C(1) << i;
 		op->look.cooling |= (uint64_t)store_kind_is_cooldown(slot->kind) << i;
 		if (op->pttl_ms < 0 || (slot->pttl_ms >= 0 && slot->pttl_ms < op->pttl_ms))

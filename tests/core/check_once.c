@@ -5,15 +5,30 @@
 #include "core_world.h"
 #include "tests/support/suite.h"
 
-static void succeed_after(int64_t work_ms, int64_t once_ms)
+#define PERIOD INT64_MAX /* the longest number */
+#define MONTH_MS (31 * INT64_C(86400000))
+
+static void request_once(int64_t once_ms, int64_t period)
 {
+	const struct lock_options options = {.ttl_ms = 60000, .once_ms = once_ms, .period = period};
+
 	world_acquire_as(&ra, &a,
-			 (struct lock_request){.options = {.ttl_ms = 60000, .once_ms = once_ms}});
+			 (struct lock_request){.options = options, .wait_us = CLOCK_NEVER});
+}
+
+static void grant_and_succeed(int64_t work_ms)
+{
 	world_answer_ok(STORE_ACQUIRE, 7);
 	world_pass_ms(work_ms);
 	released = (struct call){.request.is_done = true};
 	strcpy(released.request.token, ra.token);
 	world_request(&released, REQUEST_RELEASE);
+}
+
+static void succeed_after(int64_t work_ms, int64_t once_ms)
+{
+	request_once(once_ms, 0);
+	grant_and_succeed(work_ms);
 }
 
 static void expect_mark(int64_t ms)
@@ -49,6 +64,52 @@ START_TEST(an_outage_that_outlasts_the_time_only_delays_the_mark)
 	}
 END_TEST
 
+START_TEST(the_mark_of_a_period_ends_with_it_whatever_the_wait)
+	{
+		const int64_t left_ms = _i ? MONTH_MS : 300;
+		struct store_op *op;
+
+		request_once(500 + 6000 + left_ms, PERIOD);
+		world_pass_ms(500);
+		grant_and_succeed(6000);
+		op = world_expect(STORE_COOLDOWN);
+		ck_assert_int_eq(store_kind(op->next), STORE_KIND_DONE);
+		ck_assert_int_eq(token_period(op->next), PERIOD);
+		ck_assert_uint_eq(strlen(op->next), TOKEN_LEN);
+		ck_assert_int_eq(op->ttl_ms, left_ms + 1);
+		world_answer(op, STORE_OK);
+	}
+END_TEST
+
+START_TEST(work_that_overruns_its_period_leaves_no_mark)
+	{
+		request_once(6000, PERIOD);
+		grant_and_succeed(6000);
+		world_reply(STORE_RELEASE, STORE_OK);
+		OUTCOME(released, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(an_outage_that_outlasts_the_period_leaves_no_mark)
+	{
+		request_once(1000, PERIOD);
+		grant_and_succeed(0);
+		world_reply(STORE_COOLDOWN, STORE_REFUSED);
+		world_jump_ms(20000);
+		world_reply(STORE_RELEASE, STORE_OK);
+	}
+END_TEST
+
+START_TEST(other_values_have_no_period)
+	{
+		static const char *const values[] = {"", "~done.", "~done.12", "~done.12ab",
+						     "~turn.12."};
+
+		for (size_t i = 0; i < sizeof(values) / sizeof(*values); i++)
+			ck_assert_int_eq(token_period(values[i]), 0);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/once");
@@ -58,6 +119,10 @@ int main(void)
 	tcase_add_test(tc, the_time_counts_from_the_grant_so_that_the_next_tick_runs);
 	tcase_add_test(tc, work_that_outlasts_the_time_is_still_marked);
 	tcase_add_test(tc, an_outage_that_outlasts_the_time_only_delays_the_mark);
+	tcase_add_loop_test(tc, the_mark_of_a_period_ends_with_it_whatever_the_wait, 0, 2);
+	tcase_add_test(tc, work_that_overruns_its_period_leaves_no_mark);
+	tcase_add_test(tc, an_outage_that_outlasts_the_period_leaves_no_mark);
+	tcase_add_test(tc, other_values_have_no_period);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

@@ -180,6 +180,22 @@ static int64_t left_of_hold_ms(const struct sim_lock *held)
 	return until_us ? max_us(until_us - clock_now_us(&held->daemon->clock), 0) / MS_US : 0;
 }
 
+/* Asks for the present period, by a time of day that differs from host to host. */
+static void choose_period(struct sim_request *request)
+{
+	const struct daemon *daemon = request->daemon;
+	const int64_t length_ms = 3000, skew_ms = daemon->index % 3 * 700;
+	const int64_t wall_ms = daemon->world->now_us / MS_US + skew_ms;
+	struct lock_options *options = &request->request.options;
+
+	options->period = wall_ms / length_ms + 1;
+	options->once_ms = options->period * length_ms - wall_ms;
+	request->period = (struct sim_period){
+		.number = options->period,
+		.end_us = daemon_local_us(daemon, daemon->world->now_us) + options->once_ms * MS_US,
+	};
+}
+
 /* Gives the request its user, and the options by which it may pass others. */
 static void choose_order(struct client *client, struct lock_request *request)
 {
@@ -278,6 +294,8 @@ static void acquire(struct client *client, int mutex)
 		request->request.options.hold_ms = 0;
 	if (world->once && client->daemon->settings[mutex].n_slots == 1 && chance(world, 7000)) {
 		request->request.options.once_ms = random_of(world, 1, 10000);
+		if (world->seed % 2 && chance(world, 9000))
+			choose_period(request);
 		request->request.options.hold_ms = min_us(request->request.options.hold_ms, 0);
 		request->request.options.shared = false;
 	}

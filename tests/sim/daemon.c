@@ -443,6 +443,7 @@ static void recover_cell(struct daemon *daemon, unsigned i, struct sim_lock *hel
 	memcpy(claim.value, cell->value, TOKEN_SIZE);
 	claim.hold_until_us = cell->claim.hold_until_us;
 	claim.is_done = cell->claim.is_done;
+	claim.period = cell->claim.period;
 	claim.slot_no = cell->claim.slot_no;
 	mutex = table_recall(daemon->table, name, strlen(name), daemon->base, cell->key,
 			     cell->n_slots);

@@ -285,6 +285,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 		world_fail(world, "d%d: %.6s is not what was asked for", daemon->index,
 			   held->token);
 	held->once_ms = request->request.options.once_ms;
+	held->period = request->period;
 	hold_ms = request->request.options.shared || held->once_ms ? 0
 		  : request->request.options.hold_ms >= 0 ? request->request.options.hold_ms
 							  : section->settings.hold_ms;

@@ -2,7 +2,41 @@
 /* Work with once= is skipped after a success, and only then (promise 12). */
 #include "config.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "oracle.h"
+
+/* An entry of world->succeeded. */
+struct period_name {
+	char s[TOKEN_SIZE];
+};
+
+static struct period_name period_name(int at_key, int64_t period)
+{
+	struct period_name name = {""};
+
+	snprintf(name.s, sizeof(name.s), "period %jd of k%d", (intmax_t)period, at_key);
+	return name;
+}
+
+static void note_period_done(struct sim_request *release, const struct sim_lock *held)
+{
+	const int64_t left_us = held->period.end_us - local_now(held->daemon);
+	struct sim_mark *mark = &held->daemon->world->server.keys[held->at_key].mark;
+
+	if (held->live) {
+		strcpy(mark->reported.value, held->value);
+		mark->reported.period = held->period.number;
+		mark->reported.left_us = left_us;
+	}
+	strings_add(&held->daemon->world->succeeded,
+		    period_name(held->at_key, held->period.number).s);
+	/* If the store's clock is fast, the mark ends early. */
+	if (left_us > 0)
+		release->done_until_us =
+			daemon_true_us(held->daemon, held->period.end_us - lease_drift_us(left_us));
+}
 
 void oracle_once_released(struct sim_request *release, const struct sim_lock *held)
 {
@@ -11,19 +45,36 @@ void oracle_once_released(struct sim_request *release, const struct sim_lock *he
 	if (!release->request.is_done || !held->once_ms || held->daemon != release->daemon)
 		return;
 	strings_add(&world->succeeded, held->value);
+	if (held->period.number) {
+		note_period_done(release, held);
+		return;
+	}
 	release->done_until_us = daemon_true_us(
 		held->daemon,
 		max_us(daemon_local_us(held->daemon, held->granted_us) + held->once_ms * MS,
 		       local_now(held->daemon) + 5 * SECOND));
 }
 
-void oracle_marked(struct world *world, int at_key, const char *value, int64_t ttl_ms)
+/* A mark has the period of its success, and does not delay the next period. */
+static void check_period_mark(struct world *world, const struct sim_mark *mark, int64_t ttl_ms)
+{
+	if (mark->period != mark->reported.period)
+		world_fail(world, "the mark of %.6s has the wrong period", mark->reported.value);
+	if (ttl_ms * MS > max_us(mark->reported.left_us, 0) + 2 * MS)
+		world_fail(world, "the mark of %.6s outlasts its period", mark->reported.value);
+}
+
+void oracle_marked(struct world *world, int at_key, const char *value, int64_t ttl_ms,
+		   int64_t period)
 {
 	struct sim_mark *mark = &world->server.keys[at_key].mark;
 
 	if (!strings_have(&world->succeeded, value))
 		world_fail(world, "k%d is marked as done, but %.6s reported no success", at_key,
 			   value);
+	mark->period = period;
+	if (strcmp(mark->reported.value, value) == 0)
+		check_period_mark(world, mark, ttl_ms);
 	mark->written_us = world->now_us;
 	mark->gone_us = world->now_us + ttl_ms * MS + lease_drift_us(ttl_ms * MS);
 }
@@ -32,6 +83,7 @@ void oracle_marked(struct world *world, int at_key, const char *value, int64_t t
 static void check_done(const struct sim_request *request, const struct sim_mark *mark)
 {
 	struct world *world = request->daemon->world;
+	const struct period_name period = period_name(request->at_key, request->period.number);
 	/* A node may get the mark late, and so keep it for longer. */
 	const bool was_marked =
 		world->traits.n_nodes ? mark->written_us > 0 : mark->gone_us >= request->arrived_us;
@@ -39,6 +91,9 @@ static void check_done(const struct sim_request *request, const struct sim_mark 
 	if (!request->request.options.once_ms || !was_marked)
 		world_fail(world, "d%d: %s was refused as done and was not", request->daemon->index,
 			   mutex_word(request->mutex));
+	if (request->period.number && !strings_have(&world->succeeded, period.s))
+		world_fail(world, "d%d: %s was refused as done and had no success",
+			   request->daemon->index, period.s);
 }
 
 /* Has the store promised to keep the mark until now? */
@@ -50,6 +105,17 @@ static bool mark_lasts(const struct world *world, int at_key)
 	if (traits->failovers || (traits->n_nodes && (traits->data_loss || traits->breaks)))
 		return false;
 	return world->now_us < key->mark.until_us && key->last_vanished_us < key->mark.written_us;
+}
+
+/* Is there a mark that has to end this request's wait? */
+static bool is_done_for(const struct sim_request *request)
+{
+	const struct world *world = request->daemon->world;
+	const int64_t period = request->period.number;
+
+	if (!request->request.options.once_ms || !mark_lasts(world, request->key))
+		return false;
+	return !period || period == world->server.keys[request->key].mark.period;
 }
 
 void oracle_once_answered(const struct sim_request *request)
@@ -64,8 +130,8 @@ void oracle_once_answered(const struct sim_request *request)
 	/* A RELEASE that an upgrade has repeated is also answered OK if the lock was gone. */
 	if (outcome == OUTCOME_OK && request->done_until_us && !request->was)
 		mark->until_us = request->done_until_us;
-	if (outcome == OUTCOME_ALREADY_LOCKED && request->request.options.once_ms && is_later_try &&
-	    world->traits.faultless && mark_lasts(world, request->key))
+	if (outcome == OUTCOME_ALREADY_LOCKED && is_later_try && world->traits.faultless &&
+	    is_done_for(request))
 		world_fail(world, "d%d: %s was refused as locked and was done",
 			   request->daemon->index, mutex_word(request->mutex));
 }
@@ -74,6 +140,8 @@ void oracle_once_granted(const struct sim_lock *held)
 {
 	struct world *world = held->daemon->world;
 
+	/* An internal claim keeps its value for the next holder. */
+	world->server.keys[held->at_key].mark.reported.value[0] = '\0';
 	if (held->vanished)
 		return;
 	if (mark_lasts(world, held->at_key))
@@ -91,8 +159,8 @@ void oracle_check_once_waiters(struct daemon *daemon)
 		const struct sim_mark *mark = &world->server.keys[request->key].mark;
 		const int64_t since_us = max_us(request->arrived_us, mark->written_us);
 
-		if (request->request.options.once_ms && world->traits.faultless &&
-		    mark_lasts(world, request->key) && world->now_us > since_us + 100 * MS)
+		if (world->traits.faultless && is_done_for(request) &&
+		    world->now_us > since_us + 100 * MS)
 			world_fail(world, "d%d: a client still waits for %s, which is done",
 				   daemon->index, mutex_word(request->mutex));
 	}

@@ -348,6 +348,7 @@ static void answer_held(struct sim_server *server, struct server_call *call,
 		call->other = store_other(key->value);
 		call->other_is_foreign = key->foreign;
 		call->kind = store_kind(key->value);
+		call->period = token_period(key->value);
 		call->pttl_ms = pttl_ms(server, key);
 	}
 	want(server, call);
@@ -421,7 +422,8 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 		server_remove(server, call->key, REMOVED_REPLACED, server->world->now_us);
 		server_set(server, call->key, call->next, call->ttl_ms, false);
 		if (store_kind(call->next) == STORE_KIND_DONE) {
-			oracle_marked(server->world, call->key, call->value, call->ttl_ms);
+			oracle_marked(server->world, call->key, call->value, call->ttl_ms,
+				      token_period(call->next));
 			server_publish(server, key_base(call->key), STORE_MESSAGE_DONE,
 				       call->daemon);
 		}
@@ -480,6 +482,7 @@ static void see_slot(struct sim_server *server, struct server_call *call, unsign
 		return;
 	call->found[i].taken = true;
 	call->found[i].kind = store_kind(key->value);
+	call->found[i].period = token_period(key->value);
 	memcpy(call->holders[i], key->announce, sizeof(key->announce));
 	call->taken |= bit;
 	call->cooling |= store_kind_is_cooldown(call->found[i].kind) ? bit : 0;
@@ -556,6 +559,7 @@ static void answer_slots_held(struct sim_server *server, struct server_call *cal
 		call->taken && call->taken == call->cooling ? STORE_KIND_COOLDOWN : STORE_KIND_LOCK;
 	if (call->found[0].kind == STORE_KIND_DONE)
 		call->kind = STORE_KIND_DONE;
+	call->period = call->found[0].period;
 	for (unsigned i = 0; i < call->n_slots; i++) {
 		const struct sim_key *key = &server->keys[slot_key(call->key, i + 1)];
 		const int64_t ms = call->found[i].pttl_ms;

@@ -28,7 +28,7 @@ struct server_call {
 	uint64_t other;
 	bool other_is_foreign;
 	enum store_kind kind;
-	int64_t fence, pttl_ms, contenders, receivers;
+	int64_t period, fence, pttl_ms, contenders, receivers;
 	char broken[TOKEN_SIZE];
 	unsigned slot;
 	uint64_t taken, cooling;

@@ -314,6 +314,7 @@ void hosts_advise(struct sim_server *server, struct server_call *call)
 			call->pttl_ms = (queue->turn.since_us - now_us(server)) / 1000;
 		} else if (!is_free && key->stands) {
 			call->kind = store_kind(key->value);
+			call->period = token_period(key->value);
 			call->pttl_ms = key->expire_ms - now_us(server) / 1000;
 		}
 	} else if (queuing->vacated && !has_turn(server, call)) {

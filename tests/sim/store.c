@@ -235,6 +235,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 	op->acquire.other = cmd->call.other;
 	op->acquire.is_foreign = cmd->call.other_is_foreign;
 	op->kind = cmd->call.kind;
+	op->period = cmd->call.period;
 	op->pttl_ms = cmd->call.pttl_ms;
 	op->contenders = cmd->call.contenders;
 	op->receivers = cmd->call.receivers;

@@ -104,6 +104,12 @@ void trace_dump(struct world *world);
 void world_fail(struct world *world, const char *format, ...)
 	__attribute__((format(printf, 2, 3), noreturn));
 
+/* The period that a client has asked for. */
+struct sim_period {
+	int64_t number; /* 0: none */
+	int64_t end_us; /* by the clock of the client's daemon */
+};
+
 /* ------------------------------------------------------------------ the oracle's locks */
 /*
  * A lock from the holder's point of view, from the answer to its ACQUIRE on. It is `live` until the
@@ -132,6 +138,7 @@ struct sim_lock {
 	bool renew;
 	int64_t end_us; /* the end of its lease by the daemon's clock, as last seen */
 	int64_t fence;
+	struct sim_period period;
 	int64_t once_ms;	    /* as requested */
 	bool is_cut;		    /* by a goodbye */
 	int64_t renewed_from_us;    /* true time of the goodbye that turned renewal on; or 0 */
@@ -189,6 +196,12 @@ struct sim_mark {
 	int64_t written_us; /* 0: there never was one */
 	int64_t until_us;   /* the daemon has promised that it lasts until then */
 	int64_t gone_us;    /* it has expired by then */
+	int64_t period;	    /* of the success; 0: none */
+	/* The last success in a period, whose mark may be yet to come. */
+	struct {
+		char value[TOKEN_SIZE];
+		int64_t period, left_us;
+	} reported;
 };
 
 /*
@@ -320,6 +333,7 @@ struct sim_request {
 	unsigned denied_run_id; /* of the server that last had a lock and a counter; 0: none */
 	int64_t claimed_us;	/* when an ACQUIRE first succeeded while it waited; 0: none has */
 	int64_t done_until_us;	/* RELEASE: the end of the mark that it asks for; 0: none */
+	struct sim_period period;
 	bool owned_by_process;
 	bool main; /* the ACQUIRE that the client waits for */
 	/* For oracle_order.c: when it came, when its place was taken (0: unknown), and so on. */
@@ -509,7 +523,7 @@ struct world {
 	struct tokens expired; /* values that expired on a node */
 	/* Values that may stay: their RELEASE by another daemon was answered UNAVAILABLE. */
 	struct tokens left;
-	struct tokens succeeded;   /* values whose holders have reported success */
+	struct tokens succeeded;   /* values and periods whose holders have reported success */
 	char released[TOKEN_SIZE]; /* a lock whose holder has to be notified now */
 	uint64_t n_proofs;
 	uint64_t n_order_events;
@@ -731,6 +745,7 @@ void oracle_hung_up(const struct client *client);
 
 /* ------------------------------------------------------------------ oracle_once.c */
 /* A server replaces this value by a mark. */
-void oracle_marked(struct world *world, int at_key, const char *value, int64_t ttl_ms);
+void oracle_marked(struct world *world, int at_key, const char *value, int64_t ttl_ms,
+		   int64_t period);
 
 #endif

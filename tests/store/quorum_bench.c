@@ -90,7 +90,8 @@ void answer(unsigned index, enum store_status status)
 	op->kind = status == STORE_HELD ? member->kind : STORE_KIND_LOCK;
 	op->writer_waits = member->writer_waits;
 	if (op->verb == STORE_LOOK && status_is_answer(status)) {
-		found[0] = (struct store_slot){status == STORE_HELD, op->kind, op->pttl_ms, NULL};
+		found[0] =
+			(struct store_slot){status == STORE_HELD, op->kind, op->pttl_ms, NULL, 0};
 		for (unsigned i = 0; i < op->slots.n; i++)
 			found[i] = (struct store_slot){.taken = member->taken >> i & 1,
 						       .kind = member->kind,

@@ -42,6 +42,7 @@ const struct record_row claim_rows[] = {
 	TIME(struct claim, longer_gone_us, "longer_gone_us"),
 	TIME(struct claim, hold_until_us, "hold_until_us"),
 	RECORD_FLAG(struct claim, is_done, "done"),
+	TOTAL(struct claim, period, "done_period"),
 	RECORD_FLAG(struct claim, unsettled, "doubtful"),
 	TIME(struct claim, unsettled_since_us, "doubtful_us"),
 	RECORD_FLAG(struct claim, prolonged, "prolonged"),
@@ -68,6 +69,7 @@ const struct record_row lock_rows[] = {
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),
 	TTL(struct lock, once_ms, "once_ms"),
+	TOTAL(struct lock, period, "period"),
 	TOTAL(struct lock, proof, "proof"),
 	TOTAL(struct lock, request_id, "request_id"),
 	RECORD_FLAG(struct lock, reclaim, "reclaim"),
@@ -155,6 +157,7 @@ const struct record_row task_rows[] = {
 
 static const struct record_row options_rows[] = {
 	TTL(struct lock_options, once_ms, "once_ms"),
+	TOTAL(struct lock_options, period, "period"),
 	TOTAL(struct lock_options, newest, "newest"),
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),

@@ -176,6 +176,7 @@ static void acquire_advised(struct quorum *quorum, struct store_op *op,
 	op->settled = false;
 	op->text = NULL;
 	op->kind = answer->kind;
+	op->period = answer->period;
 	op->pttl_ms = answer->pttl_ms;
 	op->acquire.other = answer->acquire.other;
 	op->acquire.is_foreign = answer->acquire.is_foreign;

@@ -106,7 +106,8 @@ static struct store_slot reported(const struct round *round, unsigned member, un
 		return (struct store_slot){0};
 	if (op->look.found)
 		return op->look.found[slot];
-	return (struct store_slot){op->status == STORE_HELD, op->kind, op->pttl_ms, op->broken};
+	return (struct store_slot){op->status == STORE_HELD, op->kind, op->pttl_ms, op->broken,
+				   op->period};
 }
 
 /* Return: the number of members where the slot is taken. */
@@ -172,6 +173,20 @@ static enum store_kind most_frequent_kind(const struct round *round, unsigned sl
 		if (votes[kind] > votes[best])
 			best = kind;
 	return best;
+}
+
+/* Return: the period of the marks that members report. One may still have an earlier mark. */
+static int64_t latest_period(const struct round *round, unsigned slot)
+{
+	int64_t latest = 0;
+
+	for (unsigned i = 0; i < round->quorum->n; i++) {
+		const struct store_slot found = reported(round, i, slot);
+
+		if (found.taken && found.period > latest)
+			latest = found.period;
+	}
+	return latest;
 }
 
 /* Return: the time until enough other locks expire for a majority to be free; -2: not known. */
@@ -279,8 +294,10 @@ static void round_answer(struct round *round, enum store_status status)
 	op->fence.is_new = round->n_new == round->n[STORE_OK];
 	op->contenders = round->contenders;
 	op->receivers = round->receivers;
-	if (status == STORE_HELD && op->verb != STORE_LOOK)
+	if (status == STORE_HELD && op->verb != STORE_LOOK) {
 		op->kind = most_frequent_kind(round, 0);
+		op->period = latest_period(round, 0);
+	}
 	op->acquire.is_foreign = status == STORE_HELD && has_met_foreign_lock(round);
 	op->writer_waits = round->writer_waits;
 	if (status_is_answer(status))
@@ -521,6 +538,7 @@ static void answer_look(struct round *round)
 			.kind = most_frequent_kind(round, i),
 			.pttl_ms = time_until_majority_ms(round, i),
 			.holder = most_frequent_holder(round, i),
+			.period = latest_period(round, i),
 		};
 	}
 	round->op->look.found = found;

@@ -110,6 +110,7 @@ static void slots_looked(struct slots *slots)
 	known = slot_of_placement(slots);
 	if (sub->status == STORE_HELD && known < 0) {
 		op->kind = sub->kind;
+		op->period = sub->period;
 		slots_finish(slots, STORE_HELD);
 		return;
 	}

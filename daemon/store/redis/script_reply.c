@@ -186,6 +186,7 @@ static bool script_read_look(struct store_op *op, const redisReply *reply, struc
 		struct store_slot *slot = &room->found[i];
 
 		*slot = (struct store_slot){.kind = store_kind(there ? there : ""), .holder = text};
+		slot->period = there ? token_period(there) : 0;
 		if (reply->element[at + 1]->type == REDIS_REPLY_INTEGER) {
 			*slot = (struct store_slot){.kind = STORE_KIND_OTHER};
 			if (!is_expiring_string(text))
@@ -210,6 +211,7 @@ static bool script_read_held(struct store_op *op, const redisReply *reply)
 	op->acquire.other = there ? store_other(there) : 0;
 	op->acquire.is_foreign = there && store_value_is_foreign(there);
 	op->kind = there ? store_kind(there) : STORE_KIND_LOCK;
+	op->period = there ? token_period(there) : 0;
 	return reply_pttl(reply, 1, &op->pttl_ms) && reply_count(reply, 2, &op->receivers) &&
 	       (!op->shared || reply_flag(reply, 6, &op->writer_waits));
 }

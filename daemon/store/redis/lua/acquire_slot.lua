@@ -72,7 +72,9 @@ if slot_no == NO_SLOT then
     end
   end
   -- A mutex that a reload has reduced to one slot can have a mark.
-  prefix = string.match(tostring(values[1]), '^~done%.') or prefix
+  if string.find(tostring(values[1]), '^~done%.') then
+    prefix = string.sub(values[1], 1, SCRIPT_PREFIX_LEN)
+  end
 
   --include enter_or_publish
   give_turns(free_slots())

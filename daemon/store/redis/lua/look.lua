@@ -11,13 +11,12 @@
 -- Replies:
 --   {SCRIPT_DONE, n_receivers, three members for each slot..., waiting_hosts}
 --     a free slot     PTTL_MISSING, '', ''
---     a lock          left_ms, the first KIND_LEN bytes of its value, its holder
+--     a lock          left_ms, prefix, its holder
 --     data            left_ms, IS_DATA, data_kind
 --     waiting_hosts   only with listed_queue_key: see store_look.hosts
 local n_slots, members_key, listed_queue_key, daemon_id, channel, message = unpack(ARGV)
 n_slots = tonumber(n_slots)
 
-local KIND_LEN = 8 -- enough for store_kind()
 local IS_DATA = true -- the server turns this into an integer
 
 --include read_slots (may return)
@@ -42,7 +41,7 @@ for i = 1, n_slots do
     found, description = STORE_SHARED_PREFIX, describe_sharer(members_key)
   elseif found then
     description = describe_holder(read_holder(KEYS[n_slots + i], found), left_ms)
-    found = string.sub(found, 1, KIND_LEN)
+    found = string.sub(found, 1, SCRIPT_PREFIX_LEN)
   end
   reply[3 * i] = left_ms
   reply[3 * i + 1], reply[3 * i + 2] = found or '', description
