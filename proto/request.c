@@ -328,6 +328,7 @@ static const struct option_rule {
 			 FIELD(options.hold_ms), .max = PROTO_TTL_MAX_MS},
 	[OPTION_ONCE] = {"milliseconds from 1 to 315360000000", FIELD(options.once_ms), .min = 1,
 			 .max = PROTO_TTL_MAX_MS},
+	[OPTION_PERIOD] = {"a positive number", FIELD(options.period), .min = 1, .max = INT64_MAX},
 	[OPTION_DONE] = {"only 'yes'", FIELD(is_done), {NULL, "yes"}},
 	[OPTION_REST] = {"only 'no'", FIELD(no_cooldown), {NULL, "no"}},
 	[OPTION_LOST] = {"only 'yes'", FIELD(is_lost), {NULL, "yes"}},
@@ -546,6 +547,8 @@ static enum proto_error check_agreement(const struct request *request, struct re
 	    request->options.hold_ms > request->options.ttl_ms)
 		return refuse(refusal, "the hold time exceeds the ttl; hint: increase the ttl or "
 				       "reduce the hold time");
+	if (request->options.period && !request->options.once_ms)
+		return refuse(refusal, "period= requires once=");
 	if (request->options.once_ms && !allows_once(&request->options))
 		return refuse(
 			refusal,

@@ -116,6 +116,16 @@ static int64_t wait_of(const struct redmutex_acquire_options *options)
 	return options->deadline_us != 0 ? wait_until(options->deadline_us) : options->wait_ms;
 }
 
+/* How much of a period's once_ms has passed since the request was first sent. */
+static int64_t period_used_ms(const struct rm_call *call)
+{
+	const struct redmutex_acquire_options *options = &call->ask.options;
+
+	if (options->period == 0 || call->since_us == 0)
+		return 0;
+	return rm_min((redmutex_now_us() - call->since_us) / 1000, options->once_ms - 1);
+}
+
 /* Fills in a request from the arguments of its call. */
 static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 struct request *request)
@@ -145,7 +155,8 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.owner_pid = options->owner_pid,
 		.options.shared = options->mode == REDMUTEX_MODE_SHARED,
 		.options.hold_ms = options->hold_ms == REDMUTEX_NO_HOLD ? 0 : options->hold_ms,
-		.options.once_ms = options->once_ms,
+		.options.once_ms = options->once_ms - period_used_ms(call),
+		.options.period = options->period,
 		.options.newest = options->newest,
 		.options.priority = options->priority,
 		.options.keep_ms = options->keep_ms,

@@ -291,11 +291,16 @@ struct redmutex_acquire_options {
 	 * other end frees the lock. Not for holds, slots, or shared or nested locks. Since: 0.8
 	 */
 	int64_t once_ms;
+	/*
+	 * For `redmutex run --once-per`: a positive number that identifies a period, which ends
+	 * once_ms after this call. Only a success of that period counts as done. Since: 0.9
+	 */
+	int64_t period;
 };
 #define REDMUTEX_ACQUIRE_OPTIONS_INIT                                                              \
 	{                                                                                          \
 		sizeof(struct redmutex_acquire_options), 0, 0, 0, 0, 0, 0, NULL, 0, 0, NULL, 0,    \
-			NULL, 0, 0, 0, 0, 0, 0, 0, 0                                               \
+			NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0                                            \
 	}
 
 /* Options for redmutex_release_with(). Since: 0.2 */

@@ -181,6 +181,10 @@ static void explain_age(struct redmutex_result *result)
 		result->error = REDMUTEX_EUNSUPPORTED;
 		result->text = "the running daemon is too old for the option 'once'" PROTO_TEXT_HINT
 			       "upgrade it; see UPGRADE in redmutexd(8)";
+	} else if (option == OPTION_BIT(OPTION_PERIOD)) {
+		result->error = REDMUTEX_EUNSUPPORTED;
+		result->text = "the running daemon is too old for --once-per" PROTO_TEXT_HINT
+			       "upgrade it; see UPGRADE in redmutexd(8)";
 	} else if (option == OPTION_BIT(OPTION_SUCCESS)) {
 		result->error = REDMUTEX_EUNSUPPORTED;
 		result->text = "the running daemon is too old to record successes" PROTO_TEXT_HINT

@@ -133,6 +133,12 @@ static const struct {
 	{"ACQUIRE a hold=0 once=1",
 	 NULL,
 	 {.verb = VERB_ACQUIRE, .given = GIVEN(HOLD) | GIVEN(ONCE), .options.once_ms = 1}},
+	{"ACQUIRE a once=1 period=2",
+	 NULL,
+	 {.verb = VERB_ACQUIRE,
+	  .given = GIVEN(ONCE) | GIVEN(PERIOD),
+	  .options.once_ms = 1,
+	  .options.period = 2}},
 	{"RELEASE a b done=yes",
 	 NULL,
 	 {.verb = VERB_RELEASE, .given = GIVEN(DONE), .is_done = true}},
@@ -229,6 +235,7 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->options.shared, expected->options.shared);
 	ck_assert_int_eq(got->options.hold_ms, expected->options.hold_ms);
 	ck_assert_int_eq(got->options.once_ms, expected->options.once_ms);
+	ck_assert_int_eq(got->options.period, expected->options.period);
 	ck_assert_int_eq(got->is_done, expected->is_done);
 	ck_assert_int_eq(got->options.newest, expected->options.newest);
 	ck_assert_int_eq(got->options.priority, expected->options.priority);
@@ -395,6 +402,7 @@ static const struct {
 	{S("ACQUIRE a once=1 hold=1"), PROTO_E_SYNTAX, "", "once cannot be used"},
 	{S("ACQUIRE a once=1 mode=shared"), PROTO_E_SYNTAX, "", "once cannot be used"},
 	{S("ACQUIRE a once=1 take=2"), PROTO_E_SYNTAX, "", "once cannot be used"},
+	{S("ACQUIRE a period=1"), PROTO_E_SYNTAX, "", "requires once="},
 	{S("ACQUIRE a id=1 reclaim=yes"), PROTO_E_SYNTAX, "", "reclaim=yes requires"},
 	{S("BREAK a slot="), PROTO_E_SYNTAX, "", "slot= takes"},
 	{S("BREAK a slot=0"), PROTO_E_SYNTAX, "", "from 1 to 64"},
