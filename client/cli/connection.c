@@ -175,19 +175,41 @@ static int64_t ms_until(int64_t us)
 	return left_us > 0 ? left_us / 1000 : 0;
 }
 
+/*
+ * Connects, and waits for the first login until @until_us.
+ * @is_pending: out: it has failed only because that time was too short
+ */
+static int try_until(struct connection *conn, struct redmutex_connect_options options,
+		     int64_t until_us, bool *is_pending)
+{
+	const bool awaits_server = conn->awaits_server && conn->url != NULL;
+	int error;
+
+	options.login_wait_ms = ms_until(until_us);
+	if (awaits_server && options.connect_timeout_ms < options.login_wait_ms)
+		options.connect_timeout_ms = options.login_wait_ms;
+	error = connection_try(conn, options);
+	if (error != REDMUTEX_ECONNECT)
+		*is_pending = false;
+	else if (awaits_server) /* a final failure, such as a wrong password, comes sooner */
+		*is_pending = ms_until(until_us) == 0;
+	else
+		*is_pending = errno == ETIMEDOUT;
+	return error;
+}
+
 /* Waits for a delayed login for as long as the command would wait for its lock. */
 static int try_patiently(struct connection *conn, struct redmutex_connect_options options)
 {
-	int error;
+	const int64_t notice_us = least(conn->wanted_us, after_ms(SILENT_LOGIN_MS));
+	bool is_pending;
+	const int error = try_until(conn, options, notice_us, &is_pending);
 
-	options.login_wait_ms = least(ms_until(conn->wanted_us), SILENT_LOGIN_MS);
-	error = connection_try(conn, options);
-	options.login_wait_ms = ms_until(conn->wanted_us);
-	if (error != REDMUTEX_ECONNECT || errno != ETIMEDOUT || options.login_wait_ms == 0)
+	if (!is_pending || ms_until(conn->wanted_us) == 0)
 		return error;
 	if (!conn->quiet)
 		print_notice("waiting for %s", without_hint(redmutex_error_text(NULL)).s);
-	return connection_try(conn, options);
+	return try_until(conn, options, conn->wanted_us, &is_pending);
 }
 
 /* @timeout_ms: for the library's blocking calls; 0: its default */

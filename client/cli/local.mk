@@ -26,6 +26,7 @@ command_sources = \
 	client/cli/message.c \
 	client/cli/names.c \
 	client/cli/options.c \
+	client/cli/run/calendar.c \
 	client/cli/run/child.c \
 	client/cli/run/environment.c \
 	client/cli/run/front.c \
@@ -34,11 +35,13 @@ command_sources = \
 	client/cli/run/leftovers.c \
 	client/cli/run/locks.c \
 	client/cli/run/old_jobs.c \
+	client/cli/run/once_per.c \
 	client/cli/run/process_tree.c \
 	client/cli/run/program.c \
 	client/cli/run/record.c \
 	client/cli/run/run.c \
 	client/cli/run/slot_env.c \
+	client/cli/run/time_zone.c \
 	client/cli/signals.c \
 	client/cli/subcommand.c \
 	client/cli/table.c \

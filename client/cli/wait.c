@@ -59,7 +59,7 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	if (wait->exchange.done || info == NULL)
 		return;
 	if (info->place > 0 && wait->on_queued != NULL)
-		wait->on_queued(wait->arg);
+		wait->on_queued(info, wait->arg);
 	line->info = *info;
 	line->oldest = *info;
 	line->seen_us = redmutex_now_us();
@@ -109,17 +109,25 @@ static int64_t first_log_ms(const struct lock_wait *wait)
 	return tcgetpgrp(STDERR_FILENO) == getpgid(wait->line.front) ? REFRESH_MS : FIRST_LOG_MS;
 }
 
+/* Never 0: a wait of 0 would not nest, and a once_ms of 0 would drop that option. */
+static int64_t request_ms_until(int64_t end_us)
+{
+	const int64_t left_us = end_us - redmutex_now_us();
+
+	return left_us > 0 ? (left_us + 999) / 1000 : 1;
+}
+
 static void send_request(struct lock_wait *wait)
 {
 	struct redmutex_acquire_options request = wait->options->acquire;
 	struct exchange *exchange = &wait->exchange;
 	redmutex_t *rm = wait->conn->rm;
-	const int64_t left_us = wait->options->deadline_us - redmutex_now_us();
 	int error = 0;
 
-	/* A wait that is used up must not become one of 0, since that would never nest. */
 	if (request.wait_ms > 0)
-		request.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 1;
+		request.wait_ms = request_ms_until(wait->options->deadline_us);
+	if (request.period != 0)
+		request.once_ms = request_ms_until(wait->options->period_end_us);
 	wait->line.seen_us = 0;
 	wait->line.log_us = after_ms(first_log_ms(wait));
 	wait->refresh_us = request.wait_ms != 0 ? after_ms(FIRST_INFO_MS) : INT64_MAX;
@@ -316,7 +324,7 @@ static bool has_duration(const struct redmutex_info *info)
 	return info_is_held(info) && !info_is_kept(info) && info->held_ms >= 0;
 }
 
-static struct text break_command(const struct lock_wait *wait)
+struct text lock_wait_break_command(const struct lock_wait *wait)
 {
 	return text_of("%s break %s%s", connection_command(wait->conn).s,
 		       wait->name[0] == '-' ? "-- " : "", shell_word(names_escape(wait->name).s).s);
@@ -350,7 +358,7 @@ static void report_busy(const struct lock_wait *wait)
 				info.slots, info.waiters);
 	if (info_in_cooldown(&info))
 		print_error("'%s' %s" HINT "to end the cooldown: %s", name, state.s,
-			    break_command(wait).s);
+			    lock_wait_break_command(wait).s);
 	else if (!reports)
 		return;
 	else if (keep_ms > 0)
@@ -439,7 +447,7 @@ int lock_wait_report(const struct lock_wait *wait)
 		if (!is_quiet(wait->options))
 			print_notice("'%s' is already done; skipping the command" HINT
 				     "to allow another run: %s",
-				     wait->name, break_command(wait).s);
+				     wait->name, lock_wait_break_command(wait).s);
 		return EXIT_DONE;
 	}
 	if (exchange->error == REDMUTEX_EDEADLOCK && is_brief(wait)) {

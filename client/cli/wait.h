@@ -21,8 +21,9 @@ struct lock_wait {
 	const struct wait_options *options;
 	const char *name;
 	enum wait_purpose purpose;
-	const bool *aborted;	      /* the wait ends when this becomes true; may be NULL */
-	void (*on_queued)(void *arg); /* called while the request is queued; may be NULL */
+	const bool *aborted; /* the wait ends when this becomes true; may be NULL */
+	/* Called while the request is queued; may be NULL. */
+	void (*on_queued)(const struct redmutex_info *info, void *arg);
 	void *arg;
 
 	bool has_job;		  /* the history keeps the lock even if its command cannot start */
@@ -44,6 +45,9 @@ bool lock_wait_run(struct lock_wait *wait, const struct signal_source *signals, 
 
 /* lock_wait_report - print why lock_wait_run() has failed. Return: the exit status. */
 int lock_wait_report(const struct lock_wait *wait);
+
+/* lock_wait_break_command - the command that breaks this lock, for use in a hint */
+struct text lock_wait_break_command(const struct lock_wait *wait);
 
 /* lock_wait_or_exit - lock_wait_run() in a process that handles its own signals */
 void lock_wait_or_exit(struct lock_wait *wait);

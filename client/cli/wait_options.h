@@ -11,8 +11,9 @@ struct wait_options {
 	/* The request for the daemon; complete after wait_options_complete(). */
 	struct redmutex_acquire_options acquire;
 	int64_t begun_us;
-	int64_t deadline_us; /* from -w, for all locks together; INT64_MAX: none */
-	int64_t busy_status; /* the exit status when the lock is busy */
+	int64_t deadline_us;   /* from -w, for all locks together; INT64_MAX: none */
+	int64_t period_end_us; /* with acquire.period */
+	int64_t busy_status;   /* the exit status when the lock is busy */
 	bool verbose, quiet;
 
 	/* Parsed values, which wait_options_complete() puts into `acquire`. */

@@ -28,6 +28,7 @@
 #include "client/cli/run/lease_watch.h"
 #include "client/cli/run/leftovers.h"
 #include "client/cli/run/locks.h"
+#include "client/cli/run/once_per.h"
 #include "client/cli/run/process_tree.h"
 #include "client/cli/run/record.h"
 #include "client/cli/run/slot_env.h"
@@ -474,6 +475,13 @@ static bool is_front_stopped(const struct run *run, const struct lock_wait *wait
 	       process_read(run->front, &front) && front.stopped;
 }
 
+static bool await_lock(struct guard *guard, struct lock_wait *wait)
+{
+	if (once_per_is_used(guard->run))
+		return once_per_await(guard->run, wait, &guard->front);
+	return locks_await(guard->run, wait, &guard->front);
+}
+
 /* Waits for one lock. Return: false if it was not acquired; then guard->status is set. */
 static bool acquire(struct guard *guard, struct lock_wait *wait)
 {
@@ -481,14 +489,19 @@ static bool acquire(struct guard *guard, struct lock_wait *wait)
 	int status;
 
 	wait->aborted = &guard->aborting;
-	while (locks_await(run, wait, &guard->front) && !guard->aborting) {
+	while (await_lock(guard, wait) && !guard->aborting) {
 		if (!is_front_stopped(run, wait))
 			return true;
 		/* Free the lock until the front continues. */
 		lock_wait_undo(wait);
 		pause_front(guard->front.fd);
 	}
-	status = guard->aborting ? EXIT_LOST : lock_wait_report(wait);
+	if (guard->aborting)
+		status = EXIT_LOST;
+	else if (once_per_is_used(run))
+		status = once_per_report(run, wait);
+	else
+		status = lock_wait_report(wait);
 	guard->status = wait->exchange.signo != 0 ? wait->exchange.signo : exited_with(status);
 	return false;
 }
@@ -564,7 +577,7 @@ static void name_command(const struct run *run)
 static void release(struct guard *guard)
 {
 	const bool is_done = guard->run->options.acquire.once_ms != 0 && guard->status == 0;
-	const char *lost = locks_release(guard->run, is_done);
+	const char *lost = locks_release(guard->run, is_done && !once_per_is_over(guard->run));
 
 	if (lost != NULL && (is_done || !guard->lost))
 		print_error("lock '%s' was lost before the command ended", lost);

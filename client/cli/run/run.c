@@ -13,6 +13,7 @@
 #include "client/cli/run/child.h"
 #include "client/cli/run/environment.h"
 #include "client/cli/run/front.h"
+#include "client/cli/run/once_per.h"
 #include "client/cli/run/program.h"
 #include "client/cli/run/record.h"
 #include "client/cli/run/slot_env.h"
@@ -126,14 +127,21 @@ static char **take_command(const struct invocation *inv, char **shell_text)
 /* ---- the locks ---- */
 
 /* Warns once, when a wait begins. It is no error, since the holder may be about to build it. */
-static void warn_if_missing(void *arg)
+static void warn_if_missing(struct run *run)
 {
-	struct run *run = arg;
-
 	if (!run->program_checked && !run->options.quiet && !program_exists(run->argv[0]))
 		print_notice("warning: command not found: '%s'; waiting anyway",
 			     without_secrets(run->argv[0]).s);
 	run->program_checked = true;
+}
+
+static void on_queued(const struct redmutex_info *info, void *arg)
+{
+	struct run *run = arg;
+
+	warn_if_missing(run);
+	if (once_per_is_used(run))
+		once_per_check_mark(run, info);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -167,7 +175,7 @@ static void take_names(const struct invocation *inv, struct run *run, char *list
 		wait->options = &run->options;
 		wait->name = names[i];
 		wait->purpose = WAIT_TO_RUN;
-		wait->on_queued = warn_if_missing;
+		wait->on_queued = on_queued;
 		wait->arg = run;
 	}
 	run->n_locks = n;
@@ -194,29 +202,38 @@ static int run_without_guard(struct run *run)
 static void check_once(const struct invocation *inv, const struct run *run, bool no_fork)
 {
 	const struct redmutex_acquire_options *acquire = &run->options.acquire;
+	const char *option = once_per_is_used(run) ? "--once-per" : "--once";
 
 	if (run->options.busy_status == 0)
-		usage_error(inv, "--once cannot be used with -E 0" HINT
-				 "remove -n and -E 0; the status is 0 when the work is done");
+		usage_error(inv,
+			    "%s cannot be used with -E 0" HINT
+			    "remove -n and -E 0; the status is 0 when the work is done",
+			    option);
 	if (acquire->hold_ms > 0)
-		usage_error(inv, "--once cannot be used with --hold" HINT
-				 "use --once to repeat failed work, or --hold to prevent that");
+		usage_error(inv,
+			    "%s cannot be used with --hold" HINT
+			    "use %s to repeat failed work, or --hold to prevent that",
+			    option, option);
 	if (acquire->mode == REDMUTEX_MODE_SHARED || run->options.take != NULL || no_fork)
-		usage_error(inv, "--once cannot be used with --shared, --take or -F");
+		usage_error(inv, "%s cannot be used with --shared, --take or -F", option);
 	if (run->n_locks > 1)
-		usage_error(inv, "--once cannot be used with several locks" HINT
-				 "take the others with an inner 'redmutex run'");
+		usage_error(inv,
+			    "%s cannot be used with several locks" HINT
+			    "take the others with an inner 'redmutex run'",
+			    option);
 }
 
 /* Fills @run. Return: true for -F. */
 static bool parse_arguments(struct invocation *inv, struct run *run)
 {
-	char *shell_text = NULL, *on_lost = "kill";
+	char *shell_text = NULL, *on_lost = "kill", *period = NULL;
 	bool no_fork = false, unlock = false;
 	const struct option_spec specs[] = {
 		OPT_HEADING("Running"),
+		OPT_STRING(0, "once-per", &period, "PERIOD",
+			   "Succeed on one host per PERIOD: 5m, hour, day+3h, week"),
 		OPT_TIME(0, "once", &run->options.acquire.once_ms, 1, TIME_MAX_MS,
-			 "After COMMAND succeeds on any host, skip it for TIME"),
+			 "For unscheduled work: after a success, skip it for TIME"),
 		OPT_STRING('c', "command", &shell_text, "TEXT",
 			   "Run TEXT with $SHELL instead of COMMAND"),
 		OPT_CHOICE('o', "close", &run->background, BACKGROUND_IGNORE,
@@ -270,6 +287,8 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 		run->options.acquire.note = record_default_note(run->argv[0], shell_text);
 	run->options.acquire.job = true;
 	take_names(inv, run, inv->args[0]);
+	if (period != NULL)
+		once_per_init(run, inv, period);
 	if (run->options.acquire.once_ms != 0)
 		check_once(inv, run, no_fork);
 	return no_fork;
@@ -302,6 +321,8 @@ const struct subcommand run_subcommand = {
 	.summary = "Run a command while holding a lock",
 	.notes = "Exits with the status of COMMAND, with 1 if the lock was busy, or with 76 if\n"
 		 "the lock was lost.\n",
-	.examples = "  redmutex --user run build -- make test       One build at a time\n"
-		    "  redmutex run -w 5m db,cache -- ./migrate     Take two locks, or give up\n",
+	.examples =
+		"  redmutex --user run build -- make test       One build at a time\n"
+		"  redmutex run -w 5m db,cache -- ./migrate     Take two locks, or give up\n"
+		"  redmutex run --once-per day+3h db -- ./dump  In each host's crontab, at 03:00\n",
 };

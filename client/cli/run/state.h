@@ -22,6 +22,7 @@
 #include <signal.h>
 #include <stdbool.h>
 
+#include "client/cli/run/calendar.h"
 #include "client/cli/subcommand.h"
 #include "client/cli/wait.h"
 #include "common/process.h"
@@ -53,6 +54,11 @@ struct run {
 	bool ignore_loss;	     /* --on-lost=ignore */
 	struct option_list slot_env; /* the arguments of --slot-env */
 	int64_t grace_ms;	     /* between SIGTERM and SIGKILL when a lock is lost */
+
+	/* With --once-per. */
+	struct schedule schedule;
+	struct period period;
+	bool mark_seen, mark_reported; /* see once_per_check_mark() */
 
 	/* The processes. */
 	bool program_checked; /* argv[0] was searched for, to warn early */
