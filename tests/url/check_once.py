@@ -3,24 +3,19 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import shutil
 import signal
-from pathlib import Path
-from typing import Any, Iterator
+from typing import Any
 from unittest import mock
 
-from url_case import AS_ANY_USER, CONTAINER, PORT, URL, Holder, UrlCase, environment, key_of, world
+from once_case import ONCE, WORK, OnceCase, crash, host, old_program, upgrade
+from url_case import AS_ANY_USER, CONTAINER, URL, Holder, environment, key_of, world
 from connection import Connection
 import own_machine
-import releases
 import url_case
 
-ONCE = ("run", "--once", "1h")
-# Runs until it reads its exit status. A signal makes it exit with 0.
-WORK = ("sh", "-c", 'trap "exit 0" TERM HUP INT QUIT; echo started; read status; echo ending; exit "$status"')
 LOST = 76
 PYTHON_JOB = """
 import contextlib, redmutex, sys
@@ -38,70 +33,9 @@ require("redmutex").lock("a", { once: 3_600_000 }, async () => {
 """
 
 
-def host(url: str = URL, settings: str = "", daemon_settings: str = "") -> Any:
-    return world.Daemon(f"[mutex *]\nurl = {url}\nkey = {key_of('{name}')}\n{settings}\n", daemon_settings)
-
-
-def old_program() -> Path:
-    return next(Path(releases.prefix("0.7.0")).glob("*bin/redmutexd"))
-
-
 def old_host() -> Any:
-    with mock.patch.object(world, "DAEMON", old_program()):
+    with mock.patch.object(world, "DAEMON", old_program("0.7.0")):
         return host()
-
-
-def crash(daemon: Any) -> None:
-    daemon.kill()
-    daemon.start()
-
-
-def upgrade(daemon: Any) -> None:
-    daemon.signal(signal.SIGUSR2)
-    daemon.until_it_logs("took over")
-
-
-class OnceCase(UrlCase):
-    @contextlib.contextmanager
-    def outage(self) -> Iterator[None]:
-        self.redis.ask("ACL", "SETUSER", "app", "off")
-        self.redis.ask("CLIENT", "KILL", "USER", "app")
-        yield
-        self.redis.ask("ACL", "SETUSER", "app", "on")
-
-    def at(self, daemon: Any, *words: str, status: int = 0) -> Any:
-        return self.command("-s", daemon.path, *words, url=None, status=status)
-
-    def job(self, daemon: Any, *options: str) -> Holder:
-        argv = ["env", "--default-signal", "redmutex", "-s", daemon.path, *ONCE, *options, "a", "--", *WORK]
-        self.holders.append(Holder(argv, environment(None), start_new_session=True))
-        return self.holders[-1]
-
-    def running(self, daemon: Any, *options: str) -> Holder:
-        job = self.job(daemon, *options)
-        job.expect("started")
-        return job
-
-    def waiting(self, daemon: Any, *options: str) -> Holder:
-        job = self.job(daemon, *options)
-        with Connection(daemon.path) as connection:
-            world.until("the waiter", lambda: " waiters=1" in connection.ok("INFO a"))
-        return job
-
-    def await_waiting_hosts(self, count: int) -> None:
-        world.until("the queue", lambda: self.redis.ask("ZCARD", f"{{{key_of('a')}}}:host-queue") >= count)
-
-    def assert_exits(self, job: Holder, status: int) -> None:
-        self.assertEqual(job.process.wait(world.WAIT_S), status, job.errors())
-
-    def finish(self, job: Holder, status: int = 0) -> None:
-        job.send(str(status))
-        self.assert_exits(job, status)
-
-    def assert_skips(self, job: Holder) -> None:
-        self.assertEqual(job.reply(), "")
-        self.assert_exits(job, 0)
-        self.assertEqual(job.errors(), "")
 
 
 class Success(OnceCase):
@@ -127,10 +61,8 @@ class Success(OnceCase):
         self.assert_runs_once([host(" ".join(server.url for server in servers)) for _ in range(3)])
 
     def test_a_cluster(self) -> None:
-        node = self.server(PORT + 1, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1")
-        node.ask("CLUSTER", "ADDSLOTS", *range(16384))
-        world.until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
-        self.assert_runs_once([host(f"redis-cluster://127.0.0.1:{PORT + 1}") for _ in range(3)])
+        url = self.cluster()
+        self.assert_runs_once([host(url) for _ in range(3)])
 
     def test_without_fences_and_announcements(self) -> None:
         self.assert_runs_once([host(settings="fence = no\nannounce = no\nhandoff = local") for _ in range(2)])
@@ -397,7 +329,7 @@ class OlderRelease(OnceCase):
     def test_it_starts_while_the_job_runs(self) -> None:
         daemon = host()
         job = self.running(daemon)
-        with mock.patch.object(world, "DAEMON", old_program()):
+        with mock.patch.object(world, "DAEMON", old_program("0.7.0")):
             crash(daemon)
         self.finish(job)
         self.assertIn("may be repeated", job.errors())
@@ -409,7 +341,7 @@ class OlderRelease(OnceCase):
             daemon = host("local:")
         job = self.running(daemon)
         os.unlink(program)
-        shutil.copy(old_program(), program)
+        shutil.copy(old_program("0.7.0"), program)
         daemon.signal(signal.SIGUSR2)
         daemon.until_it_logs("cannot take over while")
         self.finish(job)
