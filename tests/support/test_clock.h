@@ -35,6 +35,8 @@ void test_clock_export(void);
 
 /* The memory that the test shares with test_clock_preload.c, in the file that this names. */
 #define TEST_CLOCK_VARIABLE "REDMUTEXD_TEST_CLOCK"
+/* If this is set, the time of day follows too: it is that many nanoseconds ahead of the clock. */
+#define TEST_CLOCK_BOOTED_VARIABLE "REDMUTEXD_TEST_BOOTED_NS"
 
 struct test_clock {
 	_Atomic int64_t stopped_ns; /* the daemons' CLOCK_BOOTTIME; 0: the clock is running */

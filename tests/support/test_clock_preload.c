@@ -20,10 +20,12 @@ static struct test_clock real_clock;
 static struct test_clock *shared = &real_clock;
 static int timer_fd = -1;
 static int64_t timer_due_ns = INT64_MAX;
+static int64_t booted_ns;
 
 __attribute__((constructor)) static void map_clock(void)
 {
 	const char *path = getenv(TEST_CLOCK_VARIABLE);
+	const char *booted = getenv(TEST_CLOCK_BOOTED_VARIABLE);
 	const int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
 
 	if (fd < 0)
@@ -32,6 +34,8 @@ __attribute__((constructor)) static void map_clock(void)
 	if (shared == MAP_FAILED)
 		abort();
 	close(fd);
+	if (booted)
+		booted_ns = strtoll(booted, NULL, 10);
 }
 
 static int64_t now_ns(void)
@@ -50,16 +54,33 @@ int clock_gettime(clockid_t id, struct timespec *now)
 {
 	int64_t ns;
 
-	if (id != CLOCK_BOOTTIME && id != CLOCK_MONOTONIC && id != CLOCK_MONOTONIC_COARSE)
+	if (id == CLOCK_BOOTTIME || id == CLOCK_MONOTONIC || id == CLOCK_MONOTONIC_COARSE)
+		ns = now_ns();
+	else if (id == CLOCK_REALTIME && booted_ns != 0)
+		ns = booted_ns + now_ns();
+	else
 		return (int)syscall(SYS_clock_gettime, id, now);
-	ns = now_ns();
 	*now = (struct timespec){ns / SECOND_NS, ns % SECOND_NS};
 	return 0;
+}
+
+/* The C library sets absolute times, which the kernel would compare with the real clock. */
+static int set_absolute(int fd, const struct itimerspec *when, struct itimerspec *before)
+{
+	const int64_t due_ns = when->it_value.tv_sec * SECOND_NS + when->it_value.tv_nsec;
+	const int64_t left_ns = due_ns - now_ns();
+	struct itimerspec relative = {.it_value.tv_nsec = due_ns != 0};
+
+	if (left_ns > 0)
+		relative.it_value = (struct timespec){left_ns / SECOND_NS, left_ns % SECOND_NS};
+	return (int)syscall(SYS_timerfd_settime, fd, 0, &relative, before);
 }
 
 /* The daemon has one timerfd, and always sets it to a relative time. */
 int timerfd_settime(int fd, int flags, const struct itimerspec *when, struct itimerspec *before)
 {
+	if (flags & TFD_TIMER_ABSTIME)
+		return set_absolute(fd, when, before);
 	timer_fd = fd;
 	timer_due_ns = now_ns() + when->it_value.tv_sec * SECOND_NS + when->it_value.tv_nsec;
 	return (int)syscall(SYS_timerfd_settime, fd, flags, when, before);

@@ -20,6 +20,7 @@ url_scripts = \
 	tests/url/check_max_age.py \
 	tests/url/check_names.py \
 	tests/url/check_once.py \
+	tests/url/check_once_per.py \
 	tests/url/check_outage.py \
 	tests/url/check_releases.py \
 	tests/url/check_sandboxes.py \

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: MIT
+"""The base of the tests of `redmutex run --once-per`, whose commands and services share the clock of test_clock.h."""
+
+from __future__ import annotations
+
+import ctypes
+import mmap
+import os
+import shutil
+import subprocess
+import time
+from datetime import datetime
+from pathlib import Path
+from typing import Any, Sequence
+
+from once_case import WORK, OnceCase, host
+from url_case import TOOLS, URL, Holder, UrlCase, environment, key_of, world
+from connection import Connection
+
+ZONE = "CET-1CEST,M3.5.0,M10.5.0/3"
+PRELOAD = "test_clock_preload.so"
+SECOND_NS = 10**9
+HOUR, DAY = 3600, 86400
+
+
+def unix_ns(date: str) -> int:
+    """date: in the winter time of ZONE, unless it has an offset."""
+    return round(datetime.fromisoformat(date if "+" in date else f"{date}+01:00").timestamp() * 1000) * 10**6
+
+
+class Clock(ctypes.Structure):
+    """struct test_clock"""
+
+    _fields_ = [("stopped_ns", ctypes.c_int64), ("offset_ns", ctypes.c_int64)]
+
+    def now_ns(self) -> int:
+        return int(self.stopped_ns or time.clock_gettime_ns(time.CLOCK_BOOTTIME) + self.offset_ns)
+
+
+class OncePerCase(OnceCase):
+    """The lock is `a`. Where a method takes a daemon, a URL stands for the URL daemon."""
+
+    period = "day+3h"
+
+    def setUp(self) -> None:
+        super().setUp()
+        if not os.path.exists(f"{world.BUILD}/tests/{PRELOAD}"):
+            self.skipTest(f"tests/{PRELOAD} is not built")
+        os.chmod(shutil.copy(f"{world.BUILD}/tests/{PRELOAD}", TOOLS), 0o755)
+        path = Path(TOOLS, "clock")
+        path.write_bytes(bytes(Clock()))
+        path.chmod(0o644)
+        with path.open("r+b") as file:
+            self.clock = Clock.from_buffer(mmap.mmap(file.fileno(), 0))
+        self.with_clock = ["env", "--default-signal", f"LD_PRELOAD={TOOLS}/{PRELOAD}", f"REDMUTEXD_TEST_CLOCK={path}"]
+        self.with_clock.append(f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0")
+        probe = [*self.with_clock, "LD_TRACE_LOADED_OBJECTS=1", "redmutex", "--version"]
+        if PRELOAD not in subprocess.check_output(probe, text=True):
+            self.skipTest("the command is not on the test clock")
+        self.hosts: list[Any] = []
+        self.begin_at("2037-01-05 03:00")
+
+    outage = UrlCase.outage
+
+    def begin_at(self, date: str) -> None:
+        self.booted_ns = unix_ns(date) - self.clock.now_ns()
+
+    def advance(self, seconds: float) -> None:
+        """Let time pass for commands, for services, and for the lock's key in Redis."""
+        step_ns = round(seconds * SECOND_NS)
+        if self.redis.process and (left_ms := self.left_ms("a")) > 0:
+            self.redis.ask("PEXPIRE", key_of("a"), left_ms - step_ns // 10**6)
+        if self.clock.stopped_ns:
+            self.clock.stopped_ns += step_ns
+        else:
+            self.clock.offset_ns += step_ns
+        for daemon in self.hosts:
+            if daemon.process:
+                with Connection(daemon.path) as connection:
+                    connection.ok("PING")
+
+    def advance_to(self, date: str) -> None:
+        self.advance((unix_ns(date) - self.booted_ns - self.clock.now_ns()) / SECOND_NS)
+
+    def host(self, url: str = URL, settings: str = "") -> Any:
+        """A service whose leases and commands outlast a step of a few minutes."""
+        patient = "" if url == "local:" else "expiration_in_seconds = 3600\ncommand_timeout_ms = 600000\n"
+        self.hosts.append(host(url, patient + settings, before=self.with_clock))
+        return self.hosts[-1]
+
+    def job(
+        self, daemon: Any, *options: str, skew: float = 0, work: Sequence[str] = WORK, before: Sequence[str] = ()
+    ) -> Holder:
+        """skew: by how many seconds this host's time of day is ahead."""
+        variables = environment(daemon) if isinstance(daemon, str) else environment(None, REDMUTEX_SOCKET=daemon.path)
+        variables.update(TZ=ZONE, REDMUTEXD_TEST_BOOTED_NS=str(self.booted_ns + round(skew * SECOND_NS)))
+        argv = [*before, *self.with_clock, "redmutex", "run", "--once-per", self.period, *options, "a", "--", *work]
+        self.holders.append(Holder(argv, variables, start_new_session=True))
+        return self.holders[-1]
+
+    def await_waiters(self, daemon: Any, count: int) -> None:
+        with Connection(daemon.path) as connection:
+            world.until(f"{count} waiters", lambda: f"waiters={count}" in connection.ok("INFO a").split())
+
+    def await_message(self, job: Holder, text: str) -> None:
+        """The clock runs twenty times as fast meanwhile."""
+
+        def has_come() -> bool:
+            self.advance(0.1)
+            return text in job.errors() or job.process.poll() is not None
+
+        world.until(repr(text), has_come)
+        self.assertIn(text, job.errors())
+
+    def assert_runs(self, job: Holder) -> None:
+        job.expect("started")
+        self.finish(job)
+        self.assertEqual(job.errors(), "")
+
+    def assert_fails(self, job: Holder, status: int, text: str) -> None:
+        self.assertEqual(job.reply(), "")
+        self.assert_exits(job, status)
+        self.assertIn(text, job.errors())
