@@ -10,6 +10,7 @@
 
 #include "proto/name.h"
 
+#include "common/suggest.h"
 #include "store/url.h"
 #include "util/alloc.h"
 #include "util/text.h"
@@ -210,6 +211,38 @@ static void check_second_query(struct conf_load *load, const char *url)
 	free(meant);
 }
 
+static void offer_keys(struct suggestion *suggestion, const struct url_key *keys)
+{
+	for (; keys->key; keys++)
+		suggestion_offer(suggestion, keys->key);
+}
+
+/* The store would refuse an unknown parameter too, but it knows only its own names. */
+static void check_parameters(struct conf_load *load, const char *store_url)
+{
+	char unknown[URL_SHOWN_NAME_MAX + 1], *store_names, *rest;
+	struct suggestion suggestion = {.typed = unknown};
+
+	if (!url_find_unknown_parameter(store_url, unknown))
+		return;
+	store_names = url_parameter_names();
+	for (char *name = strtok_r(store_names, " ", &rest); name;
+	     name = strtok_r(NULL, " ", &rest))
+		suggestion_offer(&suggestion, name);
+	offer_keys(&suggestion, lock_keys);
+	offer_keys(&suggestion, limit_keys);
+	suggestion_offer(&suggestion, "log_file");
+	if (suggestion.best)
+		conf_error(load, load->now, "unknown parameter '%s'; hint: did you mean '%s'?",
+			   unknown, suggestion.best);
+	else
+		conf_error(load, load->now,
+			   "unknown parameter '%s'; hint: remove it, or see url.md in the "
+			   "documentation",
+			   unknown);
+	free(store_names);
+}
+
 /* Removes quotes, as of `docker --env-file`, and the line end of a secret that came from a file. */
 static void clean_up(char *text)
 {
@@ -228,6 +261,14 @@ static void clean_up(char *text)
 	conf_cut_quotes(text);
 }
 
+/* True for `memory`, `memory:` or `memory:/`, but not for the host in `memory:6379`. */
+static bool resembles_memory(const char *text)
+{
+	const size_t len = strcspn(text, "?");
+
+	return len >= strlen("memory") && strncasecmp(text, "memory://", len) == 0;
+}
+
 /* Explains a text that is not the URL of any server. The client gets only the first error. */
 static void check_kind(struct conf_load *load, const char *text)
 {
@@ -240,6 +281,10 @@ static void check_kind(struct conf_load *load, const char *text)
 		conf_error(load, load->now,
 			   "there is no server before the parameters; hint: check for an unset "
 			   "variable");
+	else if (resembles_memory(text))
+		conf_error(load, load->now,
+			   "unknown scheme; hint: for locks inside a Python or Node.js process, "
+			   "write 'memory://'");
 }
 
 /* ------------------------------------------------------------------ the whole URL */
@@ -252,10 +297,14 @@ static char *split_urls(struct url_reader *r, const char *urls)
 	clean_up(words);
 	check_kind(r->load, words);
 	for (char *url = strtok_r(words, SPACES, &rest); url; url = strtok_r(NULL, SPACES, &rest)) {
+		const char *store_url;
+
 		check_second_query(r->load, url);
 		if (out > copy)
 			*out++ = ' ';
+		store_url = out;
 		out = copy_url(r, url, out);
+		check_parameters(r->load, store_url);
 	}
 	explicit_bzero(words, strlen(urls));
 	free(words);

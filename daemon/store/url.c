@@ -105,6 +105,7 @@ struct parser {
 	struct url_parts parts;
 	enum url_choice tls; /* the parameter ssl */
 	bool may_be_secret;  /* the next parameter may be the rest of a password */
+	char *unknown;	     /* gets the name of an unknown parameter that may be shown; or NULL */
 	char *why;
 	size_t size; /* of `why` */
 };
@@ -374,7 +375,10 @@ static bool refuse_parameter(struct parser *p, const char *name)
 		end++;
 	if (p->may_be_secret || *end)
 		return invalid(p, "unknown parameter in the url; %s", hint);
-	return invalid(p, "unknown parameter '%.40s' in the url; %s", name, hint);
+	if (p->unknown)
+		snprintf(p->unknown, URL_SHOWN_NAME_MAX + 1, "%s", name);
+	return invalid(p, "unknown parameter '%.*s' in the url; %s", URL_SHOWN_NAME_MAX, name,
+		       hint);
 }
 
 /* Reads one parameter of a url, which is decoded already. */
@@ -684,6 +688,37 @@ bool url_parse(struct url *url, const char *text, char *why, size_t size)
 	if (url->db < 0)
 		url->db = 0;
 	return true;
+}
+
+bool url_find_unknown_parameter(const char *text, char name[URL_SHOWN_NAME_MAX + 1])
+{
+	struct url url = {.db = -1};
+	char why[256];
+	struct parser p = {
+		.url = &url,
+		.parts = url_split(text, text + strlen(text)),
+		.unknown = name,
+		.why = why,
+		.size = sizeof(why),
+	};
+
+	name[0] = '\0';
+	parse_url(&p);
+	url_deinit(&url);
+	return name[0] != '\0';
+}
+
+char *url_parameter_names(void)
+{
+	char *names = xstrdup("");
+
+	for (enum url_parameter parameter = 0; parameter < PARAMETER_IGNORED; parameter++) {
+		char *before = names;
+
+		names = xasprintf("%s%s", before, parameter_names[parameter]);
+		free(before);
+	}
+	return names;
 }
 
 size_t url_query_offset(const char *url)

@@ -68,6 +68,13 @@ struct url {
  */
 bool url_parse(struct url *url, const char *text, char *why, size_t size);
 void url_deinit(struct url *url);
+
+enum { URL_SHOWN_NAME_MAX = 40 };
+/* True if url_parse() fails for an unknown parameter, whose @name cannot be part of a password. */
+bool url_find_unknown_parameter(const char *text, char name[URL_SHOWN_NAME_MAX + 1]);
+/* Return: the names of the parameters that have an effect, separated by spaces; to be freed. */
+char *url_parameter_names(void);
+
 /* False for a host such as `$HOST`. url_parse() accepts it, but it is never looked up. */
 bool url_host_is_valid(const char *host);
 void url_take_login(struct url *to, const struct url *from);

@@ -54,6 +54,23 @@ class Parameters(UrlCase):
                 self.assertIn(word, errors)
                 self.assertNotIn(PASSWORD, errors)
 
+    def test_hint_has_the_nearest_name(self) -> None:
+        for url, hint in (
+            (f"{URL}?host_timeout=30", "'host_timeout_seconds'"),
+            (f"{URL}?slots=2&logfile=x", "'log_file'"),
+            (f"{URL} {URL}/1?max_waiter=1 {URL}/2", "'max_waiters'"),
+            (f"{SERVER}?passwords={PASSWORD}", "'password'"),
+            (f"{URL}?colour=red", "url.md"),
+            ("memory:", "'memory://'"),
+            ("memory?slots=2", "'memory://'"),
+        ):
+            errors = self.command("ping", url=url, status=64).stderr
+            self.assertIn(hint, errors.partition("\nhint: ")[2])
+            self.assertNotIn(PASSWORD, errors)
+
+    def test_rest_of_a_password_gets_no_nearest_name(self) -> None:
+        self.assertNotIn("slot", self.command("ping", url=f"{SERVER}?password=a&slot=b", status=64).stderr)
+
     def test_urls_as_other_tools_write_them(self) -> None:
         key = "key={name}"
         for number, url in enumerate(
