@@ -77,7 +77,7 @@ void names_warn_if_misleading(const char *name)
 
 void names_warn_if_pattern(const char *name)
 {
-	if (name != NULL && strchr(name, '*') != NULL)
+	if (strchr(name, '*') != NULL)
 		print_notice("warning: '%s' was taken literally, as the name of one lock" HINT
 			     "only 'redmutex list' matches patterns",
 			     name);

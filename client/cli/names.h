@@ -23,8 +23,7 @@ struct text names_escape(const char *name);
 /* names_warn_if_misleading - warn of a name that looks like the name of another lock */
 void names_warn_if_misleading(const char *name);
 
-/* names_warn_if_pattern - explain why nothing was found, if @name looks like a pattern. Accepts
- * NULL. */
+/* names_warn_if_pattern - explain why nothing was found, if @name looks like a pattern */
 void names_warn_if_pattern(const char *name);
 
 /*

@@ -96,7 +96,7 @@ class Monitoring(UrlCase):
     def test_pattern_is_said_to_be_taken_literally(self) -> None:
         self.holder().lock("order-1")
         self.assertIn("literally", self.command("check", "--max-held", "0", "order-*").stdout)
-        for subcommand in "log", "info":
+        for subcommand in "log", "info", "queue":
             self.assertIn("literally", self.command(subcommand, "order-*").stderr)
         self.assertEqual(self.command("log", "*").stderr, "")
 

@@ -13,6 +13,7 @@
 #include "client/cli/job.h"
 #include "client/cli/json.h"
 #include "client/cli/message.h"
+#include "client/cli/names.h"
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
 
@@ -152,6 +153,7 @@ static int queue_main(struct invocation *inv)
 	struct queue_output output = {.name = "",
 				      .table = {.columns = columns, .n_columns = COUNT(columns)}};
 	const struct option_spec specs[] = {OPT_JSON(&output.json)};
+	bool is_empty_table;
 	int error;
 
 	subcommand_parse(inv, specs, COUNT(specs));
@@ -164,8 +166,11 @@ static int queue_main(struct invocation *inv)
 	table_flush(&output.table);
 	if (error == 0 && output.json)
 		json_array_end(&output.array);
-	else if (error == 0 && !output.table.has_heading && isatty(STDOUT_FILENO))
+	is_empty_table = error == 0 && !output.json && !output.table.has_heading;
+	if (is_empty_table && isatty(STDOUT_FILENO))
 		puts("No waiters."); /* scripts test for empty output */
+	if (is_empty_table && inv->name != NULL)
+		names_warn_if_pattern(inv->name);
 	return error;
 }
 
