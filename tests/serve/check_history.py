@@ -187,9 +187,13 @@ class History(unittest.TestCase):
     def test_release_0_6_0_and_this_one_open_each_others_file(self) -> None:
         self.share_the_file_with(releases.prefix("0.6.0"))
 
+    def test_release_0_8_0_and_this_one_open_each_others_file(self) -> None:
+        self.share_the_file_with(releases.prefix("0.8.0"))
+
     def share_the_file_with(self, prefix: str) -> None:
         self.client.run("a", "new")
         self.daemon.stop()
+        self.file.write_text("LAST ITEM b start=1000 uid=0 held=0\n" + self.file.read_text())
         self.daemon.process = world.spawn([f"{prefix}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)
         self.daemon.until_it_listens()
         self.client = self.connect()
