@@ -170,6 +170,14 @@ bool options_has_letter(const struct option_set *set, char letter)
 	return find_spec(set, letter) != NULL;
 }
 
+bool options_is_set(const struct option_set *set, const char *name)
+{
+	for (const struct option_spec *spec = set->specs; spec < set->specs + set->n; spec++)
+		if (spec->type == OPTION_TYPE_BOOL && strcmp(spec->name, name) == 0)
+			return *spec->to.flag;
+	return false;
+}
+
 bool options_takes_next(const struct option_set *set, const char *word)
 {
 	if (strncmp(word, "--", 2) == 0) {

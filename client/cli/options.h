@@ -91,6 +91,9 @@ int options_parse(const struct option_set *set, int argc, char **argv, bool in_o
 /* options_has_letter - true if an option is written as -@letter */
 bool options_has_letter(const struct option_set *set, char letter);
 
+/* options_is_set - after the parsing: true if there is a flag --@name, and it was given */
+bool options_is_set(const struct option_set *set, const char *name);
+
 /* options_takes_next - true if @word, such as `-nw` or `--wait`, is followed by its value */
 bool options_takes_next(const struct option_set *set, const char *word);
 

@@ -104,7 +104,11 @@ static void choose_daemon(struct invocation *inv)
 /* Return: the one lock that @word names. Only `run` takes a list. */
 static const char *take_single_name(const struct invocation *inv, char *word)
 {
-	if (names_unescape(word))
+	const bool has_bare_comma = names_unescape(word);
+
+	if (options_is_set(&inv->options, "quiet"))
+		return word;
+	if (has_bare_comma)
 		print_notice(
 			"warning: '%s' takes one lock, so the comma is part of the name '%s'" HINT
 			"if that is intended, write it as '\\,', as 'run' requires",

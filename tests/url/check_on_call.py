@@ -134,6 +134,11 @@ class Monitoring(UrlCase):
             self.assertEqual("PrivateTmp=" in self.command("-s", service.path, "status", "--json").stdout, warns)
             service.stop()
 
+    def test_quiet_leaves_cron_no_warning_about_a_name_to_mail(self) -> None:
+        for words in "run {} ./job -- true", "wait {} ./job", "wait {} a,b", "acquire {} --detach --shared ./job":
+            self.assertIn("warning", self.command(*words.format("").split()).stderr)
+            self.assertEqual(self.command(*words.format("--quiet").split()).stderr, "")
+
     def test_top_and_status_say_what_they_count(self) -> None:
         for subcommand in "top", "status":
             self.assertIn("0 waiting through this daemon", self.command(subcommand).stdout)

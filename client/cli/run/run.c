@@ -161,7 +161,8 @@ static void take_names(const struct invocation *inv, struct run *run, char *list
 		if (name[0] == '\0')
 			usage_error(inv, "empty lock name" HINT
 					 "check for a stray comma or an unset variable");
-		names_warn_if_misleading(name);
+		if (!run->options.quiet)
+			names_warn_if_misleading(name);
 		names[n++] = name;
 	}
 	/* Every `run` acquires its locks in the same order, which prevents deadlocks. */
