@@ -32,11 +32,10 @@ bool queue_refuse_take(struct lock_request *request)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
 				    "once is not supported for locks with multiple slots");
 	else if (n > 1 && !mutex->section->store->in_process)
-		request_answer_text(
-			request, OUTCOME_UNSUPPORTED,
-			"cannot take %u slots at once in Redis; hint: take one slot, or "
-			"use a local lock, as with --user",
-			n);
+		request_answer_text(request, OUTCOME_UNSUPPORTED,
+				    "cannot take %u slots at once on a lock stored in Redis; this "
+				    "requires a local lock",
+				    n);
 	else if (n > n_slots)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
 				    "cannot take %u slots: the lock has only %u", n, n_slots);

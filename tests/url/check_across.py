@@ -158,6 +158,6 @@ class Commands(AcrossCase):
                 try:
                     call()
                 except redmutex.Unsupported as error:
-                    print("hint" in str(error))"""
+                    print(error)"""
         output = subprocess.check_output([sys.executable, "-c", program], env=environment(URL), text=True)
-        self.assertEqual(output.split(), ["True", "True"])
+        self.assertRegex(output, r"(?s)hint: add \?slots.NAME=3.*requires a local lock")
