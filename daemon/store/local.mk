@@ -22,6 +22,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/link_pubsub.c \
 	daemon/store/redis/log_throttle.c \
 	daemon/store/redis/login.c \
+	daemon/store/redis/patience.c \
 	daemon/store/redis/redis.c \
 	daemon/store/redis/resolve.c \
 	daemon/store/redis/resp.c \

@@ -42,6 +42,7 @@ tests_store_check_liar_LDADD = $(store_bench_libs)
 tests_store_check_link_LDADD = $(store_bench_libs)
 tests_store_check_redis_LDADD = $(store_bench_libs)
 tests_store_check_server_LDADD = $(store_bench_libs)
+tests_store_check_patience_LDADD = $(store_bench_libs)
 tests_store_check_url_LDADD = $(store_bench_libs)
 tests_store_check_verbs_LDADD = $(store_bench_libs)
 tests_store_check_watch_LDADD = $(store_bench_libs)
@@ -55,6 +56,7 @@ tests_store_check_sentinel_LDADD = $(store_bench_libs)
 quorum_tests = \
 	tests/store/check_fences \
 	tests/store/check_majority \
+	tests/store/check_patience \
 	tests/store/check_quorum \
 	tests/store/check_quorum_fences \
 	tests/store/check_quorum_gaps \

@@ -212,11 +212,12 @@ class SlowServer(UrlCase):
         crowd(self)
         peer = Peer(f"{self.url}&listen_for_loss=no")
         self.assertRegex(peer.ask("ACQUIRE a wait=forever ttl=3000 renew=yes"), "^OK")
+        n_pings = statistic(self.redis, "cmdstat_ping:calls=")
         self.delay_s = 30
         self.redis.ask("CLIENT", "KILL", "TYPE", "normal")
         while "EVENT LOST" not in peer.stream.readline():
             pass
-        self.assertGreater(statistic(self.redis, "cmdstat_multi:calls="), 5)
+        self.assertGreater(statistic(self.redis, "cmdstat_(?:multi|ping):calls=") - n_pings, 5)
 
 
 class Restart(UrlCase):

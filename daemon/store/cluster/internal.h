@@ -98,6 +98,8 @@ struct cluster {
 	int64_t reuse_ms; /* for this long, further rounds may use the connection to `asked` */
 	bool is_wanted;	  /* cluster_refresh() has been called since the last round */
 	bool in_round;
+	int64_t node_wait_ms; /* how long this round waits for a node that is late */
+	uint64_t n_connects;  /* of all nodes, when `scout` was opened */
 	int64_t round_ended_us;
 	bool known; /* a map has been received */
 	bool lasting;

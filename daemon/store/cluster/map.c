@@ -136,6 +136,7 @@ static void cluster_end_round(struct cluster *cluster)
 	const bool changed = cluster->changed;
 
 	cluster->in_round = false;
+	cluster->node_wait_ms = 2 * cluster->scout.patience.outage_ms / max_us(cluster->n_asked, 1);
 	cluster->round_ended_us = cluster_now_us(cluster);
 	cluster->is_wanted = false;
 	if (scout_reuse_left_ms(cluster) > REFRESH_SOON_MS)
@@ -257,6 +258,18 @@ static void scout_closed(struct conn *conn, const char *why)
 		scout_rest(cluster);
 }
 
+/*
+ * A late node is usually skipped. But if no node has answered in the last round, they may all be
+ * busy with handshakes. Then each round waits longer, until some node is known to answer.
+ */
+static bool scout_gives_up(struct conn *conn)
+{
+	const struct cluster *cluster = container_of(conn, struct cluster, scout);
+	const bool has_node_answered = cluster->front->stats.connects != cluster->n_connects;
+
+	return has_node_answered || conn->patience.step_ms >= cluster->node_wait_ms;
+}
+
 /* Handles the timer of a connection that has stayed open after a round. */
 static void scout_continue(struct cluster *cluster)
 {
@@ -293,6 +306,7 @@ static void scout_woken(struct conn *conn)
 	}
 	address.host = cluster->asked.host;
 	address.port = cluster->asked.port;
+	cluster->n_connects = cluster->front->stats.connects;
 	conn_open(conn, &address, cluster->settings.connect_timeout_ms);
 }
 
@@ -301,6 +315,7 @@ static const struct conn_class scout_class = {
 	.reply = scout_reply,
 	.closed = scout_closed,
 	.woken = scout_woken,
+	.gives_up = scout_gives_up,
 };
 
 void cluster_map_init(struct cluster *cluster)

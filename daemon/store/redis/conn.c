@@ -37,7 +37,7 @@ typedef size_t reply_count;
 #else
 typedef int reply_count;
 #endif
-/* How often the timeout of conn_open() restarts, so that a trickling server still fails. */
+/* How often parts of a reply restart the timeout of conn_open(). A trickling server is late. */
 enum { STEPS_MAX = 8 };
 
 static redisReplyObjectFunctions of_hiredis;
@@ -86,8 +86,19 @@ static void conn_write_cb(evutil_socket_t fd, short what, void *arg);
 void conn_deinit(struct conn *conn)
 {
 	conn_close(conn);
+	if (conn->probe)
+		conn_deinit(conn->probe);
+	free(conn->probe);
+	conn->probe = NULL;
 	resolver_deinit(&conn->resolver);
 	resp_deinit(&conn->out);
+}
+
+static void conn_stop_probing(struct conn *conn)
+{
+	if (conn->is_probing)
+		conn_close(conn->probe);
+	conn->is_probing = false;
 }
 
 static void conn_free_context(struct conn *conn)
@@ -117,11 +128,14 @@ void conn_close(struct conn *conn)
 	if (conn->established && clock_now_us(conn->env->clock) - conn->established_us >= SECOND_US)
 		conn_reset_pause(conn);
 	conn->established = false;
+	conn_stop_probing(conn);
 	conn_free_context(conn);
 	event_del(&conn->timer);
 	resolver_cancel(&conn->resolver);
 	free(conn->addresses);
 	conn->addresses = NULL;
+	free(conn->path);
+	conn->path = NULL;
 	free(conn->host);
 	conn->host = NULL;
 	conn->tls = NULL;
@@ -198,8 +212,8 @@ static void conn_fail_by_tls(struct conn *conn)
 	char why[WHY_SIZE];
 
 	/* If the server is restarting, it will get the handshakes of all its clients at once. */
-	if (conn->established && !conn_has_other_address(conn))
-		conn->patience_ms = CONN_PATIENCE_MAX_MS;
+	if (conn->established)
+		conn->expects_wave = true;
 	if (tls_failure(conn->session, why, sizeof(why), &conn->lasting))
 		conn_fail(conn, "%s", why);
 	else
@@ -207,6 +221,14 @@ static void conn_fail_by_tls(struct conn *conn)
 }
 
 /* ------------------------------------------------------------------ connecting */
+
+static void conn_restart_timeout(struct conn *conn)
+{
+	timer_in_us(&conn->timer, conn->timeout_ms * MS_US);
+	/* A probe is not replaced while it makes progress. */
+	if (conn->probed)
+		timer_in_us(&conn->probed->timer, conn->timeout_ms * MS_US);
+}
 
 /*
  * Restarts the timeout of conn_open(), since the server has answered one step. A distant server
@@ -218,8 +240,9 @@ static void conn_note_progress(struct conn *conn)
 		return;
 	if (conn->is_overdue)
 		store_env_note_delay(conn->env);
-	conn->step_ms = conn->timeout_ms;
-	timer_in_us(&conn->timer, conn->timeout_ms * MS_US);
+	patience_note_answer(&conn->patience);
+	conn_stop_probing(conn);
+	conn_restart_timeout(conn);
 }
 
 static void conn_set_open(struct conn *conn)
@@ -378,7 +401,7 @@ static void conn_resolved(struct resolver *resolver, struct addresses *all, cons
 	conn->next_address = i < all->n ? i : 0;
 	conn->n_untried = all->n;
 	conn->connect_error = 0;
-	timer_in_us(&conn->timer, conn->timeout_ms * MS_US); /* the look-up may have used it up */
+	conn_restart_timeout(conn); /* the look-up may have used it up */
 	conn_connect_next(conn);
 }
 
@@ -413,8 +436,16 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 	conn->is_overdue = false;
 	conn->lasting = false;
 	conn->first = address->first ? *address->first : (struct sockaddr_storage){0};
+	if (conn->was_overtaken) {
+		conn->first = conn->peer;
+		conn->shun = false;
+		conn->was_overtaken = false;
+	}
 	conn->tls = address->tls;
-	conn->host = address->tls ? xstrdup(address->host) : NULL;
+	conn->path = address->path ? xstrdup(address->path) : NULL;
+	conn->host = address->host ? xstrdup(address->host) : NULL;
+	conn->port = address->port;
+	patience_note_attempt(&conn->patience);
 	timer_in_us(&conn->timer, timeout_ms * MS_US);
 	if (address->path) {
 		conn_connect_unix(conn, address->path);
@@ -430,7 +461,9 @@ void conn_established(struct conn *conn)
 	conn->established_us = clock_now_us(conn->env->clock);
 	conn->shun = false;
 	if (!conn->is_overdue)
-		conn->patience_ms = 0;
+		conn->expects_wave = false;
+	conn->patience = (struct patience){0};
+	conn_stop_probing(conn);
 	event_del(&conn->timer);
 }
 
@@ -447,6 +480,8 @@ void conn_wake_in(struct conn *conn, int64_t ms)
 	assert(conn->state == CONN_CLOSED || conn->established);
 	timer_in_us(&conn->timer, ms * MS_US);
 }
+
+/* ------------------------------------------------------------------ timeouts and probes */
 
 /*
  * Return: a hint for a timeout, or "". Some TLS ports wait in silence for a handshake, and a plain
@@ -479,37 +514,119 @@ void conn_describe_timeout(const struct conn *conn, char *text, size_t size)
 					       : conn_scheme_hint(conn));
 }
 
-/* Return: how long a step may take once the server has accepted the connection. */
-static int64_t conn_patience_ms(struct conn *conn)
+static void conn_fail_by_timeout(struct conn *conn)
 {
-	const int64_t max_ms =
-		conn->class->max_patience_ms ? conn->class->max_patience_ms(conn) : 0;
+	char why[WHY_SIZE];
 
-	/* A client waits for the first login. A new connection would queue behind others. */
-	if (conn->env->is_logging_in && !conn_has_other_address(conn))
-		return max_ms;
-	return min_us(conn->patience_ms, max_ms);
+	conn_describe_timeout(conn, why, sizeof(why));
+	conn_fail(conn, "%s", why);
+}
+
+/* The server has answered the probe. Closes the older connection, unless that has an answer too. */
+static void probe_overtake(struct conn *probe)
+{
+	struct conn *conn = probe->probed;
+
+	conn_poll(conn);
+	if (!conn->is_probing)
+		return;
+	conn->was_overtaken = true;
+	conn->peer = probe->peer;
+	conn_reset_pause(conn);
+	conn_fail_by_timeout(conn);
+}
+
+static void probe_opened(struct conn *probe)
+{
+	resp_command(&probe->out, "PING", 0);
+}
+
+static void probe_reply(struct conn *probe, const redisReply *reply)
+{
+	(void)reply; /* an error is an answer, too */
+	probe_overtake(probe);
+}
+
+static void probe_closed(struct conn *probe, const char *why)
+{
+	(void)why; /* the owner's next attempt runs into the same refusal, and reports it */
+	if (probe->lasting)
+		probe_overtake(probe);
+}
+
+static const struct conn_class probe_class = {
+	.opened = probe_opened,
+	.reply = probe_reply,
+	.closed = probe_closed,
+};
+
+/* Replaces the probe. Probes try the host's addresses in turn, starting after the silent one. */
+static void conn_open_probe(struct conn *conn)
+{
+	const struct conn_address address = {
+		.path = conn->path,
+		.host = conn->host,
+		.port = conn->port,
+		.tls = conn->tls,
+	};
+
+	if (!conn->probe) {
+		conn->probe = xcalloc(1, sizeof(*conn->probe));
+		conn_init(conn->probe, conn->env, conn->login, &probe_class);
+		conn->probe->probed = conn;
+	}
+	conn_close(conn->probe);
+	if (!conn->is_probing)
+		conn->probe->peer = conn->peer;
+	conn->probe->shun = true;
+	conn->is_probing = true;
+	conn_open(conn->probe, &address, conn->timeout_ms);
+}
+
+/* Counts a timeout. Return: true if a probe is due. */
+static bool conn_note_timeout(struct conn *conn)
+{
+	struct patience_facts facts = {.expects_wave = conn->expects_wave};
+
+	if (conn->class->add_facts)
+		conn->class->add_facts(conn, &facts);
+	if (conn_has_other_address(conn))
+		facts.expects_wave = false; /* the first probe goes to another server */
+	conn->is_overdue = true;
+	if (patience_note_timeout(&conn->patience, conn->timeout_ms, &facts))
+		return true;
+	/* A probe that is not in the server's queue is cheap to repeat. */
+	return conn->is_probing && conn->probe->state <= CONN_CONNECTING;
+}
+
+static void conn_report_and_probe(struct conn *conn)
+{
+	const unsigned generation = conn->generation;
+	char why[WHY_SIZE];
+
+	conn_describe_timeout(conn, why, sizeof(why));
+	if (conn->class->late)
+		conn->class->late(conn, why);
+	if (conn->generation == generation)
+		conn_open_probe(conn);
 }
 
 static void conn_time_out(struct conn *conn)
 {
-	char why[WHY_SIZE];
+	bool is_probe_due;
 
-	if (conn->state > CONN_CONNECTING) {
-		const int64_t more_ms =
-			min_us(conn_patience_ms(conn) - conn->step_ms, conn->timeout_ms);
-
-		if (more_ms > 0) {
-			conn->is_overdue = true;
-			conn->step_ms += more_ms;
-			timer_in_us(&conn->timer, more_ms * MS_US);
-			return;
-		}
-		conn->patience_ms = backoff_spread_ms(
-			conn->env->entropy, min_us(4 * conn->step_ms, CONN_PATIENCE_MAX_MS));
+	if (conn->state <= CONN_CONNECTING) {
+		conn_fail_by_timeout(conn);
+		return;
 	}
-	conn_describe_timeout(conn, why, sizeof(why));
-	conn_fail(conn, "%s", why);
+	if (conn->probed)
+		return; /* a probe waits until it is replaced */
+	conn_restart_timeout(conn);
+	is_probe_due = conn_note_timeout(conn);
+	if (conn->class->gives_up && conn->class->gives_up(conn))
+		conn_fail_by_timeout(conn);
+	else if (is_probe_due)
+		conn_report_and_probe(conn);
 }
 
 static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
@@ -677,6 +794,7 @@ static bool conn_read(struct conn *conn)
 				  conn->n_bytes > REPLY_MAX ? REPLY_MAX : REPLY_LINE_MAX);
 		if (!reply)
 			return generation == conn->generation;
+		conn->n_steps = 0;
 		conn->n_elements = 0;
 		conn->n_bytes = reader_has(context->reader);
 		if (reply->type == REDIS_REPLY_ERROR) {

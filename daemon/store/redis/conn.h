@@ -25,6 +25,7 @@
 #include <sys/socket.h>
 
 #include "store/env.h"
+#include "store/redis/patience.h"
 #include "store/redis/resolve.h"
 #include "store/redis/resp.h"
 
@@ -54,14 +55,16 @@ struct conn_class {
 	/* The time that was given to conn_wake_in() is over. */
 	void (*woken)(struct conn *conn);
 	/*
-	 * Return: how long the owner can wait for a server that has accepted the connection, but is
-	 * late with a step of the handshake. NULL: only for the timeout of conn_open().
+	 * The server has accepted the connection, but is late with a step of the handshake. The
+	 * attempt continues. Called before each probe. May be NULL.
 	 */
-	int64_t (*max_patience_ms)(struct conn *conn);
+	void (*late)(struct conn *conn, const char *why);
+	/* Called at each timeout of such a step. Return: true to fail the attempt. May be NULL. */
+	bool (*gives_up)(struct conn *conn);
+	/* Adds what the owner knows to @facts. May be NULL. */
+	void (*add_facts)(struct conn *conn, struct patience_facts *facts);
 	int64_t first_pause_ms, max_pause_ms; /* for conn_next_pause_ms() */
 };
-
-enum { CONN_PATIENCE_MAX_MS = 8000 };
 
 enum conn_state {
 	CONN_CLOSED,
@@ -79,21 +82,21 @@ struct conn {
 	redisContext *context; /* NULL while there is no socket */
 	struct tls *tls;
 	struct tls_session *session; /* owned; NULL: no TLS, or no handshake yet */
-	char *host;	     /* host name for checking the certificate; owned; NULL: no TLS */
+	char *path, *host;	     /* copied from the address of conn_open() */
+	int port;
 	unsigned generation; /* changed by conn_close(), so that callers can detect a close */
 	bool established;    /* conn_established() was called, and the connection is still open */
 	bool logs_in;	     /* the next reply answers AUTH */
 	int64_t timeout_ms, established_us, pause_ms;
 	int64_t attempt_us; /* when conn_open() was last called */
-	unsigned n_steps;   /* how often the server has answered before conn_established() */
-	/*
-	 * A server works on a handshake even if the daemon abandons it. Hundreds of daemons that
-	 * retry with the same timeout would keep it too busy to finish any. So after a timeout, the
-	 * steps of the next attempt may take patience_ms.
-	 */
-	int64_t patience_ms;
-	int64_t step_ms; /* how long the current step will have taken when the timer fires */
-	bool is_overdue; /* a step of this attempt has taken longer than timeout_ms */
+	unsigned n_steps;   /* how often the server has sent something since its last whole reply */
+	struct patience patience;
+	struct conn *probe;  /* see patience.h; owned; NULL until the first probe */
+	struct conn *probed; /* in a probe: the connection that owns it */
+	bool is_probing;     /* a probe was opened during the current step */
+	bool was_overtaken;  /* the attempt was closed because its probe got a reply, from `peer` */
+	bool expects_wave;   /* see struct patience_facts */
+	bool is_overdue;     /* a step of this attempt has taken longer than timeout_ms */
 	struct resolver resolver;
 	struct addresses *addresses; /* the host's IP addresses; owned */
 	size_t next_address;	     /* index of the next address to try; it wraps around */
@@ -122,7 +125,8 @@ void conn_deinit(struct conn *conn);
 
 /*
  * conn_open - connect
- * @timeout_ms: until conn_established(), the connection fails if a round trip takes this long
+ * @timeout_ms: the time for each round trip until conn_established(). After that time, the attempt
+ * fails if the server has not accepted the connection. Otherwise see patience.h.
  *
  * Calls opened() or closed(), perhaps before it returns. Does not keep @address.
  */

@@ -21,6 +21,7 @@
 enum handshake_step {
 	STEP_KILL,   /* sent only by handshake_kill() */
 	STEP_MAP,    /* sent only by handshake_ask_map() */
+	STEP_PING,   /* sent only by handshake_ping() */
 	STEP_SELECT, /* only for a database other than 0 */
 	STEP_SETNAME,
 	STEP_ID,
@@ -39,6 +40,7 @@ static const struct {
 } steps[] = {
 	[STEP_KILL] = {"CLIENT KILL", NULL},
 	[STEP_MAP] = {"CLUSTER SLOTS", "CLUSTER SLOTS"},
+	[STEP_PING] = {"PING", "PING"},
 	[STEP_SELECT] = {"SELECT", NULL},
 	[STEP_SETNAME] = {"CLIENT SETNAME", "CLIENT SETNAME redmutexd"},
 	[STEP_ID] = {"CLIENT ID", "CLIENT ID"},
@@ -110,6 +112,12 @@ void handshake_ask_map(struct handshake *shake, struct resp *out)
 	resp_command(out, steps[STEP_MAP].command, 0);
 	shake->asks_map = true;
 	shake->step = shake->last_step = STEP_MAP;
+}
+
+void handshake_ping(struct handshake *shake, struct resp *out)
+{
+	resp_command(out, steps[STEP_PING].command, 0);
+	shake->step = shake->last_step = STEP_PING;
 }
 
 /* ------------------------------------------------------------------ replies */
@@ -228,6 +236,7 @@ static enum handshake_result handshake_take_error(struct handshake *shake, unsig
 		return handshake_fail(shake, false, "", error);
 	switch (step) {
 	case STEP_MAP:	/* a server outside a cluster refuses it */
+	case STEP_PING: /* only the time of the reply matters */
 	case STEP_SAVE: /* few users have the right to CONFIG, and only a warning needs it */
 		break;
 	case STEP_KILL:

@@ -64,6 +64,8 @@ void handshake_resume(struct handshake *shake, int db, struct resp *out);
 void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out);
 /* To be called after HANDSHAKE_DONE. Writes CLUSTER SLOTS. Its reply goes to handshake_take(). */
 void handshake_ask_map(struct handshake *shake, struct resp *out);
+/* To be called after HANDSHAKE_DONE. Writes PING. Its reply goes to handshake_take(). */
+void handshake_ping(struct handshake *shake, struct resp *out);
 /* Is the server a node of a cluster, and are some of the locks at another node? */
 bool handshake_needs_cluster(const struct handshake *shake);
 /* Reads the next reply. To be called for each reply until the result is not HANDSHAKE_CONTINUES. */

@@ -25,9 +25,6 @@ enum {
 	IDLE_AFTER_US = 1000000,
 	/* Upper limit of link_jitter_ms(), so that a waiting op usually does not time out. */
 	JITTER_MAX_MS = 500,
-	/* The time that a busy server may need for the handshake of each of its clients. */
-	PATIENCE_PER_CLIENT_MS = 50,
-	ATTEMPTS_PER_LEASE = 10,
 };
 
 static struct link *link_of(struct conn *conn)
@@ -61,20 +58,14 @@ int64_t link_jitter_ms(const struct link_setup *setup)
 	return backoff_random_ms(setup->env->entropy, min_us(setup->n_clients, JITTER_MAX_MS));
 }
 
-int64_t link_max_patience_ms(const struct link_setup *setup)
-{
-	if (setup->n_clients <= 0 ||
-	    setup->n_clients > CONN_PATIENCE_MAX_MS / PATIENCE_PER_CLIENT_MS)
-		return CONN_PATIENCE_MAX_MS;
-	return setup->n_clients * PATIENCE_PER_CLIENT_MS;
-}
-
-static int64_t link_patience_ms(struct conn *conn)
+static void link_add_facts(struct conn *conn, struct patience_facts *facts)
 {
 	const struct link *link = link_of(conn);
-	const int64_t max_ms = link_max_patience_ms(link->setup);
 
-	return link->lease_ms ? min_us(link->lease_ms / ATTEMPTS_PER_LEASE, max_ms) : max_ms;
+	facts->n_clients = link->setup->n_clients;
+	facts->lease_ms = link->lease_ms;
+	/* Containers often start together. */
+	facts->expects_wave |= conn->env->is_logging_in;
 }
 
 void link_hurry(struct link *link)
@@ -122,24 +113,41 @@ static void link_doubt(struct link *link)
 	link->doubt.over_us = CLOCK_NEVER;
 }
 
+/* Records a failure, and writes its message to @text. */
+static void link_note_failure(struct link *link, const char *why, bool lasting,
+			      char text[LINK_TEXT_SIZE])
+{
+	server_error_with_hint(why, text, LINK_TEXT_SIZE);
+	memcpy(link->last_failure, text, LINK_TEXT_SIZE);
+	link->down_since_us = link_now_us(link);
+	if (!link->failed)
+		link->failing_since_us = link->down_since_us;
+	link->failed = true;
+	link->lasting = lasting;
+	link->setup->stats->disconnects += link->state != LINK_CONNECTING || link->resumes;
+	link->resumes = link->greets_briefly = false;
+}
+
+/* For the owner and the waiting ops, a late attempt to connect is a failed one. */
+static void link_late(struct conn *conn, const char *why)
+{
+	struct link *link = link_of(conn);
+	char text[LINK_TEXT_SIZE];
+
+	link_note_failure(link, why, false, text);
+	link->setup->class->down(link, text, false);
+	link_answer_all(link, &link->waiting, STORE_REFUSED, false, text);
+}
+
 /* Called after each lost or failed connection. Answers its ops, and plans the next attempt. */
 static void link_set_down(struct link *link, const char *why, bool lasting)
 {
 	const bool was_up = link->state == LINK_UP || link->state == LINK_DRAINING;
-	int64_t now_us = link_now_us(link);
 	char text[LINK_TEXT_SIZE];
 
 	assert(link->conn.state == CONN_CLOSED && link->state != LINK_DOWN);
-	server_error_with_hint(why, text, sizeof(text));
-	memcpy(link->last_failure, text, sizeof(text));
+	link_note_failure(link, why, lasting, text);
 	link->state = LINK_DOWN;
-	link->down_since_us = now_us;
-	if (!link->failed)
-		link->failing_since_us = now_us;
-	link->failed = true;
-	link->lasting = lasting;
-	link->setup->stats->disconnects += was_up || link->resumes;
-	link->resumes = link->greets_briefly = false;
 	link_retry_later(link);
 	if (was_up && link->doubt.open)
 		link->doubt.over_us = CLOCK_NEVER;
@@ -191,8 +199,8 @@ void link_reconnect(struct link *link)
 
 void link_postpone(struct link *link, int64_t ms)
 {
-	assert(link->state == LINK_DOWN);
-	link_retry_in(link, ms);
+	if (link->state == LINK_DOWN)
+		link_retry_in(link, ms);
 }
 
 /* ------------------------------------------------------------------ connecting */
@@ -222,6 +230,7 @@ static void link_opened(struct conn *conn)
 
 	link->opened_us = link_now_us(link);
 	link->round_trip_us = 0;
+	link->n_pings = 0;
 	if (link->greets_briefly)
 		handshake_resume(&link->shake, link->setup->db, &conn->out);
 	else
@@ -246,6 +255,25 @@ static void link_set_up(struct link *link)
 		link->doubt.over_us = link->conn.established_us + STORE_UNSETTLED_US;
 	link->setup->class->up(link);
 	link->failed = link->resumes = link->greets_briefly = false;
+}
+
+/*
+ * Would a command time out? That would close the connection, and the next handshake would make the
+ * commands of other daemons time out in turn.
+ */
+static bool link_is_too_slow(const struct link *link)
+{
+	return link->round_trip_us >= link->setup->command_timeout_ms * MS_US;
+}
+
+/* Measures the round trip again. */
+static void link_ping(struct link *link)
+{
+	link->n_pings++;
+	link->opened_us = link_now_us(link);
+	link->round_trip_us = 0;
+	handshake_ping(&link->shake, &link->conn.out);
+	conn_flush(&link->conn);
 }
 
 /*
@@ -276,6 +304,8 @@ static void link_greeted(struct link *link)
 		conn_flush(&link->conn);
 	} else if (shake->is_replica && !handshake_needs_cluster(shake)) {
 		link_fail(link, "the server is a replica, not a master", false);
+	} else if (link_is_too_slow(link) && link->n_pings < PATIENCE_ROUND_TRIPS_MAX) {
+		link_ping(link);
 	} else {
 		link_set_up(link);
 	}
@@ -340,10 +370,15 @@ static void link_closed(struct conn *conn, const char *why)
 {
 	struct link *link = link_of(conn);
 
-	if (link_was_idle(link))
+	if (conn->was_overtaken) {
+		/* The server answers again, so the waiting ops stay. */
+		link->state = LINK_DOWN;
+		link_retry_in(link, 0);
+	} else if (link_was_idle(link)) {
 		link_resume(link);
-	else
+	} else {
 		link_set_down(link, why, conn->lasting);
+	}
 }
 
 static const struct conn_class link_conn_class = {
@@ -351,7 +386,8 @@ static const struct conn_class link_conn_class = {
 	.reply = link_reply,
 	.closed = link_closed,
 	.woken = link_woken,
-	.max_patience_ms = link_patience_ms,
+	.late = link_late,
+	.add_facts = link_add_facts,
 	.first_pause_ms = LINK_FIRST_PAUSE_MS,
 	.max_pause_ms = LINK_MAX_PAUSE_MS,
 };

@@ -82,7 +82,7 @@ struct link_class {
 	void (*up)(struct link *link);
 	/* The server has closed the idle connection. The owner may call link_postpone(). */
 	void (*idled)(struct link *link);
-	/* The connection was lost, or an attempt to connect failed. */
+	/* The connection was lost, or an attempt to connect has failed or is late. */
 	void (*down)(struct link *link, const char *text, bool lasting);
 	/* The server has become a replica. This link reconnects, and all others should, too. */
 	void (*demoted)(struct link *link);
@@ -129,11 +129,6 @@ struct link_setup {
  * connection in a millisecond.
  */
 int64_t link_jitter_ms(const struct link_setup *setup);
-/*
- * Return: a value for conn_class.max_patience_ms(). A silent server that has few clients is not
- * busy with their handshakes. It hangs, and another connection may reach its successor.
- */
-int64_t link_max_patience_ms(const struct link_setup *setup);
 
 enum link_state {
 	LINK_DOWN,	 /* no connection; waits until the next attempt */
@@ -194,7 +189,8 @@ struct link {
 	char text[LINK_TEXT_SIZE]; /* for op->text; overwritten by each answer */
 	struct script_room room;   /* for arrays of an answer; overwritten by each answer */
 	char last_failure[LINK_TEXT_SIZE];
-	int64_t opened_us;     /* when the handshake was sent */
+	int64_t opened_us;     /* when the handshake, or its last PING, was sent */
+	unsigned n_pings;      /* PINGs after the handshake */
 	int64_t round_trip_us; /* the time until its first reply; 0: none yet */
 };
 
@@ -232,7 +228,7 @@ bool link_is_settled(struct link *link);
 void link_note_server_alive(struct link *link);
 /* Writes the waiting ops. Return: whether done() was called. */
 bool link_flush(struct link *link);
-/* Postpones the next attempt to connect: it is due in @ms. The link must be down. */
+/* Postpones the next attempt to connect: it is due in @ms. A running attempt continues. */
 void link_postpone(struct link *link, int64_t ms);
 /*
  * link_reconnect - connect again, because the server or the login has changed

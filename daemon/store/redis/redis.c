@@ -74,10 +74,10 @@ static void redis_move_ops(struct redis *redis)
 {
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
 		struct link *link = &redis->links[i];
+		const bool is_down = link->state == LINK_DOWN || link->failed;
 		struct link *quiet;
 
-		if (link->state == LINK_DOWN && !TAILQ_EMPTY(&link->waiting) &&
-		    (quiet = redis_find_quiet(redis)))
+		if (is_down && !TAILQ_EMPTY(&link->waiting) && (quiet = redis_find_quiet(redis)))
 			link_take_waiting_ops(quiet, link);
 	}
 }

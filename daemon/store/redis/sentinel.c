@@ -165,7 +165,8 @@ static void peer_ask(struct sentinel_peer *peer)
 	resp_command(&peer->ask.out, "SENTINEL MASTER", 1);
 	resp_text(&peer->ask.out, peer->sentinel->name);
 	peer->n_answers = 2;
-	conn_wake_in(&peer->ask, peer->sentinel->setup.connect_timeout_ms);
+	if (peer->ask.established)
+		conn_wake_in(&peer->ask, peer->sentinel->setup.connect_timeout_ms);
 	conn_flush(&peer->ask);
 }
 
@@ -182,7 +183,7 @@ void sentinel_ask(struct sentinel *sentinel)
 	for (unsigned i = 0; i < sentinel->n_peers; i++) {
 		struct sentinel_peer *peer = &sentinel->peers[i];
 
-		if (peer->wanted || !peer->ask.established)
+		if (peer->wanted || peer->ask.state != CONN_OPEN)
 			continue;
 		peer->wanted = true;
 		if (peer->n_answers == 0)
@@ -222,6 +223,22 @@ static void peer_read_epoch(struct sentinel_peer *peer, const redisReply *reply)
 	}
 }
 
+/*
+ * Plans the next question after an answer. Until the sentinel has answered in time, the questions
+ * count as steps of the handshake, whose timeouts don't close the connection.
+ */
+static void peer_continue(struct sentinel_peer *peer)
+{
+	const int64_t took_ms = (sentinel_now_us(peer->sentinel) - peer->asked_us) / MS_US;
+
+	if (!peer->ask.established && took_ms < peer->sentinel->setup.connect_timeout_ms)
+		conn_established(&peer->ask);
+	if (peer->ask.established)
+		peer_ask_later(peer);
+	else
+		peer_ask(peer);
+}
+
 static void ask_reply(struct conn *conn, const redisReply *reply)
 {
 	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
@@ -245,14 +262,28 @@ static void ask_reply(struct conn *conn, const redisReply *reply)
 		log_throttle_end(&peer->log_throttle);
 	}
 	peer->opinion = peer->answer;
-	peer_ask_later(peer);
+	peer_continue(peer);
 	sentinel_decide(peer->sentinel);
 }
 
 static void ask_opened(struct conn *conn)
 {
-	conn_established(conn);
 	peer_ask(container_of(conn, struct sentinel_peer, ask));
+}
+
+/* To be called when `ask` is dead. Without traffic, a failure of `ear` would stay unnoticed. */
+static void peer_close_ear(struct sentinel_peer *peer)
+{
+	if (peer->ear.established)
+		conn_fail(&peer->ear, "not responding");
+}
+
+static void ask_late(struct conn *conn, const char *why)
+{
+	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
+
+	peer->opinion.valid = false;
+	peer_log_failure(peer, why);
 }
 
 static void ask_closed(struct conn *conn, const char *why)
@@ -264,6 +295,8 @@ static void ask_closed(struct conn *conn, const char *why)
 	peer->opinion.valid = false; /* not valid until the sentinel answers again */
 	peer_log_failure(peer, why);
 	conn_wake_in(conn, conn_next_pause_ms(conn));
+	if (conn->was_overtaken)
+		peer_close_ear(peer);
 }
 
 static void ask_woken(struct conn *conn)
@@ -276,9 +309,7 @@ static void ask_woken(struct conn *conn)
 		peer_ask(peer);
 	} else if (conn_poll(conn) && peer->n_answers > 0) {
 		conn_fail(conn, "not responding");
-		/* Close the other connection, too: without traffic, its failure stays unnoticed. */
-		if (peer->ear.established)
-			conn_fail(&peer->ear, "not responding");
+		peer_close_ear(peer);
 	}
 }
 
@@ -287,6 +318,7 @@ static const struct conn_class ask_class = {
 	.reply = ask_reply,
 	.closed = ask_closed,
 	.woken = ask_woken,
+	.late = ask_late,
 	.first_pause_ms = RETRY_MIN_MS,
 	.max_pause_ms = RETRY_MAX_MS,
 };

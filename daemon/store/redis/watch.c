@@ -363,6 +363,8 @@ void watcher_note_restored(struct watcher *watcher, int64_t delay_ms)
 	const int64_t max_ms = min_us(RESTORED_PAUSE_FACTOR * delay_ms, RESTORED_PAUSE_MAX_MS);
 
 	watcher_hurry(watcher);
+	if (watcher->pinged)
+		conn_wake_in(&watcher->conn, 0); /* the reply should have come by now */
 	if (watcher->conn.state == CONN_CLOSED && max_ms > 0)
 		conn_wake_in(&watcher->conn,
 			     backoff_spread_ms(watcher->setup->env->entropy, max_ms));
@@ -420,8 +422,11 @@ static void watcher_woken(struct conn *conn)
 		watcher->pinged = true;
 		watcher_ask(watcher, REPLY_PING, "PING", NULL);
 		conn_flush(conn);
-	} else if (!watcher->heard) {
-		/* The reply to the PING may have arrived without having been read. */
+	} else if (!watcher->heard && watcher->setup->class->is_up(watcher->setup)) {
+		/*
+		 * The server answers a link, so it is not just busy. But the reply to the PING may
+		 * have arrived without having been read.
+		 */
 		if (conn_poll(conn) && !watcher->heard)
 			watcher_close(watcher);
 	}
@@ -558,9 +563,9 @@ static void watcher_closed(struct conn *conn, const char *why)
 	watcher_set_down(watcher_of(conn));
 }
 
-static int64_t watcher_patience_ms(struct conn *conn)
+static void watcher_add_facts(struct conn *conn, struct patience_facts *facts)
 {
-	return link_max_patience_ms(watcher_of(conn)->setup);
+	facts->n_clients = watcher_of(conn)->setup->n_clients;
 }
 
 static const struct conn_class watcher_conn_class = {
@@ -568,7 +573,7 @@ static const struct conn_class watcher_conn_class = {
 	.reply = watcher_reply,
 	.closed = watcher_closed,
 	.woken = watcher_woken,
-	.max_patience_ms = watcher_patience_ms,
+	.add_facts = watcher_add_facts,
 	.first_pause_ms = LINK_FIRST_PAUSE_MS,
 	.max_pause_ms = LINK_MAX_PAUSE_MS,
 };

@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: MIT
+"""Daemons whose connections are accepted, but get no answer: because the server is busy, or because they are dead."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import itertools
+import os
+import select
+import signal
+import socket
+import threading
+import time
+import unittest
+from pathlib import Path
+
+import world
+from certificates import TlsRedis, make_certificate
+from connection import Connection
+from mocks import Mock
+
+ports = itertools.count(7000)  # the test has a network namespace of its own
+
+
+class Relay(Mock):
+    """Admits one connection after the other. Each takes `handshake_s`, even if it has been closed meanwhile."""
+
+    def __init__(self, port: int) -> None:
+        self.server_port = port
+        self.handshake_s = 0.0
+        self.reply_s = 0.0
+        self.is_dead = False  # the connections that arrive meanwhile stay silent for ever
+        self.clients: list[socket.socket] = []
+        super().__init__(socket.create_server(("127.0.0.1", 0), backlog=4096), self.admit)
+        self.port = self.socket.getsockname()[1]
+        self.address = f"127.0.0.1:{self.port}"
+
+    def admit(self) -> None:
+        client = self.socket.accept()[0]
+        time.sleep(self.handshake_s)
+        if not self.is_dead:
+            threading.Thread(target=self.forward, args=[client.dup()], daemon=True).start()
+        self.clients.append(client)
+
+    def forward(self, client: socket.socket) -> None:
+        with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server_port)) as server:
+            while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
+                if source is client:
+                    server.sendall(data)
+                else:
+                    time.sleep(self.reply_s)
+                    client.sendall(data)
+
+    def cut(self) -> None:
+        clients, self.clients = self.clients, []
+        for client in clients:
+            with client, contextlib.suppress(OSError):
+                client.shutdown(socket.SHUT_RDWR)
+
+    def end(self) -> None:
+        super().end()
+        self.cut()
+
+
+class RelayCase(unittest.TestCase):
+    """The methods of KINDS start a store behind self.relay, and return its URL."""
+
+    KINDS = ("plain", "tls", "sentinel", "cluster")
+
+    def setUp(self) -> None:
+        self.addCleanup(world.clean_up)
+
+    def start_redis(self, *arguments: str) -> int:
+        port = next(ports)
+        self.redis = world.Redis("--bind", "127.0.0.1", "--port", str(port), *arguments)
+        return port
+
+    def plain(self) -> str:
+        self.relay = Relay(self.start_redis())
+        return f"redis://{self.relay.address}"
+
+    def tls(self) -> str:
+        server = TlsRedis(make_certificate(Path(world.Process().directory), "server"))
+        self.relay = Relay(int(server.address.split(":")[1]))
+        return f"rediss://{self.relay.address}?tls_verify=no"
+
+    def sentinel(self) -> str:
+        master_port = self.start_redis()
+        port = next(ports)
+        sentinel = world.Process()
+        conf = Path(sentinel.directory, "conf")
+        conf.write_text(
+            f"port {port}\nbind 127.0.0.1\nunixsocket {sentinel.path}\nsentinel monitor m 127.0.0.1 {master_port} 1\n"
+        )
+        sentinel.process = world.spawn([world.REDIS, str(conf), "--sentinel"], sentinel.log)
+        sentinel.until_ready("the sentinel", lambda: world.accepts(sentinel.path))
+        self.relay = Relay(port)
+        return f"redis-sentinel://{self.relay.address}/m"
+
+    def cluster(self) -> str:
+        self.relay = Relay(self.start_redis("--cluster-enabled", "yes"))
+        self.redis.ask("CLUSTER", "ADDSLOTS", *range(16384))
+        return f"redis-cluster://{self.relay.address}"
+
+    def host(self, url: str, connect_timeout_ms: int, command_timeout_ms: int = 30000) -> Connection:
+        timeouts = f"connect_timeout_ms = {connect_timeout_ms}\ncommand_timeout_ms = {command_timeout_ms}"
+        daemon = world.Daemon(f"[mutex *]\nurl = {url}\npool_size = 1\n{timeouts}\n")
+        client = Connection(daemon.path, skips_events=True)
+        self.addCleanup(client.close)
+        return client
+
+    def lock_on_all(self, hosts: list[Connection], prefix: str = "job") -> None:
+        for number, host in enumerate(hosts):
+            host.say(f"@lock ACQUIRE {prefix}-{number} wait=50000")
+        self.assertEqual([host.hear().split()[1] for host in hosts], ["OK"] * len(hosts))
+
+
+class BusyServer(RelayCase):
+    def reconnect_40_daemons(self, url: str, handshake_s: float, speed: int = 1) -> None:
+        """All times are divided by `speed`."""
+        hosts = [self.host(url, 1000 // speed) for _ in range(40)]
+        self.lock_on_all(hosts, "before")
+        self.relay.handshake_s = handshake_s / speed
+        self.relay.cut()
+        self.lock_on_all(hosts, "after")
+
+    def test_40_daemons_get_in_at_100_ms_each(self) -> None:
+        self.reconnect_40_daemons(self.plain(), 0.1)
+
+    def test_tls_handshakes_may_take_15_s_in_all(self) -> None:
+        self.reconnect_40_daemons(self.tls(), 15 / 40, speed=1 if os.environ.get("TEST_ALL") else 5)
+
+    def test_each_kind_of_store_may_take_several_timeouts(self) -> None:
+        hosts = []
+        for kind in self.KINDS:
+            url = getattr(self, kind)()
+            self.relay.handshake_s = 0.3
+            hosts.append(self.host(url, 100))
+        self.lock_on_all(hosts)
+
+    def test_no_command_is_sent_while_it_would_time_out(self) -> None:
+        url = self.plain()
+        self.relay.reply_s = 0.4
+        self.redis.ask("CONFIG", "RESETSTAT")
+        host = self.host(url, 30000, command_timeout_ms=300)
+        host.say("ACQUIRE job wait=forever")
+        world.until("a PING", lambda: b"cmdstat_ping" in self.redis.ask("INFO", "commandstats"))
+        self.assertEqual((len(self.relay.clients), self.redis.ask("DBSIZE")), (1, 0))
+        self.relay.reply_s = 0
+        self.assertRegex(host.hear(), "^OK")
+
+    def test_subscription_outlasts_a_server_that_answers_nobody(self) -> None:
+        def subscriber() -> list[bytes]:
+            return list(self.redis.ask("CLIENT", "LIST", "TYPE", "pubsub").split()[:1])
+
+        host = self.host(self.plain(), 1000, command_timeout_ms=1000)
+        self.redis.ask("SET", "red_mutex_lock:job", "token", "EX", 600)
+        host.say("@waiter ACQUIRE job wait=forever")
+        before = world.until("the subscription", subscriber)
+        self.redis.signal(signal.SIGSTOP)
+        world.until("nine probes", lambda: len(self.relay.clients) >= 12)
+        self.redis.signal(signal.SIGCONT)
+        self.lock_on_all([host])
+        self.assertEqual(subscriber(), before)
+
+
+class DeadConnection(RelayCase):
+    def test_a_probe_finds_the_successor_after_a_failover(self) -> None:
+        for kind in ("plain", "tls"):
+            with self.subTest(kind):
+                host = self.host(getattr(self, kind)(), 300)
+                self.lock_on_all([host], "before")
+                self.relay.is_dead = True
+                self.relay.cut()
+                world.until("five probes", lambda: len(self.relay.clients) > 5)
+                self.relay.is_dead = False
+                self.lock_on_all([host], "after")
+
+    def test_each_kind_of_store_gets_past_a_dead_first_connection(self) -> None:
+        hosts = []
+        for kind in self.KINDS:
+            url = getattr(self, kind)()
+            self.relay.is_dead = True
+            hosts.append(self.host(url, 100))
+            world.until("a probe", lambda: len(self.relay.clients) > 2)
+            self.relay.is_dead = False
+        self.lock_on_all(hosts)
+
+    def test_a_try_fails_with_the_reason_while_the_connection_is_kept(self) -> None:
+        url = self.plain()
+        self.relay.is_dead = True
+        self.assertRegex(self.host(url, 100).ask("ACQUIRE job wait=0"), "^ERR .*no reply within 100 ms")
+        world.until("two probes", lambda: len(self.relay.clients) > 2)
+        errors = [client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for client in self.relay.clients[:2]]
+        self.assertEqual(errors, [0, errno.ECONNRESET])
