@@ -6,7 +6,8 @@ bench_programs = \
 	bench/bench_daemon \
 	bench/bench_direct \
 	bench/bench_many \
-	bench/bench_relay
+	bench/bench_relay \
+	bench/library_cost
 check_PROGRAMS += $(bench_programs)
 
 bench_common = bench/load/bench.c
