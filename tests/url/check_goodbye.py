@@ -17,6 +17,8 @@ GOODBYE_MS = 5000
 HOLD_MS = 600_000
 WARNING = r"'größe%41' may stay locked for up to (\d\ds|1m)"
 
+awaits_goodbye = url_only("clients say goodbye only to the URL daemon")
+
 
 class GoodbyeCase(UrlCase):
     def init(self, name: str) -> list[str]:
@@ -27,14 +29,19 @@ class GoodbyeCase(UrlCase):
     def contained(self, url: str = URL) -> Holder:
         return self.holder(url, before=self.init("sh"))
 
+    def assert_ends_soon(self, name: str) -> None:
+        if self.daemon_kind != "url":  # it releases the lock after the exit
+            world.until("the release", lambda: not self.is_held(name), world.WAIT_S / 2)
+        self.assertLessEqual(self.left_ms(name), GOODBYE_MS)
+
     def assert_exit_waits(self, holder: Holder, seconds: float) -> None:
         holder.process.stdin.close()
         self.assertRaises(subprocess.TimeoutExpired, holder.process.wait, seconds)
 
 
 @for_clients(CLIENTS)
-@url_only("clients say goodbye only to the URL daemon")
 class Exit(GoodbyeCase):
+    @awaits_goodbye
     def test_lock_is_free_below_any_init(self) -> None:
         for name in INITS:
             with self.subTest(name):
@@ -46,6 +53,7 @@ class Exit(GoodbyeCase):
                 self.assertLessEqual(self.left_ms(name), GOODBYE_MS)
                 self.assertEqual(holder.errors(), "")
 
+    @awaits_goodbye
     def test_brief_outage_does_not_keep_the_lock(self) -> None:
         holder = self.contained()
         holder.lock("a")
@@ -55,6 +63,7 @@ class Exit(GoodbyeCase):
         self.assertLessEqual(self.left_ms("a"), GOODBYE_MS)
         self.assertNotIn("may stay", holder.errors())
 
+    @awaits_goodbye
     def test_failed_release_is_repeated_before_the_exit(self) -> None:
         holder = self.contained()
         holder.lock("a")
@@ -64,6 +73,7 @@ class Exit(GoodbyeCase):
         holder.exit()
         self.assertFalse(self.is_held("a"))
 
+    @awaits_goodbye
     def test_key_that_is_set_late_does_not_keep_the_retry_out(self) -> None:
         holder = self.contained(f"{URL}?command_timeout_ms=300")
         holder.lock("warm")  # so that the server knows the script
@@ -76,6 +86,7 @@ class Exit(GoodbyeCase):
         self.assertNotIn("may stay", holder.errors())
         self.command("run", "-n", "--hold", "10m", "a", "--", "true", status=1 if has_run else 0)
 
+    @awaits_goodbye
     def test_lasting_outage_gives_one_warning(self) -> None:
         holder = self.contained()
         holder.lock("größe%41")
@@ -107,8 +118,8 @@ class Exit(GoodbyeCase):
 
 
 @for_clients(LIBRARIES)
-@url_only("clients say goodbye only to the URL daemon")
 class Program(GoodbyeCase):
+    @awaits_goodbye
     def test_close_releases_the_lock(self) -> None:
         holder = self.contained()
         holder.lock("a")
@@ -126,16 +137,18 @@ class Program(GoodbyeCase):
         holder.send("exit")
         holder.exit()
         self.assertIn(self.redis.ask("GET", key_of("a")), (None, token.encode()))
-        self.assertLessEqual(self.left_ms("a"), GOODBYE_MS)
+        self.assert_ends_soon("a")
         self.assertEqual(holder.errors(), "")
 
     def test_exit_handler_still_has_the_lock(self) -> None:
         holder = self.contained()
         holder.lock("a")
         self.assertEqual(holder.ask("linger"), "exiting")
-        self.assertEqual(self.is_held("a"), self.client != "aio")  # an event loop's locks end with the loop
+        if self.client == "aio":  # an event loop's locks end with the loop
+            self.assert_ends_soon("a")
+        self.assertEqual(self.is_held("a"), self.client != "aio")
         holder.exit()
-        self.assertLessEqual(self.left_ms("a"), GOODBYE_MS)
+        self.assert_ends_soon("a")
 
     def test_exit_of_a_child_spares_the_lock(self) -> None:
         holder = self.contained()
@@ -143,7 +156,7 @@ class Program(GoodbyeCase):
         self.assertEqual(holder.ask("fork"), "ok")
         self.assertGreater(self.left_ms("a"), GOODBYE_MS)
         holder.exit()
-        self.assertLessEqual(self.left_ms("a"), GOODBYE_MS)
+        self.assert_ends_soon("a")
 
     def test_unhandled_signal_says_no_goodbye(self) -> None:
         holder = self.holder()

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import threading
 
-from url_case import ANY_UID, AS_ANY_USER, CONTAINER, LIBRARIES, PORT, TOOLS, URL, WAIT_MS
+from url_case import ANY_UID, AS_ANY_USER, CONTAINER, LIBRARIES, PORT, TOOLS, URL
 from url_case import UrlCase, daemons, for_clients, key_of, url_only, world
 
 
@@ -88,12 +88,6 @@ class Scope(UrlCase):
         self.assertEqual(len(daemons()), 1)
         self.assertTrue(0 < self.redis.ask("PTTL", key_of("a")) <= 60_000)
         self.assert_undisturbed(second, "b")
-
-    def test_killed_holder_frees_its_lock(self) -> None:
-        holder = self.holder(f"{URL}?host_timeout_seconds=3600")
-        holder.lock("a")
-        os.killpg(holder.process.pid, signal.SIGKILL)
-        world.until("the release", lambda: not self.is_held("a"))
 
     def test_killed_job_spares_the_daemon_that_it_has_started(self) -> None:
         service = world.Daemon("[mutex *]\nurl = local:\n")
@@ -171,15 +165,6 @@ class Scope(UrlCase):
         holder.lock("b")
         self.assertEqual(len(daemons()), 1)
         self.assertEqual(len(glob.glob("/tmp/redmutex-url-*/*")), 2, "the old sockets are gone")
-
-    def test_waiter_outlasts_a_killed_daemon(self) -> None:
-        self.redis.ask("SET", key_of("a"), "other", "PX", 10 * WAIT_MS)
-        holder = self.holder()
-        holder.send(f"lock a {WAIT_MS}")
-        world.until("the waiter", lambda: self.command("queue", "a").stdout)
-        os.kill(daemons()[0], signal.SIGKILL)
-        self.redis.ask("DEL", key_of("a"))
-        holder.expect("ok")
 
     def test_frozen_process_gets_its_next_lock(self) -> None:
         holder = self.holder()

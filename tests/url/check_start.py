@@ -71,16 +71,6 @@ class FirstCall(UrlCase):
     def test_invalid_url_is_a_usage_error(self) -> None:
         self.assert_fails(f"{URL}?colour=red", 64, "colour")
 
-    def test_later_outage_is_waited_out(self) -> None:
-        holder = self.holder()
-        holder.lock("a")
-        holder.release()
-        self.redis.kill()
-        holder.send(f"lock a {WAIT_MS}")
-        world.until("the waiter", lambda: self.command("queue", "a").stdout)
-        self.redis.start()
-        holder.expect("ok")
-
     def test_eight_workers_share_one_daemon(self) -> None:
         workers = [self.holder() for _ in range(8)]
         for number, worker in enumerate(workers):

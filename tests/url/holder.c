@@ -75,6 +75,7 @@ static int open_connection(struct holder *holder, const char *line)
 	int error;
 
 	options.url = holder->url;
+	options.restart_wait_ms = 60000;
 	options.login_wait_ms = holder->uses_loop ? 0 : wait_ms; /* a request knows its own wait */
 	error = holder->uses_loop ? redmutex_connect_nowait(&holder->rm, NULL, &options)
 				  : redmutex_connect(&holder->rm, NULL, &options);

@@ -13,6 +13,7 @@ url_scripts = \
 	tests/url/check_limits.py \
 	tests/url/check_log.py \
 	tests/url/check_on_call.py \
+	tests/url/check_holding.py \
 	tests/url/check_hosted.py \
 	tests/url/check_loss.py \
 	tests/url/check_login.py \

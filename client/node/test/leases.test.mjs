@@ -113,16 +113,6 @@ test("a lock outlasts an event loop that is blocked for longer than its lease", 
     });
 });
 
-test("a lock in Redis has the lease of host_timeout_seconds", async (context) => {
-    if (!hasRedis) {
-        return context.skip("redis-server is not installed");
-    }
-    const { url } = await startRedis();
-    const client = connect((await startDaemon({ url, defaults: "host_timeout_seconds = 60" })).socket);
-    const { token } = await client.acquire("a");
-    assert.ok((await client.request("INFO", ["a", token])).options.ttl <= 60_000);
-});
-
 test("a lock is lost by the client's own clock when the daemon hangs, and is released afterwards", async () => {
     const daemon = await startDaemon();
     const client = connect(daemon.socket);

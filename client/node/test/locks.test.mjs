@@ -344,15 +344,6 @@ test("a wait and a running callback keep the process alive", async () => {
     assert.equal(await child.exited, 0);
 });
 
-test("a lock ends when its process is killed", async () => {
-    const { daemon, client } = await setUp();
-    const child = start(node('await redmutex.lock("a", () => new Promise(() => console.log("held")));'), daemon.env);
-    assert.equal(await child.readLine(), "held");
-    assert.equal((await client.request("INFO", ["a"])).options.owner, `pid:${child.pid}`);
-    child.kill("SIGKILL");
-    await client.acquire("a");
-});
-
 test("a lock ends when its worker thread is terminated", async () => {
     const { daemon, client } = await setUp();
     const script = 'await redmutex.lock("a", () => new Promise(() => worker_threads.parentPort.postMessage(0)));';
