@@ -79,7 +79,6 @@ nobase_dist_doc_DATA = \
 	examples/containers/compose.yaml \
 	examples/containers/kubernetes/config.yaml \
 	examples/containers/kubernetes/daemonset.yaml \
-	examples/containers/kubernetes/sidecar.yaml \
 	examples/containers/kubernetes/url.yaml \
 	examples/containers/redmutexd.ini \
 	examples/event_service.c \

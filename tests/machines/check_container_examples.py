@@ -33,6 +33,7 @@ except ImportError:
 EXAMPLES = Path(world.SRCDIR, "examples/containers")
 PASSWORD = "example"
 URL = f"redis://:{PASSWORD}@redis:6379"
+SECRET = {"url": f"{URL}?key=lock:{{name}}", "server": URL}
 PATH = f"{own_machine.PROGRAMS}/client:{own_machine.PROGRAMS}/daemon:/usr/bin:/bin"
 SOCKET_DIRECTORY = "/run/redmutexd"
 TAKING_TURNS = "start\nend\nstart\nend\n"
@@ -120,13 +121,13 @@ def from_kubernetes(pod: dict[str, Any], container: dict[str, Any], volume: str)
     for variable in container.get("env", []):
         reference = variable["valueFrom"]["secretKeyRef"]
         assert reference["name"] == secret["metadata"]["name"] and reference["key"] in secret["stringData"]
-        variables[variable["name"]] = URL
+        variables[variable["name"]] = SECRET[reference["key"]]
     context = {**pod.get("securityContext", {}), **container["securityContext"]}
     mounts = [mount for mount in container.get("volumeMounts", []) if mount["mountPath"] == SOCKET_DIRECTORY]
     return Container(
         command=container.get("command") or daemon_command(config_map["data"]["redmutexd.ini"]),
         user=f"{context['runAsUser']}:{context['runAsGroup']}",
-        groups=[*context.get("supplementalGroups", []), context.get("fsGroup", context["runAsGroup"])],
+        groups=context.get("supplementalGroups", []),
         variables=variables,
         volume=volume if mounts else "",
         is_read_only=bool(mounts) and mounts[0].get("readOnly", False),
@@ -212,17 +213,6 @@ class Examples(unittest.TestCase):
     def test_kubernetes_with_a_url(self) -> None:
         pod = load("kubernetes/url.yaml")[0]["spec"]["template"]["spec"]
         self.assert_take_turns([from_kubernetes(pod, pod["containers"][0], "")] * 2)
-
-    def test_kubernetes_with_a_sidecar(self) -> None:
-        pod = load("kubernetes/sidecar.yaml")[0]["spec"]["template"]["spec"]
-        workers = []
-        for _ in range(2):
-            volume = new_directory(gid=pod["securityContext"]["fsGroup"], mode=0o2777)
-            sidecar = from_kubernetes(pod, pod["initContainers"][0], volume)
-            sidecar.start()
-            sidecar.until_healthy(pod["initContainers"][0]["startupProbe"]["exec"]["command"])
-            workers.append(from_kubernetes(pod, pod["containers"][0], volume))
-        self.assert_take_turns(workers)
 
     def test_kubernetes_with_a_daemonset_that_starts_after_the_worker(self) -> None:
         daemon_pod, pod = (each["spec"]["template"]["spec"] for each in load("kubernetes/daemonset.yaml"))

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: MIT
-# Apply this file first, with your own URL. The sidecar and the DaemonSet also need the ConfigMap.
+# Apply this file first, with your own URL.
 apiVersion: v1
 kind: Secret
 metadata: {name: redis}
 stringData:
+  # For REDMUTEX_URL. It may have parameters such as ?key=.
   url: rediss://:SECRET@cache.example.org:6380
+  # For the DaemonSet, which takes those settings from the ConfigMap instead.
+  server: rediss://:SECRET@cache.example.org:6380
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -21,7 +21,7 @@ spec:
           imagePullPolicy: IfNotPresent
           env:
             - name: REDIS_URL
-              valueFrom: {secretKeyRef: {name: redis, key: url}}
+              valueFrom: {secretKeyRef: {name: redis, key: server}}
           securityContext: {runAsUser: 7007, runAsGroup: 7007, readOnlyRootFilesystem: true}
           volumeMounts:
             - {name: locks, mountPath: /run/redmutexd}
