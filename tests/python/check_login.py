@@ -53,6 +53,16 @@ class Login(unittest.TestCase):
     def answer(self, wait_ms: int, line: str = "error connect Redis is down") -> None:
         (self.directory / f"answer{wait_ms}").write_text(f"{line}\n")
 
+    @unittest.mock.patch("redmutex._transport.program.SILENT_LOGIN", 0.05)
+    def test_long_login_is_reported_while_it_lasts(self) -> None:
+        with self.assertLogs("redmutex", "WARNING") as logs:
+            waiter = self.pool.submit(self.client.acquire, "a", wait=None)
+            until("the warning", lambda: logs.output)
+            self.answer(-1, f"socket {self.daemon.path}")
+            waiter.result(WAIT_S).release()
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("still waiting for Redis", logs.output[0])
+
     def test_outage_is_both_unavailable_and_connect_failed(self) -> None:
         self.answer(0)
         with self.assertRaises(redmutex.Unavailable) as caught:

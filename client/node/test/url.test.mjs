@@ -47,6 +47,20 @@ test("a long login outlasts the timeout, and is repeated for a call that waits l
     assert.deepEqual(program.runs().map(({ wait }) => wait), [0, -1]);
 }));
 
+test("a long login causes one warning", () => withClock(async (add) => {
+    const [daemon, program, client] = [await startDaemon(), fakeProgram(), connect({ url: URL })];
+    const warnings = collectWarnings();
+    const waiting = Promise.all([client.acquire("a"), client.acquire("b")]);
+    for (const count of [0, 1, 1]) {
+        add(16_000);
+        await alarmsRung();
+        assert.equal(warnings.length, count);
+    }
+    assert.match(String(warnings[0]), /still waiting for Redis/);
+    program.answer(`socket ${daemon.socket}`);
+    await waiting;
+}));
+
 test("a try does not sit out another call's login, which ends when that call gives up", () => withClock(async (add) => {
     const [program, client, controller] = [fakeProgram(), connect({ url: URL }), new AbortController()];
     const waiting = assert.rejects(client.acquire("a", { wait: 600_000, signal: controller.signal }), RangeError);

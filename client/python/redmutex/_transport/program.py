@@ -11,7 +11,8 @@ import sys
 from typing import Iterable, Iterator, Mapping, Optional
 
 from .._errors import ConnectFailed, Denied, Invalid, LoginFailed
-from .._log import warn_later
+from .._log import logger, warn_later
+from .._threads import start_bare_thread
 
 assert sys.platform == "linux"
 
@@ -22,6 +23,7 @@ NO_PROGRAM = (
 )
 OTHER_SYSTEM = "hint: it was built for another system; the wheels of 'scripts/package wheel' need no libraries"
 LOADER_STATUS = 127
+SILENT_LOGIN = 30.0  # seconds; as long as the daemon takes to warn of a later outage
 SIGKILL = 9  # `signal` is slow to import
 
 
@@ -77,6 +79,19 @@ def lines_through_answer(output: Iterable[bytes]) -> Iterator[bytes]:
             return
 
 
+def await_login(starter: socket.socket) -> None:
+    """Return when the starter has answered, or after a warning that it takes long."""
+    starter.settimeout(SILENT_LOGIN)
+    try:
+        starter.recv(1, socket.MSG_PEEK)
+    except socket.timeout:
+        message = "still waiting for Redis after %gs\nhint: 'redmutex ping' shows the cause"
+        # Other callers wait for this thread, and a log handler may be one of them.
+        start_bare_thread(lambda: logger().warning(message, SILENT_LOGIN))
+    finally:
+        starter.settimeout(None)
+
+
 def communicate(argv: list[str], request: Optional[str], variables: Mapping[str, str]) -> tuple[int, list[str]]:
     """Return the exit status, and the lines of standard error and of the answer to a request.
 
@@ -97,6 +112,8 @@ def communicate(argv: list[str], request: Optional[str], variables: Mapping[str,
                 ours.sendall(os.fsencode(request or ""), socket.MSG_NOSIGNAL)
             ours.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionError), ours.makefile("rb") as output:
+                if argv[1] == "url-socket":
+                    await_login(ours)
                 for line in lines_through_answer(output):
                     lines.append(os.fsdecode(line).rstrip("\n"))
         except BaseException:  # the caller was interrupted, and a login can take minutes
