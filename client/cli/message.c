@@ -14,6 +14,20 @@
 #include "common/input.h"
 
 static int failure_status; /* 0: not set */
+static bool has_live_line;
+
+void print_live_line(const char *text)
+{
+	fprintf(stderr, "\r%s\033[K", text);
+	has_live_line = true;
+}
+
+void erase_live_line(void)
+{
+	if (has_live_line)
+		fputs("\r\033[K", stderr);
+	has_live_line = false;
+}
 
 __attribute__((format(printf, 1, 0))) static void print_message(const char *format, va_list args)
 {
@@ -28,6 +42,7 @@ __attribute__((format(printf, 1, 0))) static void print_message(const char *form
 		*split = '\0';
 	}
 	text_visible(text, problem, sizeof(problem));
+	erase_live_line();
 	fprintf(stderr, "redmutex: %s%s%s\n", problem, split != NULL ? HINT : "", hint);
 }
 

@@ -33,6 +33,12 @@ PRINTF(1) bool print_notice(const char *format, ...);
 /* print_error - like print_notice(), but waits until the line can be written */
 PRINTF(1) void print_error(const char *format, ...);
 
+/* print_live_line - draw a line on the terminal, which the next line or message replaces */
+void print_live_line(const char *text);
+
+/* erase_live_line - remove that line, if there is one */
+void erase_live_line(void);
+
 /* die - print_error(), then finish() */
 #define die(status, ...) (print_error(__VA_ARGS__), finish(status))
 

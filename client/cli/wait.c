@@ -155,7 +155,7 @@ static void cancel_request(struct lock_wait *wait)
 {
 	struct exchange *exchange = &wait->exchange;
 
-	waiting_line_erase(&wait->line);
+	erase_live_line();
 	if (!exchange->done && redmutex_cancel(wait->conn->rm, exchange->id) == 0)
 		exchange_await(wait->conn, exchange);
 	if (exchange->held)
@@ -174,7 +174,7 @@ static bool await_outcome(struct lock_wait *wait)
 
 	while (!exchange->done) {
 		if (redmutex_now_us() >= deadline_us) {
-			waiting_line_erase(&wait->line);
+			erase_live_line();
 			exchange_await(wait->conn, exchange);
 			return exchange->signo != 0;
 		}
@@ -221,7 +221,7 @@ bool lock_wait_run(struct lock_wait *wait, const struct signal_source *signals, 
 			break;
 		signals->stop(signals->fd);
 	}
-	waiting_line_erase(line);
+	erase_live_line();
 	if (exchange->error == REDMUTEX_ETIMEDOUT) { /* the daemon must not grant it later */
 		redmutex_cancel(wait->conn->rm, exchange->id);
 		redmutex_flush(wait->conn->rm);

@@ -4,7 +4,6 @@
 
 #include "client/cli/waiting_line.h"
 
-#include <stdio.h>
 #include <unistd.h>
 
 #include "client/cli/holder.h"
@@ -17,13 +16,6 @@ bool waiting_line_is_live(const struct waiting_line *line)
 {
 	/* Not under make(1) or a script, where other processes print, too. */
 	return !line->quiet && is_screen(STDERR_FILENO) && tcgetpgrp(STDERR_FILENO) == line->front;
-}
-
-void waiting_line_erase(struct waiting_line *line)
-{
-	if (line->shown)
-		fputs("\r\033[K", stderr);
-	line->shown = false;
 }
 
 /* Return: `held for 6s by make test in ~/src/app`, or another state of the lock. */
@@ -84,8 +76,7 @@ void waiting_line_show(struct waiting_line *line, const char *state, bool is_tro
 		const int columns = (width > 1 ? width : 80) - 1;
 		const struct text name = fit_name(visible(line->name).s, columns / 3);
 
-		fprintf(stderr, "\r%s\033[K", fit_text(describe(line, name.s, state).s, columns).s);
-		line->shown = true;
+		print_live_line(fit_text(describe(line, name.s, state).s, columns).s);
 	} else if (redmutex_now_us() >= line->log_us || (is_trouble && !line->had_trouble)) {
 		line->logged =
 			!line->quiet && print_notice("%s", describe(line, line->name, state).s);

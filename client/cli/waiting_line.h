@@ -19,7 +19,6 @@ struct waiting_line {
 	int64_t seen_us;	     /* when `info` came; 0: not yet */
 
 	int64_t log_us;	  /* when the next line for a log is due */
-	bool shown;	  /* the line is on the terminal */
 	bool logged;	  /* a line was logged */
 	bool had_trouble; /* the last line reported a failure of the daemon or its store */
 };
@@ -33,8 +32,5 @@ bool waiting_line_is_live(const struct waiting_line *line);
  * @is_trouble: @state is a failure, which is logged at once
  */
 void waiting_line_show(struct waiting_line *line, const char *state, bool is_trouble);
-
-/* waiting_line_erase - remove the live line from the terminal */
-void waiting_line_erase(struct waiting_line *line);
 
 #endif

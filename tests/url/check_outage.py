@@ -6,10 +6,23 @@ from __future__ import annotations
 import signal
 from pathlib import Path
 
-from url_case import HOLDERS, OTHER_HOST, PASSWORD, Holder, UrlCase, daemons, for_clients, key_of, own_machine, world
+from url_case import (
+    HOLDERS,
+    OTHER_HOST,
+    PASSWORD,
+    URL,
+    Holder,
+    UrlCase,
+    daemons,
+    for_clients,
+    key_of,
+    own_machine,
+    world,
+)
 
 from connection import Connection
 from daemon_clock import DaemonClock
+from terminal import Terminal
 from versions import has_node
 
 DAY_MS = 86_400_000
@@ -104,6 +117,17 @@ class Command(OutageCase):
         with self.outage():
             self.pass_time(50)
         self.assert_runs_silently(job)
+
+
+class Screen(OutageCase):
+    def test_warning_replaces_the_waiting_line(self) -> None:
+        self.redis.ask("CONFIG", "SET", "maxmemory", 1)
+        terminal = Terminal("env", "TERM=xterm", f"REDMUTEX_URL={URL}", "redmutex", *ONCE)
+        self.addCleanup(terminal.end)
+        terminal.see("waiting for a .* memory")
+        self.pass_time(40)
+        terminal.see(WARNING)
+        self.assertIn("\r\033[Kredmutex: warning: ", terminal.seen)
 
 
 class Rule(OutageCase):
