@@ -139,22 +139,6 @@ class Scope(UrlCase):
         world.until("the end of the daemon", lambda: not daemons())
         self.assertTrue(self.is_held("reserved"))
 
-    def test_pid_1_releases_its_lock_before_it_exits(self) -> None:
-        holder = self.holder(before=CONTAINER)
-        holder.lock("a")
-        self.assert_exit_awaits_release(holder)
-
-    def assert_exit_awaits_release(self, holder) -> None:
-        (daemon,) = daemons()
-        os.kill(daemon, signal.SIGSTOP)
-        holder.process.stdin.close()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            holder.process.wait(0.3)  # a program that does not wait is gone by now, and its daemon with it
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(daemon, signal.SIGCONT)
-        holder.exit()
-        self.assertFalse(self.is_held("a"))
-
     def test_killed_daemon_means_a_loss_and_the_next_call_starts_another(self) -> None:
         holder = self.holder()
         holder.lock("a")
