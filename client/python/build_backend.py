@@ -75,11 +75,19 @@ def package_files() -> Files:
     return {path.relative_to(HERE).as_posix(): path.read_bytes() for path in sorted(paths)}
 
 
+def documentation_files() -> Files:
+    """The pages and manuals. Only the whole source tree has them."""
+    top = HERE.parent.parent
+    paths = [*top.glob("doc/*.md"), *top.glob("doc/man/*.md")]
+    return {f"redmutex/{path.relative_to(top).as_posix()}": path.read_bytes() for path in sorted(paths)}
+
+
 def program_files(program: bytes) -> Files:
-    """The program, and the hook with which PyInstaller collects it."""
+    """The program, its documentation, and the hook with which PyInstaller collects it."""
     return {
         COMMAND: program,
         PROGRAM: program,
+        **documentation_files(),
         **{f"redmutex/_pyinstaller/{path.name}": path.read_bytes() for path in sorted(HERE.glob("_pyinstaller/*.py"))},
         f"{DIST_INFO}/entry_points.txt": b"[pyinstaller40]\nhook-dirs = redmutex._pyinstaller:hook_dirs\n",
     }

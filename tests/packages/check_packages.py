@@ -145,6 +145,12 @@ class Packages(unittest.TestCase):
                 for library in (b"musl", b"libevent", b"hiredis", b"inih", b"uthash"):
                     self.assertIn(library, text)
 
+    def test_the_packages_carry_the_manuals(self):
+        [python_package] = glob.glob(f"{WORK}/venv/lib/python*/site-packages/redmutex")
+        for package in (python_package, f"{WORK}/node_modules/redmutex"):
+            for page in ("doc/man/redmutex.1.md", "doc/url.md"):
+                self.assertTrue(os.path.exists(f"{package}/{page}"), f"{package} lacks {page}")
+
     def test_the_packages_declare_the_licences_of_what_they_contain(self):
         def declared_by(pattern):
             with zipfile.ZipFile(glob.glob(f"{WHEELS}/{pattern}")[0]) as wheel:
