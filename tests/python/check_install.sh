@@ -9,6 +9,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
+[ "${TEST_ALL:-}" = 1 ] || { echo "runs only with TEST_ALL=1"; exit 77; }
 python=$(command -v python3) || { echo "python3 is not installed"; exit 77; }
 "$python" -c 'import ensurepip' 2>/dev/null || { echo "python3-venv is not installed"; exit 77; }
 command -v git >/dev/null || { echo "git is not installed"; exit 77; }

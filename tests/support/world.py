@@ -25,6 +25,7 @@ SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
 BUILD = os.getcwd()
 DAEMON = os.environ.get("REDMUTEXD") or os.path.join(BUILD, "daemon", "redmutexd")
 REDIS = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or shutil.which("valkey-server")
+TEST_ALL = os.environ.get("TEST_ALL") == "1"  # run all seeds and combinations, as .ci/run does
 SKIPPED = 77  # exit status of a test that can't run here
 PR_SET_PDEATHSIG = 1
 libc = ctypes.CDLL(None)

@@ -6,13 +6,14 @@ import { PACKAGE, runHelper } from "./harness.mjs";
 
 const ADAPTER = `${PACKAGE}/test/adapter.mjs`;
 const BROKER = `${PACKAGE}/test/memory-server.mjs`;
+const QUICK = process.env.TEST_ALL === "1" ? [] : ["--quick"];
 
 function assertPasses(program, ...args) {
     const { status, stdout, stderr } = runHelper(`conformance/${program}`, args);
     assert.equal(status, 0, `${stdout}${stderr}`);
 }
 
-test("the client passes the transcripts", () => assertPasses("run", "client", ADAPTER));
+test("the client passes the transcripts", () => assertPasses("run", ...QUICK, "client", ADAPTER));
 
 test("the broker in memory passes the transcripts", () => assertPasses("run", "memory", BROKER));
 
