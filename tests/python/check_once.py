@@ -65,6 +65,30 @@ class Cases:
         self.assertEqual([*steps()], [1])
         self.assertRaises(redmutex.AlreadyDone, next, steps())
 
+    def test_result_that_has_yet_to_run_is_no_success(self) -> None:
+        def steps() -> Iterator[int]:
+            yield 1
+
+        async def aio_steps() -> AsyncIterator[int]:
+            yield 1
+
+        async def aio_wrapper() -> object:
+            return hidden()
+
+        managers = contextlib.contextmanager(steps), contextlib.asynccontextmanager(aio_steps)
+        for hidden in (lambda: asyncio.sleep(0), lambda: steps(), lambda: aio_steps(), *managers):
+            self.assertRaisesRegex(TypeError, "before its work has run", self.lock(hidden))
+            self.assertRaisesRegex(TypeError, "before its work has run", asyncio.run, self.aio_lock(aio_wrapper)())
+            self.assertRaisesRegex(TypeError, "directly above an 'async def'", self.aio_lock, hidden)
+        self.assertEqual([*self.lock(lambda: iter([1]))()], [1])
+
+    def test_hidden_coroutine_without_once_gets_one_warning(self) -> None:
+        work = self.client.lock("a")(lambda: asyncio.sleep(0, 7))
+        with self.assertLogs("redmutex") as log:
+            self.assertEqual([asyncio.run(work()), asyncio.run(work())], [7, 7])
+        (warning,) = log.output
+        self.assertRegex(warning, "without lock 'a'\nhint: put @redmutex.aio.lock")
+
     def test_waiter_takes_over_from_a_cancelled_task(self) -> None:
         @self.aio_lock
         async def work(n: int) -> int:

@@ -5,7 +5,7 @@
 const { now } = require("./clock.js");
 const { HeldLock } = require("./lock.js");
 const { reportLoss } = require("./losses.js");
-const { OUTCOME } = require("./once.js");
+const { OUTCOME, checkFinished } = require("./once.js");
 const { hasCode } = require("./protocol.js");
 const { keepAlive } = require("./time.js");
 
@@ -51,6 +51,7 @@ async function runOnce(client, name, options, work) {
     const lock = await client.acquire(name, withOutcome);
     return runBlock([lock], async () => {
         const result = await work(lock);
+        checkFinished(name, result);
         outcome.isDone = true;
         return result;
     });

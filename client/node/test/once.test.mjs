@@ -27,6 +27,21 @@ for (const [kind, open] of Object.entries({
         assert.equal(await client.lock("a", ONCE, () => "again"), "again");
         assert.deepEqual(warnings, []);
     });
+
+    test(`with ${kind}, a generator that has yet to run is no success`, async () => {
+        const client = await open();
+        const steps = function* () {
+            yield 1;
+        };
+        const asyncSteps = async function* () {
+            yield 1;
+        };
+        for (const work of [steps, asyncSteps, async () => steps()]) {
+            await assert.rejects(client.lock("steps", ONCE, work), { code: "invalid", message: /generator/ });
+        }
+        assert.deepEqual([...(await client.lock("steps", steps))], [1]);
+        assert.deepEqual(await client.lock("steps", ONCE, () => [...steps()]), [1]);
+    });
 }
 
 test("once is refused without a callback, with several names, and with conflicting options", async () => {

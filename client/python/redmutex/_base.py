@@ -7,6 +7,7 @@ import functools
 import os
 import sys
 import threading
+from collections.abc import AsyncGenerator, Coroutine, Generator
 from types import FrameType
 from typing import Any, ClassVar, Generic, Optional, Sequence, TypeVar, Union
 
@@ -15,6 +16,7 @@ from ._callers import Caller, current_job, with_statement
 from ._connection.base import Connection
 from ._connection.channel import Channel, Pool
 from ._errors import AlreadyLocked, Deadlock, Error, Invalid, UnlockFail
+from ._log import logger
 from ._operations import held, verbs
 from ._operations.acquire import How, acquire_all
 from ._options import LockOptions, Seconds, checked_names, checked_wait, in_seconds, lock_options, with_fields_of
@@ -132,6 +134,18 @@ class BaseLocks(Held, Sequence[L]):
 T = TypeVar("T", bound=Held)
 
 
+def unfinished_kind(result: object) -> Optional[str]:
+    """What a function has returned, if the code of that result runs only when the caller uses it."""
+    kind = type(result)  # isinstance() would evaluate a lazy proxy
+    if issubclass(kind, Coroutine):
+        return "a coroutine"
+    if issubclass(kind, (Generator, AsyncGenerator)):
+        return "a generator"
+    if kind.__module__ == "contextlib" and hasattr(result, "gen"):
+        return "a context manager"
+    return None
+
+
 class Grant(Generic[T]):
     """The locks that one caller acquired, for a `with` block or with acquire()."""
 
@@ -147,6 +161,7 @@ class Grant(Generic[T]):
 class BaseGuard(Generic[T]):
     _lock_class: ClassVar[type[Any]]
     _locks_class: ClassVar[type[Any]]
+    _has_warned_of_coroutine = False
 
     def __init__(self, client: AnyClient, requests: Sequence[LockOptions], several: bool) -> None:
         self._client = client
@@ -183,6 +198,23 @@ class BaseGuard(Generic[T]):
 
     def _names(self) -> str:
         return ", ".join(request.name for request in self._requests)
+
+    def _check_result(self, function: object, result: object) -> None:
+        """Called before a decorated function's lock ends. Another decorator may have hidden the kind of function."""
+        kind = unfinished_kind(result)
+        if kind is None:
+            return
+        is_async = isinstance(result, (Coroutine, AsyncGenerator))
+        decorator = "@redmutex.aio.lock(...)" if is_async else "the lock's decorator"
+        problem = f"{getattr(function, '__name__', 'function')}() returned {kind}"
+        hint = f"put {decorator} directly above the function that does the work"
+        if self._options.once:
+            if isinstance(result, Coroutine):
+                result.close()  # or Python would also warn that it was never awaited
+            raise TypeError(f"{problem}, so {self._names()!r} would be done before its work has run\nhint: {hint}")
+        if isinstance(result, Coroutine) and not self._has_warned_of_coroutine:
+            self._has_warned_of_coroutine = True
+            logger().warning("%s, which will run without lock %r\nhint: %s", problem, self._names(), hint)
 
     def _is_owned(self) -> bool:
         """Called by threading.Condition."""

@@ -201,7 +201,9 @@ class Guard(BaseGuard[T]):
 
         def call(*args: Any, **options: Any) -> Any:
             with self:
-                return function(*args, **options)
+                result = function(*args, **options)
+                self._check_result(function, result)
+                return result
 
         wrapper = generate if inspect.isgeneratorfunction(function) else call
         return cast(F, functools.update_wrapper(wrapper, function))

@@ -295,12 +295,17 @@ class Guard(BaseGuard[T], AsyncContextManager[T]):
 
         async def call(*args: Any, **options: Any) -> Any:
             async with self:
-                return await function(*args, **options)
+                result = await function(*args, **options)
+                self._check_result(function, result)
+                return result
 
         if inspect.isasyncgenfunction(function):
             return cast(F, functools.update_wrapper(generate, function))
         if not inspect.iscoroutinefunction(function):
-            raise TypeError(f"{function.__name__}() is not an async function; use @redmutex.lock(...)")
+            raise TypeError(
+                f"{function.__name__}() is not an async function\n"
+                "hint: use @redmutex.aio.lock(...) directly above an 'async def', and @redmutex.lock(...) above a 'def'"
+            )
         return cast(F, functools.update_wrapper(call, function))
 
 
