@@ -290,6 +290,8 @@ export class RedmutexError extends Error {
     readonly code: ErrorCode;
     /** True for the code "unavailable", and for "connect" if the first login with a URL has failed. */
     readonly isUnavailable?: boolean;
+    /** For the code "already_done": the lock whose work is done. */
+    readonly lockName?: string;
     /** Why a lock was lost, such as "expired", "unavailable", "broken" or "disconnected". */
     readonly reason?: string;
 }

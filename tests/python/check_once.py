@@ -4,6 +4,7 @@
 import asyncio
 import contextlib
 import os
+import pickle
 import unittest
 from typing import AsyncIterator, Iterator
 
@@ -88,6 +89,21 @@ class Cases:
             self.assertEqual([asyncio.run(work()), asyncio.run(work())], [7, 7])
         (warning,) = log.output
         self.assertRegex(warning, "without lock 'a'\nhint: put @redmutex.aio.lock")
+
+    def test_already_done_names_its_lock_and_is_logged_if_it_ends_other_work(self) -> None:
+        @self.aio_lock
+        async def aio_work() -> None:
+            step()
+
+        step = self.client.lock("step", once=600)(lambda: None)
+        step()
+        with self.assertLogs("redmutex") as log:
+            for work in (step, self.client.lock("a")(step), self.lock(step), lambda: asyncio.run(aio_work())):
+                with self.assertRaisesRegex(redmutex.AlreadyDone, "'step'") as caught:
+                    work()
+                self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).name, "step")
+        self.assertEqual(["'a' is not done" in line for line in log.output], [True, True])
+        self.assertFalse(self.client.exists("a"))
 
     def test_waiter_takes_over_from_a_cancelled_task(self) -> None:
         @self.aio_lock

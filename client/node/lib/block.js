@@ -5,7 +5,7 @@
 const { now } = require("./clock.js");
 const { HeldLock } = require("./lock.js");
 const { reportLoss } = require("./losses.js");
-const { OUTCOME, checkFinished } = require("./once.js");
+const { OUTCOME, checkFinished, warnOfInnerDone } = require("./once.js");
 const { hasCode } = require("./protocol.js");
 const { keepAlive } = require("./time.js");
 
@@ -54,6 +54,9 @@ async function runOnce(client, name, options, work) {
         checkFinished(name, result);
         outcome.isDone = true;
         return result;
+    }).catch((error) => {
+        warnOfInnerDone(name, error);
+        throw error;
     });
 }
 

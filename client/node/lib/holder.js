@@ -12,6 +12,7 @@ const { channel } = require("./events.js");
 const { sayGoodbye } = require("./goodbye.js");
 const { describeBusy, toInfo } = require("./info.js");
 const { HeldLock, isRenewed } = require("./lock.js");
+const { nameDoneLock } = require("./once.js");
 const {
     RedmutexError, addParents, formatOptions, formatRequest, hasCode, unknownOption, withoutOption,
 } = require("./protocol.js");
@@ -93,6 +94,7 @@ class Holder {
             await lock.confirmGrant();
             return lock.handOver(start);
         } catch (error) {
+            nameDoneLock(name, error);
             if (channel.hasSubscribers) {
                 const type = hasCode(error, "already_locked", "already_done") ? "busy" : "failed";
                 channel.publish({ type, name, waited: now() - start, error });

@@ -3,7 +3,8 @@
 "use strict";
 
 const { util } = require("./builtins.js");
-const { RedmutexError } = require("./protocol.js");
+const { RedmutexError, hasCode } = require("./protocol.js");
+const { warn } = require("./warning.js");
 
 /** The key under which lock() passes the callback's outcome through acquire(), which a subclass may wrap. */
 const OUTCOME = Symbol("outcome");
@@ -35,4 +36,28 @@ function checkFinished(name, result) {
     }
 }
 
-module.exports = { OUTCOME, checkFinished, checkOnce };
+/**
+ * Adds the lock's name to an "already_done".
+ * @param {string} name
+ * @param {unknown} error
+ */
+function nameDoneLock(name, error) {
+    if (hasCode(error, "already_done")) {
+        const done = /** @type {Error} */ (error);
+        Object.assign(done, { lockName: name, message: `lock ${util.inspect(name)}: ${done.message}` });
+    }
+}
+
+/**
+ * The caller would take the "already_done" of a lock inside the callback for that of its own lock.
+ * @param {string} name
+ * @param {unknown} error What the callback has thrown.
+ */
+function warnOfInnerDone(name, error) {
+    if (error instanceof RedmutexError && "lockName" in error) {
+        const thrown = `its callback has thrown the already_done of lock ${util.inspect(error.lockName)}`;
+        warn(`lock ${util.inspect(name)} is not done, but ${thrown}\nhint: catch it inside the callback`);
+    }
+}
+
+module.exports = { OUTCOME, checkFinished, checkOnce, nameDoneLock, warnOfInnerDone };

@@ -42,6 +42,20 @@ for (const [kind, open] of Object.entries({
         assert.deepEqual([...(await client.lock("steps", steps))], [1]);
         assert.deepEqual(await client.lock("steps", ONCE, () => [...steps()]), [1]);
     });
+
+    test(`with ${kind}, already_done names its lock, and gives a warning if it ends other work`, async () => {
+        const client = await open();
+        const warnings = collectWarnings();
+        const step = () => client.lock("step", ONCE, () => "done");
+        await step();
+        for (const options of [{}, ONCE]) {
+            await assert.rejects(client.lock("event", options, step), { code: "already_done", lockName: "step" });
+        }
+        assert.equal(await client.exists("event"), false);
+        await new Promise(setImmediate);
+        assert.equal(warnings.length, 1);
+        assert.match(warnings.join(), /'event' is not done.*'step'/);
+    });
 }
 
 test("once is refused without a callback, with several names, and with conflicting options", async () => {

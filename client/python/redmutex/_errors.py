@@ -47,8 +47,10 @@ class Deadlock(AlreadyLocked, exit_status=64):
 class AlreadyDone(ProtocolError, code="already_done", exit_status=0):
     """The work is already done.
 
-    Only a lock with `once` raises this.
+    Only a lock with `once` raises this. `name` is that lock's name.
     """
+
+    name = ""
 
 
 class UnlockFail(ProtocolError, RuntimeError, code="unlock_fail", exit_status=1):

@@ -107,6 +107,10 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
             request.may_name_process = False  # there are no pidfds under gVisor, some sandboxes, or Linux before 5.3
             await channel.send(request)
             connection.session.can_name_process = False
+    except AlreadyDone as error:
+        error.name = name
+        error.args = (f"lock {name!r}: {error}",)
+        raise
     except Deadlock:
         raise
     except AlreadyLocked as error:

@@ -9,7 +9,7 @@ from typing import Optional, Sequence
 from .._callers import Block, Caller
 from .._clock import now_ns
 from .._connection.channel import Request
-from .._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
+from .._errors import AlreadyDone, Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
 from .._options import Seconds
 from .._protocol.lock_state import LockState
 from . import verbs
@@ -71,6 +71,12 @@ async def leave_block(locks: Sequence[LockState], error: object) -> None:
         lock.set_outcome(error)
     # The daemon completes a release that is late.
     await release(locks, True, ignored=(Unavailable, TimedOut) if error is None else (Error,), leaving=True)
+    if isinstance(error, AlreadyDone) and error.name and locks[0].options.once:
+        locks[0].connection.warn(
+            "lock %r is not done, but its block has raised the AlreadyDone of lock %r\nhint: catch it inside the block",
+            locks[0].name,
+            error.name,
+        )
 
 
 async def release(
