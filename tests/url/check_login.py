@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""How long the first login may take. A call without a wait serves as the clock: it fails after the usual time."""
+"""How long the first login may take, and who learns of its failure."""
 
 from __future__ import annotations
 
@@ -7,17 +7,48 @@ import os
 import shutil
 import subprocess
 
-from url_case import HOLDERS, PORT, TOOLS, WAIT_MS, Holder, UrlCase, daemons, world
+from url_case import HOLDERS, PASSWORD, PORT, PYTHON, TOOLS, URL, WAIT_MS, Holder, UrlCase, daemons, environment, world
 
 from mocks import NameServer, Proxy, configure_resolver
-from versions import has_node
+from versions import NO_NODE, has_node
 
 CLIENTS = [client for client in HOLDERS if client != "node" or has_node()]
 LOADING = "LOADING Redis is loading the dataset in memory"
 CLOSED_URL = f"redis://127.0.0.1:{PORT + 1}"
+# Each takes two failures for an outage, and shows neither.
+FORGIVING_PYTHON = """
+import asyncio, contextlib, redmutex.aio
+for _ in range(2):
+    with contextlib.suppress(redmutex.Unavailable):
+        %s
+"""
+FORGIVING_NODE = """
+const attempt = () => require("redmutex").acquire("a").catch((error) => require("assert")(error.isUnavailable));
+attempt().then(attempt);
+"""
+
+
+class CaughtFailure(UrlCase):
+    def assert_warns_once(self, *argv: str) -> None:
+        for url, cause in ((URL.replace(PASSWORD, "mistyped"), "WRONGPASS"), (f"{URL}/99", "out of range")):
+            output = subprocess.check_output(argv, env=environment(url), stderr=subprocess.STDOUT, text=True)
+            self.assertEqual(output.count(cause), 1, output)
+            self.assertNotIn("mistyped", output)
+            self.assertNotIn(PASSWORD, output)
+
+    def test_python_logs_the_cause(self) -> None:
+        for call in ("redmutex.acquire('a')", "asyncio.run(redmutex.aio.acquire('a'))"):
+            self.assert_warns_once(PYTHON, "-c", FORGIVING_PYTHON % call)
+
+    def test_node_warns_of_the_cause(self) -> None:
+        if not has_node():
+            self.skipTest(NO_NODE)
+        self.assert_warns_once("node", "-e", FORGIVING_NODE)
 
 
 class FirstLogin(UrlCase):
+    """A call without a wait serves as the clock: it fails after the usual time."""
+
     def waiter(self, url: str, wait_ms: int, client: str = "c", **variables: str) -> Holder:
         holder = self.holder(url, client=client, **variables)
         holder.send(f"lock lock-{len(self.holders)} {wait_ms}")

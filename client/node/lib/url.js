@@ -13,6 +13,21 @@ const { warn } = require("./warning.js");
 
 const EXIT_USAGE = 64;
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
+const LOGIN_FAILURES_MAX = 8;
+
+/** @type {string[]} Those that were reported since the last login. */
+let loginFailures = [];
+
+/**
+ * A program that checks `isUnavailable` would take a wrong password for an outage, and might never show it.
+ * @param {string} message
+ */
+function reportLoginFailure(message) {
+    if (!loginFailures.includes(message)) {
+        loginFailures = [...loginFailures, message].slice(-LOGIN_FAILURES_MAX);
+        warn(message);
+    }
+}
 
 /**
  * @param {string} url
@@ -27,11 +42,16 @@ async function findSocket(url, { deadline, signal }) {
     }
     for (const [, word, text = ""] of stdout.matchAll(/^(\w+) (.*)$/gm)) {
         if (word === "socket") {
+            loginFailures = [];
             return text;
         } else if (word === "error") {
             const message = text.replace(/^\w+ /, "").replace("; hint: ", "\nhint: ");
             const code = text.startsWith("invalid ") ? "invalid" : "connect";
-            throw new RedmutexError(code, message, { isUnavailable: text.startsWith("connect ") });
+            const isUnavailable = text.startsWith("connect ");
+            if (isUnavailable) {
+                reportLoginFailure(message);
+            }
+            throw new RedmutexError(code, message, { isUnavailable });
         }
         warn(text);
     }

@@ -8,6 +8,7 @@ import errno
 import os
 import socket
 import sys
+from collections import deque
 from typing import Iterable, Iterator, Mapping, Optional
 
 from .._errors import ConnectFailed, Denied, Invalid, LoginFailed
@@ -167,6 +168,16 @@ def user_daemon_sockets() -> list[str]:
     return [path for path in sockets if path.startswith("/")]
 
 
+_login_failures: deque[str] = deque(maxlen=8)  # those that were logged since the last login
+
+
+def log_login_failure(message: str) -> None:
+    """A program that catches Unavailable would take a wrong password for an outage, and might never show it."""
+    if message not in _login_failures.copy():
+        _login_failures.append(message)
+        warn_later("%s", message)
+
+
 def start_url_daemon(url: str, wait: Optional[float]) -> str:
     """Return the path of the socket, once the daemon has logged in to the server."""
     wait_ms = -1 if wait is None else round(wait * 1000)
@@ -174,9 +185,12 @@ def start_url_daemon(url: str, wait: Optional[float]) -> str:
     for line in lines:
         word, _, text = line.partition(" ")
         if word == "socket":
+            _login_failures.clear()
             return text
         if word == "error":
             code, _, message = text.replace("; hint: ", "\nhint: ", 1).partition(" ")
+            if code == "connect":
+                log_login_failure(message)
             raise {"invalid": Invalid, "connect": LoginFailed}.get(code, ConnectFailed)(message)
         if word == "warning":
             warn_later("%s", text)
