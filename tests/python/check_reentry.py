@@ -16,7 +16,7 @@ import sys
 import threading
 import unittest
 import unittest.mock
-from typing import Callable, Iterator
+from typing import Any, Callable, Iterator
 
 import world
 from world import SRCDIR, WAIT_S, until
@@ -25,6 +25,7 @@ import redmutex
 import redmutex.aio
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
+SECTIONS = "[defaults]\nurl = local:\n[mutex *]\n[mutex gpu]\nslots = 2\n"
 HANG_S = 300
 SEEDS = range(int(os.environ.get("REDMUTEX_SEEDS", "3")))
 N_THREADS = 4
@@ -58,7 +59,7 @@ class Base(unittest.TestCase):
         self.addCleanup(faulthandler.cancel_dump_traceback_later)
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
-        self.daemon = self.stack.enter_context(world.Daemon("[mutex *]\nurl = local:\n"))
+        self.daemon = self.stack.enter_context(world.Daemon(SECTIONS))
         self.pool = self.stack.enter_context(concurrent.futures.ThreadPoolExecutor(4))
         self.client = self.stack.enter_context(redmutex.Client(self.daemon.path, timeout=WAIT_S))
 
@@ -176,6 +177,55 @@ while not connection.leader:
 class SignalHandlers(Base):
     def lock_in_thread(self) -> None:
         self.pool.submit(lambda: self.client.acquire("b").release()).result(WAIT_S)
+
+    def interrupt_wait(self, guard: redmutex.Guard[Any], name: str, handler: Callable[[], object]) -> None:
+        """Run the handler while the guard waits. The name is busy until the handler has returned, or waits too."""
+
+        def on_signal(*_: object) -> None:
+            try:
+                handler()
+            finally:
+                handled.set()
+
+        def hold() -> None:
+            with other.lock(name, take="all"):
+                until("the wait", lambda: other.info(name).waiters == 1)
+                signal.pthread_kill(main, signal.SIGUSR1)
+                until("the handler", lambda: handled.is_set() or other.info(name).waiters == 2)
+
+        main = threading.get_ident()
+        handled = threading.Event()
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, on_signal))
+        with redmutex.Client(self.daemon.path) as other:
+            holder = self.pool.submit(hold)
+            until("the holder", lambda: self.client.exists(name))
+            with guard:
+                holder.result()
+        self.assertFalse(self.client.exists(name))
+
+    def test_handler_cannot_wait_behind_its_own_thread(self) -> None:
+        guard = self.client.lock("a")
+        second_client = self.stack.enter_context(redmutex.Client(self.daemon.path))
+        for outer, busy, inner in (
+            (guard, "a", guard.__enter__),
+            (guard, "a", lambda: guard.acquire(timeout=-1)),
+            (guard, "a", lambda: second_client.acquire("a", shared=True)),
+            (guard, "a", lambda: asyncio.run(redmutex.aio.Client(self.daemon.path).acquire("a"))),
+            (guard, "a", lambda: self.client.wait("a")),
+            (self.client.lock_all("a", "b"), "b", guard.acquire),
+            (self.client.lock("gpu", take=2), "gpu", self.client.lock("gpu").acquire),
+        ):
+            self.interrupt_wait(outer, busy, lambda: self.assertRaises(redmutex.Deadlock, inner))
+
+    def test_handler_gets_a_lock_that_its_thread_leaves_room_for(self) -> None:
+        shared = self.client.lock("a", shared=True)
+        slot = self.client.lock("gpu")
+        for outer, busy, inner in (
+            (shared, "a", shared),
+            (slot, "gpu", slot),
+            (self.client.lock_all("a", "b"), "a", self.client.lock("b")),
+        ):
+            self.interrupt_wait(outer, busy, lambda: inner.acquire().release())
 
     def test_thread_proceeds_wherever_the_main_thread_stops_outside_the_mutex(self) -> None:
         self.lock_in_thread()

@@ -6,9 +6,11 @@ from __future__ import annotations
 import contextlib
 import enum
 import sys
+import threading
+from types import FrameType
 from typing import Any, Callable, Optional, Sequence, Union
 
-from .._callers import Caller, is_stuck
+from .._callers import Caller, is_stuck, running_frames
 from .._clock import monotonic
 from .._connection.channel import Channel, Request, time_left
 from .._errors import AlreadyDone, AlreadyLocked, Deadlock, Denied, Error
@@ -34,6 +36,16 @@ class How(enum.Enum):
     TIMED = enum.auto()  #: acquire(timeout=...), which also waits for the caller's own locks, like a threading.Lock
 
 
+class OpenRequests(threading.local):
+    """What this thread's blocking calls have asked for so far. A signal handler or finalizer can interrupt them."""
+
+    def __init__(self) -> None:
+        self.by_frame: dict[FrameType, list[Acquire]] = {}
+
+
+_open_requests = OpenRequests()
+
+
 async def acquire_all(
     channel: Channel,
     wanted: Sequence[LockOptions],
@@ -52,9 +64,13 @@ async def acquire_all(
     start = monotonic()
     locks = []
     handles = []
+    requests: list[Acquire] = []
     try:
+        if channel.connection.blocks_thread:
+            _open_requests.by_frame[sys._getframe()] = requests
         for options in wanted:
             request = Acquire(channel, options, time_left(wait, start), me, new_handle)
+            requests.append(request)
             await (acquire_and_announce if listeners else acquire)(channel, request, how)
             locks.append(request.lock)
             handles.append(request.handle)
@@ -65,6 +81,8 @@ async def acquire_all(
             lock.mark_unused()
         await held.release(locks, rest=False, ignored=(Error,))
         raise
+    finally:
+        _open_requests.by_frame.pop(sys._getframe(), None)
     return handles
 
 
@@ -93,6 +111,12 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
         request.wait = 0  # still try once, because both locks may be shared
         if own.is_nested:
             request.options = {"nest": "yes", **request.options}  # a single try would not nest by default
+    deadlock = own.held_here() if own else None
+    is_bounded = request.wait == 0 or (how is How.TIMED and request.wait is not None)
+    n_own_calls = 1 if connection.blocks_thread else 0
+    if len(_open_requests.by_frame) > n_own_calls and not (own or is_bounded):
+        if deadlock := await interrupted_wait(channel, name, request):
+            request.wait = 0
     if may_need_backlog(connection) and request.wait != 0 and request.wanted.keeps_order:
         start = monotonic()
         await channel.ensure_connected(request, start)  # the tasks that wait for this must not all pass at once
@@ -114,8 +138,8 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     except Deadlock:
         raise
     except AlreadyLocked as error:
-        if own:
-            raise Deadlock(own.held_here()) from None
+        if deadlock:
+            raise Deadlock(deadlock) from None
         if how in (How.BLOCK, How.PLAIN) and NO_LOCK not in str(error):  # the other ways show no message
             error.args = (await describe_holder(channel, name, request.info) or str(error),)
         raise
@@ -129,8 +153,11 @@ async def wait_until_free(channel: Channel, name: str, timeout: Optional[Seconds
     name = checked_name(name)
     wait = checked_wait("timeout", timeout)
     own = None if wait == 0 else await own_lock(channel, name, Caller())
-    if own and await verbs.exists(channel, name):
-        raise Deadlock(own.held_here())
+    deadlock = own.held_here() if own else None
+    if wait is None and not own:
+        deadlock = await interrupted_wait(channel, name)
+    if deadlock and await verbs.exists(channel, name):
+        raise Deadlock(deadlock)
     try:
         await channel.send(Wait(channel, name, wait))
         return True
@@ -152,6 +179,27 @@ async def own_lock(channel: Channel, name: str, me: Caller, take: Union[int, str
         if slots is None or sum(len(lock.slots) for lock in own) + take <= slots:
             return None  # enough slots are free, or others may release them
     return own[-1] if own else None
+
+
+async def interrupted_wait(channel: Channel, name: str, mine: Optional[Acquire] = None) -> Optional[str]:
+    """Describe the deadlock, if the caller has interrupted a call that would get the lock first and keep it."""
+    outer = [
+        request
+        for frame, requests in _open_requests.by_frame.copy().items()
+        for request in requests
+        if request is not mine and request.wanted.name == name
+        if request.channel.address() == channel.address()
+        if frame in running_frames()  # greenlets may share a thread
+    ]
+    if not outer:
+        return None
+    if mine and all(request.wanted.shared for request in (mine, *outer)):
+        return None
+    slots = (await channel.send(Request("INFO", [name]))).reply.number("slots") or 1
+    takes = [mine.wanted.take if mine else 1, *(request.wanted.take for request in outer)]
+    if sum(take if isinstance(take, int) else slots for take in takes) <= slots:
+        return None
+    return f"cannot wait for lock {name!r}: this code has interrupted the wait for it at {outer[-1].caller.line}"
 
 
 async def describe_holder(channel: Channel, name: str, info: Optional[Reply]) -> Optional[str]:
