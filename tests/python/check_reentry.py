@@ -147,6 +147,28 @@ while not connection.leader:
             output = subprocess.check_output([sys.executable, "-c", program + end], env=env, timeout=WAIT_S)
             self.assertEqual(output, b"released")
 
+    def test_finalizer_at_exit_can_use_its_lock_but_gets_no_new_one(self) -> None:
+        program = """
+import os, redmutex
+class Job:
+    def __del__(self):
+        results = [self.guard.owned(), self.guard.check() > 0]
+        for call in (self.guard.acquire, lambda: redmutex.acquire("b"), lambda: redmutex.wait("a")):
+            try:
+                call()
+            except redmutex.Error as error:
+                results.append(error.code)
+        self.guard.release()
+        os.write(1, repr([*results, self.guard.locked()]).encode())
+job = Job()
+job.guard = redmutex.lock("a")
+job.guard.acquire()
+"""
+        for variables in ({"REDMUTEX_SOCKET": self.daemon.path}, {"REDMUTEX_URL": "memory://"}):
+            env = dict(os.environ, PYTHONPATH=PACKAGE, **variables)
+            output = subprocess.check_output([sys.executable, "-c", program], env=env, text=True, timeout=WAIT_S)
+            self.assertEqual(output, repr([True, True, *["closed"] * 3, False]))
+
     def test_client_is_closed(self) -> None:
         self.client.acquire("a")
         with self.client._pool.current().mutex:

@@ -94,7 +94,13 @@ def running_frames() -> Iterator[FrameType]:
 
 def is_typed(frame: FrameType) -> bool:
     """Whether the frame is the top level of a prompt or a cell, rather than a function or a background task."""
-    return frame.f_globals is sys.modules["__main__"].__dict__ and frame.f_code.co_name.startswith("<")
+    main = sys.modules.get("__main__")
+    return main is not None and frame.f_globals is main.__dict__ and frame.f_code.co_name.startswith("<")
+
+
+def is_destroying_modules() -> bool:
+    """Whether Python has reached the last step of its exit, in which only finalizers run."""
+    return sys.is_finalizing() and sys.modules.get("__main__") is None
 
 
 # ---- deadlocks

@@ -24,7 +24,7 @@ TIME_PART = re.compile(rf" *([0-9]+(?:\.[0-9]*)?|\.[0-9]+) *({'|'.join(UNIT_SECO
 
 def matches(pattern: str, name: str) -> bool:
     """Only * is special."""
-    return fnmatch.fnmatchcase(name, re.sub(r"[\[?]", r"[\g<0>]", pattern))
+    return fnmatch.fnmatchcase(name, pattern.replace("[", "[[]").replace("?", "[?]"))
 
 
 def count(key: str, value: str, maximum: int) -> int:

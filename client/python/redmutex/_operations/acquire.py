@@ -10,10 +10,10 @@ import threading
 from types import FrameType
 from typing import Any, Callable, Optional, Sequence, Union
 
-from .._callers import Caller, is_stuck, running_frames
+from .._callers import Caller, is_destroying_modules, is_stuck, running_frames
 from .._clock import monotonic
 from .._connection.channel import Channel, Request, time_left
-from .._errors import AlreadyDone, AlreadyLocked, Deadlock, Denied, Error
+from .._errors import AlreadyDone, AlreadyLocked, Closed, Deadlock, Denied, Error
 from .._events import Event, emit, listeners
 from .._options import LockOptions, Seconds, checked_name, checked_wait
 from .._protocol.lock_state import LockState
@@ -55,6 +55,8 @@ async def acquire_all(
     new_handle: Callable[..., Any],
 ) -> list[Any]:
     """Acquire all of the locks or none, and return their handles."""
+    if is_destroying_modules():  # a stopped thread may hold the lock, and the goodbye is over
+        raise Closed(f"cannot acquire lock {wanted[0].name!r}: the program is exiting")
     if me.at_prompt and how in (How.PLAIN, How.QUIET) and wait != 0:
         # A notebook cell that runs again reuses the locks of its previous run.
         own = [await own_lock(channel, options.name, me, options.take) for options in wanted]
@@ -152,6 +154,8 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
 async def wait_until_free(channel: Channel, name: str, timeout: Optional[Seconds]) -> bool:
     name = checked_name(name)
     wait = checked_wait("timeout", timeout)
+    if wait != 0 and is_destroying_modules():
+        raise Closed(f"cannot wait for lock {name!r}: the program is exiting")
     own = None if wait == 0 else await own_lock(channel, name, Caller())
     deadlock = own.held_here() if own else None
     if wait is None and not own:
