@@ -158,6 +158,19 @@ class Deployed(unittest.TestCase):
         self.assertEqual(self.first.post(*event), (200, {"result": "duplicate"}))
         self.assertEqual(self.database.query("SELECT id FROM orders"), "7\n")
 
+    def test_it_runs_locally_as_the_guide_says(self) -> None:
+        page = Path(SRCDIR, "doc/application.md").read_text()
+        [(setup, form, port, path)] = re.findall(r"(export .*\nflask .*)\ncurl -d '(.*?)' [\d.]+:(\d+)(\S+)", page)
+        script = setup.replace("postgresql:///shop", f"'{self.database.url}'")
+        server = subprocess.Popen(["sh", "-c", script], cwd=SHOP, env=self.first.environment, start_new_session=True)
+        self.addCleanup(server.wait)
+        self.addCleanup(os.killpg, server.pid, signal.SIGKILL)
+        with socket.socket() as probe:
+            world.until("Flask", lambda: probe.connect_ex(("127.0.0.1", int(port))) == 0)
+        self.first.port = int(port)
+        for result in ("recorded", "duplicate"):
+            self.assertEqual(self.first.post(path, form), (200, {"result": result}))
+
     def test_an_outage_asks_for_a_retry_in_old_and_new_processes(self) -> None:
         self.migrate()
         self.assertEqual(self.first.post("/orders/7/label")[0], 404)
