@@ -39,15 +39,15 @@ static void consume(struct redmutex *rm)
 	}
 }
 
-/* Reads once, and handles each line. Calls back. */
-static void receive(struct redmutex *rm)
+/* Reads once, and handles each line. Calls back. Return: true if any bytes were read. */
+static bool receive(struct redmutex *rm)
 {
 	const bool awaits_proof = rm->resume.state == PROOF_ASKED;
 	ssize_t n;
 
 	rm->in_more = false;
 	if (rm->fd < 0)
-		return;
+		return false;
 	if (rm->in_start > 0) {
 		memmove(rm->in, rm->in + rm->in_start, rm->in_end - rm->in_start);
 		rm->in_end -= rm->in_start;
@@ -67,11 +67,13 @@ static void receive(struct redmutex *rm)
 	} else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
 		rm_lost(rm, REDMUTEX_ECLOSED, "");
 	}
+	return n > 0;
 }
 
-void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
+bool rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 {
 	const bool ended = rm_retry(rm, block);
+	bool has_read;
 
 	rm_flush(rm);
 	/* Don't sleep if requests have ended: the caller's request may be one of them. */
@@ -79,10 +81,11 @@ void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 		deadline_us = rm_min(deadline_us, rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
 		rm_sleep(rm, rm->out_len > 0 ? POLLIN | POLLOUT : POLLIN, deadline_us);
 	}
-	receive(rm);
+	has_read = receive(rm);
 	/* Read all replies before a lease is ended: one of them may report its renewal. */
 	if (!rm->in_more)
 		rm_leases_due(rm);
+	return has_read;
 }
 
 bool rm_read(struct redmutex *rm)
@@ -92,9 +95,10 @@ bool rm_read(struct redmutex *rm)
 		return true;
 	}
 	rm_reader_enter(rm);
-	rm_receive(rm, false, INT64_MAX);
-	for (int i = 1; i < DRAIN_READS && rm->in_more; i++)
-		rm_receive(rm, false, INT64_MAX);
+	/* Even after a short read, the end of the stream may be waiting. */
+	for (int i = 0; i < DRAIN_READS; i++)
+		if (!rm_receive(rm, false, INT64_MAX))
+			break;
 	rm_flush(rm);
 	return rm_reader_leave(rm);
 }

@@ -12,8 +12,10 @@
  *
  * Connects first if requests wait for a connection. Calls rm_lost() if it finds that the
  * connection is lost.
+ *
+ * Return: true if any bytes were read.
  */
-void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us);
+bool rm_receive(struct redmutex *rm, bool block, int64_t deadline_us);
 
 /*
  * Handles all lines that have arrived, without blocking. Calls back. While another thread

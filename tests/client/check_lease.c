@@ -478,6 +478,21 @@ START_TEST(a_warning_neither_blocks_nor_raises_sigpipe)
 	}
 END_TEST
 
+START_TEST(check_finds_a_crash_behind_an_unread_reply)
+	{
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		redmutex_t *rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=3600000",
+					     "< PING", "> $1 OK", "."));
+
+		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+		ck_assert_int_eq(redmutex_ping_async(rm, NULL, NULL, NULL), 0);
+		ck_assert_int_eq(redmutex_flush(rm), 0);
+		script_end(&script);
+		ck_assert_int_eq(redmutex_check(rm, lock.lock, NULL), REDMUTEX_EUNLOCK_FAIL);
+		redmutex_close(rm);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("client/lease");
@@ -486,6 +501,7 @@ int main(void)
 	tcase_add_test(leases, a_lost_lock_is_reported_once_and_dead);
 	tcase_add_test(leases, warnings_go_to_standard_error_until_they_are_turned_off);
 	tcase_add_test(leases, a_warning_neither_blocks_nor_raises_sigpipe);
+	tcase_add_test(leases, check_finds_a_crash_behind_an_unread_reply);
 	tcase_add_test(leases, check_reads_what_has_come_without_blocking);
 	tcase_add_test(leases, a_lease_whose_daemon_is_silent_ends_by_its_own_clock);
 	tcase_add_test(leases, a_check_within_the_lease_does_not_wait_for_a_silent_daemon);
