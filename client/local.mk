@@ -46,6 +46,7 @@ library_sources = \
 	client/lib/spawn.c \
 	client/lib/status.c \
 	client/lib/structs.c \
+	client/lib/synchronize.c \
 	client/lib/system.c \
 	client/lib/threads.c \
 	client/lib/url.c \

@@ -196,10 +196,25 @@ const struct rm_lease *rm_lease_find_lost(struct redmutex *rm, const char *token
 	return lease != NULL && rm_lease_is_lost(lease) ? lease : NULL;
 }
 
+const char *rm_lease_loss_text(const struct rm_lease *lease, char text[RM_TEXT_SIZE])
+{
+	snprintf(text, RM_TEXT_SIZE, "the lock was lost: %s%s%s", lease->reason,
+		 lease->cause[0] != '\0' ? "; " : "", lease->cause);
+	return text;
+}
+
 int rm_lease_loss_error(const struct redmutex *rm, const struct rm_lease *lease)
 {
-	return rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s%s%s", lease->reason,
-			     lease->cause[0] != '\0' ? "; " : "", lease->cause);
+	char text[RM_TEXT_SIZE];
+
+	return rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "%s", rm_lease_loss_text(lease, text));
+}
+
+bool rm_lease_is_running(struct redmutex *rm, const char *token)
+{
+	const struct rm_lease *lease = rm_lease_find_held(rm, token);
+
+	return lease != NULL && redmutex_now_us() < certain_end_us(lease);
 }
 
 void rm_lease_releasing(struct redmutex *rm, const char *token)

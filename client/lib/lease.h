@@ -34,8 +34,14 @@ void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t 
 /* Return: NULL: the connection does not know of a loss */
 const struct rm_lease *rm_lease_find_lost(struct redmutex *rm, const char *token);
 
+/* Describes a loss, with its reason and cause. Return: @text */
+const char *rm_lease_loss_text(const struct rm_lease *lease, char text[RM_TEXT_SIZE]);
+
 /* Notes the loss as the error of the current call. Return: REDMUTEX_EUNLOCK_FAIL */
 int rm_lease_loss_error(const struct redmutex *rm, const struct rm_lease *lease);
+
+/* True if no loss is known, and the lease has certainly not ended. */
+bool rm_lease_is_running(struct redmutex *rm, const char *token);
 
 /* Notes that a RELEASE was started. */
 void rm_lease_releasing(struct redmutex *rm, const char *token);

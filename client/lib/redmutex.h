@@ -1054,9 +1054,11 @@ REDMUTEX_EXPORT int redmutex_ping(redmutex_t *rm);
  * The lock is released even if body calls pthread_exit(). Don't leave body by longjmp() or an
  * exception; in C++, acquire in a constructor and release in a destructor instead.
  *
- * Return: 0; the error from redmutex_acquire() if body did not run; REDMUTEX_EUNLOCK_FAIL if the
- * lock was lost while it ran (*result is still set); or the error from redmutex_release().
- * Since: 0.1
+ * Return: 0 if the lock has lasted; the error from redmutex_acquire() if body did not run; or
+ * REDMUTEX_EUNLOCK_FAIL if the lock was lost while it ran (*result is still set). A release that
+ * the daemon refuses is an error too. One that an outage delays only causes a warning; see
+ * redmutex_on_warning(). While another thread is reading from the connection, that warning goes to
+ * standard error instead of the callback. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_synchronize(redmutex_t *rm, const char *name,
 					 const struct redmutex_acquire_options *options,

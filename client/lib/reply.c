@@ -246,7 +246,7 @@ static int final_reply(struct redmutex *rm, struct rm_call *call, const struct r
 	if (!read_result(rm, call, reply, &result, &lock, &info))
 		return -1;
 	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
-	rm_call_finish(rm, call, &result);
+	rm_call_finish(rm, call, result);
 	return 0;
 }
 

@@ -281,28 +281,32 @@ void rm_call_abandon(struct redmutex *rm, struct rm_call *call)
 	rm_flush(rm);
 }
 
-void rm_call_finish(struct redmutex *rm, struct rm_call *call, struct redmutex_result *result)
+void rm_call_finish(struct redmutex *rm, struct rm_call *call, struct redmutex_result result)
 {
 	const struct rm_ask *ask = &call->ask;
 	redmutex_release_failed_fn *failed =
-		ask->is_nowait && result->error < 0 ? rm->on_release_failed : NULL;
+		ask->is_nowait && result.error < 0 ? rm->on_release_failed : NULL;
 	void *failed_arg = rm->on_release_failed_arg;
+	const struct rm_lease *loss =
+		result.error == REDMUTEX_EUNLOCK_FAIL ? rm_lease_find_lost(rm, call->token) : NULL;
+	char loss_text[RM_TEXT_SIZE];
 
-	result->size = sizeof(*result);
-	result->name = call->name;
-	if (result->error < 0 && result->text[0] == '\0')
-		result->text = redmutex_strerror(result->error);
+	result.size = sizeof(result);
+	result.name = call->name;
+	if (loss != NULL)
+		result.text = rm_lease_loss_text(loss, loss_text);
+	if (result.error < 0 && result.text[0] == '\0')
+		result.text = redmutex_strerror(result.error);
 	if (ask->wait != NULL)
-		rm_wake(ask->wait, result);
+		rm_wake(ask->wait, &result);
 	if ((ask->verb == VERB_INFO && ask->token != NULL) || ask->verb == VERB_RESUME)
-		rm_lease_answered(rm, call, result);
+		rm_lease_answered(rm, call, &result);
 	if (ask->done != NULL || failed != NULL) {
 		pthread_mutex_unlock(&rm->mutex);
 		if (ask->done != NULL)
-			ask->done(rm, result, ask->arg);
+			ask->done(rm, &result, ask->arg);
 		else
-			failed(rm, call->name, call->token, result->error, result->text,
-			       failed_arg);
+			failed(rm, call->name, call->token, result.error, result.text, failed_arg);
 		pthread_mutex_lock(&rm->mutex);
 	}
 	rm_call_free(call);
@@ -323,7 +327,7 @@ static void fail(struct redmutex *rm, struct rm_call *call, int error, const cha
 		result.error = error;
 	if (result.error != error)
 		result.text = "";
-	rm_call_finish(rm, call, &result);
+	rm_call_finish(rm, call, result);
 }
 
 bool rm_call_may_send_again(const struct redmutex *rm, struct rm_call *call)

@@ -34,7 +34,7 @@ int64_t rm_unsent_due(const struct redmutex *rm);
 void rm_call_abandon(struct redmutex *rm, struct rm_call *call);
 
 /* Hands the outcome to the caller, and frees the call, which is in no list. Calls back. */
-void rm_call_finish(struct redmutex *rm, struct rm_call *call, struct redmutex_result *result);
+void rm_call_finish(struct redmutex *rm, struct rm_call *call, struct redmutex_result result);
 
 /*
  * May a call be sent again on another connection? The number of repeats is limited, since the

@@ -10,7 +10,7 @@
  */
 void rm_warning_print(const char *text, void *arg);
 
-/* Passes a warning to rm->on_warning. Calls back. */
+/* Passes a warning to rm->on_warning. For the reading thread. Calls back. */
 void rm_warn(struct redmutex *rm, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

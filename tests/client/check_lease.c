@@ -493,6 +493,56 @@ START_TEST(check_finds_a_crash_behind_an_unread_reply)
 	}
 END_TEST
 
+static int do_nothing(redmutex_t *rm, const struct redmutex_lock *lock, void *arg)
+{
+	(void)rm;
+	(void)lock;
+	(void)arg;
+	return 0;
+}
+
+static void count_warning(const char *text, void *n_warnings)
+{
+	ck_assert_ptr_nonnull(strstr(text, "a: no answer"));
+	++*(int *)n_warnings;
+}
+
+#define UNTIL_RELEASE "< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=3600000", "< RELEASE a *"
+#define BROKEN "> EVENT LOST a " LOCK_A " broken"
+
+START_TEST(synchronize_only_warns_if_the_release_is_delayed)
+	{
+		const struct redmutex_acquire_options once = {.size = sizeof(once),
+							      .once_ms = 1000};
+		redmutex_t *rm = start(STEPS(UNTIL_RELEASE, "> $1 ERR unavailable no answer",
+					     UNTIL_RELEASE, "> $1 ERR unavailable no answer"));
+		int n_warnings = 0;
+
+		redmutex_on_warning(rm, count_warning, &n_warnings);
+		ck_assert_int_eq(redmutex_synchronize(rm, "a", NULL, do_nothing, NULL, NULL), 0);
+		ck_assert_int_eq(redmutex_synchronize(rm, "a", &once, do_nothing, NULL, NULL), 0);
+		ck_assert_int_eq(n_warnings, 2);
+		finish(rm);
+	}
+END_TEST
+
+START_TEST(synchronize_reports_a_loss_with_its_reason_even_in_an_outage)
+	{
+		static const char *const reasons[] = {"broken", "broken", "disconnected"};
+		redmutex_t *rm = start(STEPS(UNTIL_RELEASE, BROKEN, "> $1 ERR unlock_fail not held",
+					     UNTIL_RELEASE, BROKEN,
+					     "> $1 ERR unavailable no answer", UNTIL_RELEASE, "."));
+
+		for (size_t i = 0; i < sizeof(reasons) / sizeof(*reasons); i++) {
+			ck_assert_int_eq(
+				redmutex_synchronize(rm, "a", NULL, do_nothing, NULL, NULL),
+				REDMUTEX_EUNLOCK_FAIL);
+			ck_assert_ptr_nonnull(strstr(redmutex_error_text(rm), reasons[i]));
+		}
+		finish(rm);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("client/lease");
@@ -501,6 +551,8 @@ int main(void)
 	tcase_add_test(leases, a_lost_lock_is_reported_once_and_dead);
 	tcase_add_test(leases, warnings_go_to_standard_error_until_they_are_turned_off);
 	tcase_add_test(leases, a_warning_neither_blocks_nor_raises_sigpipe);
+	tcase_add_test(leases, synchronize_only_warns_if_the_release_is_delayed);
+	tcase_add_test(leases, synchronize_reports_a_loss_with_its_reason_even_in_an_outage);
 	tcase_add_test(leases, check_finds_a_crash_behind_an_unread_reply);
 	tcase_add_test(leases, check_reads_what_has_come_without_blocking);
 	tcase_add_test(leases, a_lease_whose_daemon_is_silent_ends_by_its_own_clock);

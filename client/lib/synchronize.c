@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "client/lib/synchronize.h"
+
+#include <stdio.h>
+
+#include "client/lib/await.h"
+#include "client/lib/entry.h"
+#include "client/lib/error.h"
+#include "client/lib/lease.h"
+#include "client/lib/structs.h"
+#include "client/lib/threads.h"
+#include "client/lib/warning.h"
+
+/* Asks the daemon only if the known lease is over. Return: 0, or as redmutex_check(). */
+static int confirm_lease(struct redmutex *rm, const char *token)
+{
+	const int error = rm_enter(rm);
+	bool is_running;
+
+	if (error < 0)
+		return error;
+	is_running = rm_lease_is_running(rm, token);
+	rm_leave(rm);
+	return is_running ? 0 : redmutex_check(rm, token, NULL);
+}
+
+/* True if a release with this error was not refused, and takes effect later. */
+static bool is_delay(int error)
+{
+	switch (error) {
+	case REDMUTEX_EUNAVAILABLE:
+	case REDMUTEX_ETIMEDOUT:
+	case REDMUTEX_ESHUTTING_DOWN:
+	case REDMUTEX_ECLOSED:
+	case REDMUTEX_ECONNECT:
+	case REDMUTEX_ECANCELLED:
+		return true;
+	default:
+		return false;
+	}
+}
+
+/*
+ * Warns of the release that has just failed. Callbacks run only in the reading thread, so standard
+ * error gets the warning while another thread reads.
+ *
+ * Return: false: the callback closed the connection, which is freed.
+ */
+static bool warn_of_delay(struct redmutex *rm, bool is_done)
+{
+	const char *problem = is_done ? "a success is not recorded yet, so the work may be repeated"
+				      : "a release is delayed";
+	char text[2 * RM_TEXT_SIZE];
+
+	snprintf(text, sizeof(text), "%s: %s", problem, redmutex_error_text(rm));
+	if (rm_may_read(rm)) {
+		rm_reader_enter(rm);
+		rm_warn(rm, "%s", text);
+		return rm_reader_leave(rm);
+	}
+	if (rm->on_warning != NULL)
+		rm_warning_print(text, NULL);
+	return true;
+}
+
+/* Return: 0 after a warning, or the error for a loss that was reported during the release. */
+static int report_delay(struct redmutex *rm, const char *name, const char *token, bool is_done)
+{
+	const struct rm_lease *loss;
+	int error = rm_enter(rm);
+
+	if (error < 0)
+		return error;
+	loss = rm_lease_find_lost(rm, token);
+	if (loss != NULL)
+		error = rm_error_about(name, rm_lease_loss_error(rm, loss));
+	else if (!warn_of_delay(rm, is_done))
+		return 0;
+	rm_leave(rm);
+	return error;
+}
+
+int rm_release_after_work(struct redmutex *rm, const char *name, const char *token, bool is_done)
+{
+	struct rm_wait wait = {.done = false};
+	const struct rm_ask ask = {.verb = VERB_RELEASE,
+				   .name = name,
+				   .token = token,
+				   .is_done = is_done,
+				   .wait = &wait};
+	int error = confirm_lease(rm, token);
+
+	if (error < 0)
+		return error;
+	error = rm_submit(rm, &ask, NULL);
+	if (wait.gone || !is_delay(error))
+		return error;
+	return report_delay(rm, name, token, is_done);
+}
+
+/* The lock of redmutex_synchronize(), which is released even if its thread ends in `body`. */
+struct held {
+	struct redmutex *rm;
+	const char *name;
+	const char *token;
+	bool is_done;
+	int error; /* set by its release */
+};
+
+static void release_held(void *arg)
+{
+	struct held *held = arg;
+
+	held->error = rm_release_after_work(held->rm, held->name, held->token, held->is_done);
+}
+
+static bool has_once(const struct redmutex_acquire_options *given)
+{
+	return given != NULL &&
+	       given->size >= rm_size_upto(struct redmutex_acquire_options, once_ms) &&
+	       given->once_ms != 0;
+}
+
+int redmutex_synchronize(redmutex_t *rm, const char *name,
+			 const struct redmutex_acquire_options *options, redmutex_body_fn *body,
+			 void *arg, int *result)
+{
+	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+	struct held held = {.rm = rm, .name = name, .token = lock.lock};
+	const bool is_once = has_once(options);
+	int error, outcome;
+
+	if (body == NULL)
+		return rm_invalid(rm, "the callback must not be NULL");
+	error = redmutex_acquire(rm, name, options, &lock);
+	if (error < 0)
+		return error;
+	pthread_cleanup_push(release_held, &held);
+	outcome = body(rm, &lock, arg);
+	held.is_done = outcome == 0 && is_once;
+	pthread_cleanup_pop(1);
+	if (result != NULL)
+		*result = outcome;
+	return held.error;
+}
