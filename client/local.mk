@@ -43,6 +43,7 @@ library_sources = \
 	client/lib/reply.c \
 	client/lib/request.c \
 	client/lib/resume.c \
+	client/lib/simple.c \
 	client/lib/spawn.c \
 	client/lib/status.c \
 	client/lib/structs.c \

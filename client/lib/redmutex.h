@@ -4,14 +4,22 @@
 /*
  * libredmutex: the C client for redmutexd, the lock broker. See also libredmutex(3).
  *
- *	redmutex_t *rm;
- *	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+ *	#include <err.h>
+ *	#include <redmutex.h>
  *
- *	if (redmutex_connect(&rm, NULL, NULL) == 0 &&
- *	    redmutex_acquire(rm, "backup", NULL, &lock) == 0) {
- *		...
- *		redmutex_release(rm, "backup", lock.lock);
+ *	int main(void)
+ *	{
+ *		redmutex_simple_t *lock;
+ *
+ *		if (redmutex_simple_lock(&lock, "deploy", 60 * 1000) < 0)
+ *			errx(1, "%s", redmutex_error_text(NULL));
+ *		// Do the work. Stop if redmutex_simple_check(lock) < 0.
+ *		if (redmutex_simple_unlock(&lock) < 0)
+ *			errx(76, "%s", redmutex_error_text(NULL)); // the lock was lost
  *	}
+ *
+ * Most programs need only the four redmutex_simple_ functions. The rest of this comment is about
+ * the full interface, which has options and event loops, and takes many locks on one connection.
  *
  * Arguments. Throughout, `rm` is the connection, `name` is the lock's name, `token` is the `lock`
  * field of its struct redmutex_lock, and `arg` is passed to the callback unchanged.
@@ -19,9 +27,9 @@
  * Errors. Functions that can fail return a negative enum redmutex_error. redmutex_error_text()
  * gives the details.
  *
- * Locks. Unlike the command and the Python module, redmutex_acquire() does not wait by default; set
- * wait_ms. Locks are not recursive, so a thread that acquires one twice waits for itself. Threads
- * exclude each other even if they share a connection.
+ * Locks. By default, redmutex_acquire() neither waits nor asks for renewals; set wait_ms and renew.
+ * Locks are not recursive, so a thread that acquires one twice waits for itself. Threads exclude
+ * each other even if they share a connection.
  *
  * Lost locks. The library tracks each lease on the local clock, so it reports a loss on time even
  * if the daemon hangs. It has no thread of its own: the redmutex_on_lost() callback runs only from
@@ -29,8 +37,8 @@
  * before each step of the work, and stop if it fails.
  *
  * Disconnection. Losing the connection loses the locks that it owns, and each is reported with the
- * reason `disconnected`. To keep them across a daemon restart, set reconnect_ms or restart_wait_ms.
- * The library then reconnects, resumes the locks and resends pending requests.
+ * reason `disconnected`. To keep them across a daemon restart, set restart_wait_ms. The library
+ * then reconnects, resumes the locks and resends pending requests.
  *
  * Callbacks. They run one at a time, in whichever thread is reading from the connection, and may
  * call any function here, including redmutex_close(). Their arguments are valid until they return.
@@ -67,6 +75,51 @@ extern "C" {
 #else
 #define REDMUTEX_EXPORT
 #endif
+
+/* ---- the simple interface ---- */
+
+/* A held lock, with a connection of its own. Since: 0.9 */
+typedef struct redmutex_simple redmutex_simple_t;
+
+/*
+ * redmutex_simple_lock - wait for a lock, and keep it until it is unlocked or the process ends
+ * @lock: receives the handle, or NULL on failure; free it with redmutex_simple_unlock()
+ * @name: 1 to 255 bytes of UTF-8 without control characters
+ * @wait_ms: how long to wait if the lock is busy; may be 0 or REDMUTEX_FOREVER
+ *
+ * REDMUTEX_URL or REDMUTEX_SOCKET selects the daemon; the default is the system service. The lock
+ * is renewed, and survives a restart of the service, even if the program makes no call. Call
+ * daemon(3), setuid(2) and chroot(2) before this function, never after it.
+ *
+ * Return: 0, REDMUTEX_EALREADY_LOCKED if the wait timed out, or another negative error; see
+ * redmutex_error_text(NULL). Since: 0.9
+ */
+REDMUTEX_EXPORT int redmutex_simple_lock(redmutex_simple_t **lock, const char *name,
+					 int64_t wait_ms);
+
+/*
+ * redmutex_simple_check - check that the lock is still held, before each step of the work
+ *
+ * Return: 0; REDMUTEX_EUNLOCK_FAIL if the lock was lost, or is NULL; or REDMUTEX_EFORKED. Stop
+ * working after any error. Since: 0.9
+ */
+REDMUTEX_EXPORT int redmutex_simple_check(redmutex_simple_t *lock);
+
+/* redmutex_simple_fence - get the fence (see struct redmutex_lock), or 0 for NULL. Since: 0.9 */
+REDMUTEX_EXPORT int64_t redmutex_simple_fence(const redmutex_simple_t *lock);
+
+/*
+ * redmutex_simple_unlock - release the lock, free the handle, and set it to NULL
+ *
+ * Does nothing if the handle is NULL, and keeps errno, so it can be a `cleanup` attribute.
+ *
+ * Return: 0 if the lock has lasted until now, even if an outage delays its release;
+ * REDMUTEX_EUNLOCK_FAIL if it was lost; or REDMUTEX_EFORKED in a child process, whose parent keeps
+ * the lock. Since: 0.9
+ */
+REDMUTEX_EXPORT int redmutex_simple_unlock(redmutex_simple_t **lock);
+
+/* ---- types ---- */
 
 /* A connection to the daemon. Since: 0.1 */
 typedef struct redmutex redmutex_t;

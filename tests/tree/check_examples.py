@@ -423,11 +423,11 @@ def build(source, compiler):
 
 
 def run_c(example, machine):
-    """Runs a program twice. The daemon restarts in the first run, if the program reconnects. The second is broken."""
+    """Runs a program twice. The daemon restarts in the first run. The second is broken."""
     source = os.path.join(tmp, "example.c")
     with open(source, "w", encoding="utf-8") as file:
         work = 'puts("working"); fflush(stdout); getchar();'
-        file.write("#include <stdio.h>\n" + re.sub(r"/\* Do the work.*", work, example.text))
+        file.write("#include <stdio.h>\n" + re.sub(r"// Do the work.*", work, example.text))
     program = build(source, CC)
 
     def restart():
@@ -435,8 +435,7 @@ def run_c(example, machine):
         machine.process.wait(WAIT_S)
         machine.configure(DEFAULT_INI)
 
-    harmless = restart if "reconnect_ms" in example.text else lambda: None
-    for disturb, status in (harmless, 0), (lambda: run_text(["redmutex", "break", "deploy"], ""), 76):
+    for disturb, status in (restart, 0), (lambda: run_text(["redmutex", "break", "deploy"], ""), 76):
         with subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
             assert process.stdout.readline() == "working\n"
             disturb()

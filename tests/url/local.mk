@@ -2,6 +2,8 @@
 noinst_PROGRAMS += tests/url/holder
 tests_url_holder_LDADD = $(client_libs)
 EXTRA_tests_url_holder_DEPENDENCIES = tests/test_clock_preload.so
+noinst_PROGRAMS += tests/url/simple_holder
+tests_url_simple_holder_LDADD = $(client_libs)
 
 url_scripts = \
 	tests/url/check_across.py \
@@ -26,6 +28,7 @@ url_scripts = \
 	tests/url/check_releases.py \
 	tests/url/check_sandboxes.py \
 	tests/url/check_shop.py \
+	tests/url/check_simple.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: MIT */
+/* One lock on a connection of its own, with the defaults of `redmutex run`. */
+#include "config.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/lib/error.h"
+#include "client/lib/resume.h"
+#include "client/lib/synchronize.h"
+#include "client/lib/system.h"
+#include "client/lib/warning.h"
+
+enum { RESTART_WAIT_MS = 15000 }; /* how long a waiter waits for its daemon to come back */
+
+struct redmutex_simple {
+	struct redmutex *rm; /* owned */
+	struct redmutex_lock lock;
+	char name[];
+};
+
+/* Keeps errno and the text of the last error, which a failed goodbye would replace. */
+static void simple_free(struct redmutex_simple *simple)
+{
+	const int saved = errno;
+	char text[RM_TEXT_SIZE];
+
+	snprintf(text, sizeof(text), "%s", redmutex_error_text(NULL));
+	redmutex_close(simple->rm);
+	free(simple);
+	if (strcmp(text, redmutex_error_text(NULL)) != 0)
+		rm_error_note(NULL, 0, "%s", text);
+	errno = saved;
+}
+
+static int simple_connect(struct redmutex_simple *simple, int64_t wait_ms)
+{
+	const struct redmutex_connect_options options = {
+		.size = sizeof(options),
+		.restart_wait_ms = RESTART_WAIT_MS,
+		.login_wait_ms = wait_ms,
+	};
+	const int error = redmutex_connect(&simple->rm, NULL, &options);
+
+	if (error < 0)
+		return error;
+	/* The user daemon may exit at any time, so its stop must not end a wait either. */
+	if (simple->rm->own_daemon) {
+		simple->rm->reconnect_ms = RESTART_WAIT_MS;
+		rm_resume_init(simple->rm, 0);
+	}
+	redmutex_warnings(simple->rm, rm_warning_print, NULL);
+	return 0;
+}
+
+static int simple_acquire(struct redmutex_simple *simple, int64_t wait_ms)
+{
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+	int error;
+
+	options.renew = REDMUTEX_RENEW_YES;
+	if (wait_ms > 0)
+		options.deadline_us = rm_time_after(wait_ms); /* the login counts too */
+	else
+		options.wait_ms = wait_ms;
+	error = simple_connect(simple, wait_ms);
+	if (error < 0)
+		return error;
+	return redmutex_acquire(simple->rm, simple->name, &options, &simple->lock);
+}
+
+int redmutex_simple_lock(redmutex_simple_t **lock, const char *name, int64_t wait_ms)
+{
+	struct redmutex_simple *simple;
+	int error;
+
+	if (lock == NULL)
+		return rm_invalid(NULL, "the lock pointer must not be NULL");
+	*lock = NULL;
+	if (name == NULL)
+		return rm_invalid(NULL, "the name must not be NULL");
+	if (wait_ms < REDMUTEX_FOREVER || wait_ms > PROTO_TTL_MAX_MS)
+		return rm_invalid(NULL, "wait_ms must be from 0 to 10 years, or REDMUTEX_FOREVER");
+	simple = calloc(1, sizeof(*simple) + strlen(name) + 1);
+	if (simple == NULL)
+		return rm_error(NULL, REDMUTEX_ENOMEM);
+	simple->lock.size = sizeof(simple->lock);
+	strcpy(simple->name, name);
+	error = simple_acquire(simple, wait_ms);
+	if (error < 0)
+		simple_free(simple);
+	else
+		*lock = simple;
+	return error;
+}
+
+int redmutex_simple_check(redmutex_simple_t *lock)
+{
+	if (lock == NULL)
+		return rm_error(NULL, REDMUTEX_EUNLOCK_FAIL);
+	return redmutex_check(lock->rm, lock->lock.lock, NULL);
+}
+
+int64_t redmutex_simple_fence(const redmutex_simple_t *lock)
+{
+	return lock != NULL ? lock->lock.fence : 0;
+}
+
+int redmutex_simple_unlock(redmutex_simple_t **lock)
+{
+	struct redmutex_simple *simple = lock != NULL ? *lock : NULL;
+	const int saved = errno;
+	int error;
+
+	if (simple == NULL)
+		return 0;
+	*lock = NULL;
+	error = redmutex_simple_check(simple);
+	if (error == 0)
+		error = rm_release_after_work(simple->rm, simple->name, simple->lock.lock, false);
+	simple_free(simple);
+	errno = saved;
+	return error;
+}

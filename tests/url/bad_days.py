@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: MIT
+"""The base of tests in which a program holds a lock while its daemon restarts or its host dies."""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+from typing import Any, Optional
+
+from url_case import OTHER_HOST, URL, Holder, UrlCase, own_machine, world
+
+from table_daemons import Service
+
+LEASE_S = 3
+SHORT_LEASE = f"{URL}?host_timeout_seconds={LEASE_S}"
+SHORT_TIMEOUT = f"{URL}?command_timeout_ms=500"
+RESTART = signal.SIGUSR1
+UPGRADE = signal.SIGUSR2
+CRASH = signal.SIGKILL
+
+
+class BadDayCase(UrlCase):
+    daemon_kind = "service"
+
+    @property
+    def service(self) -> Any:
+        assert isinstance(self.file_daemon, Service)
+        return self.file_daemon.server
+
+    def start(self, *argv: str, url: Optional[str] = URL, **variables: str) -> Holder:
+        self.holders.append(Holder([*self.as_user, *argv], self.client_environment(url, **variables)))
+        return self.holders[-1]
+
+    def replace_daemon(self, how: signal.Signals) -> None:
+        """The test must not have started any other daemon."""
+        if how == UPGRADE:
+            (pid,) = own_machine.daemons()
+            before = self.auxiliary_vector(pid)
+            os.kill(pid, how)
+            world.until("the new program", lambda: self.auxiliary_vector(pid) != before)
+        else:
+            own_machine.end_daemons(how)
+            if self.daemon_kind != "user":
+                self.service.wait()
+                self.service.start()
+        self.command("ping")
+
+    @staticmethod
+    def auxiliary_vector(pid: int) -> bytes:
+        """It has addresses, which change with each execve(2)."""
+        with open(f"/proc/{pid}/auxv", "rb") as vector:
+            return vector.read()
+
+    def assert_held_for_leases(self, name: str, n_leases: int) -> None:
+        end = time.monotonic() + n_leases * LEASE_S
+        world.until("the end of the leases", lambda: time.monotonic() > end or not self.is_held(name))
+        self.command("run", "-n", name, "--", "true", url=OTHER_HOST, status=1)
+
+    def await_waiter(self, name: str) -> None:
+        world.until("the waiter", lambda: self.command("queue", name).stdout)

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: MIT
+"""redmutex_simple_lock() and its three companions, with each kind of daemon."""
+
+import os
+import shutil
+import signal
+
+from url_case import OTHER_HOST, TOOLS, URL, Holder, for_clients, key_of, not_with, own_machine, world
+
+from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, UPGRADE, BadDayCase
+
+PROGRAM = f"{TOOLS}/simple_holder"
+FOREVER = -1
+LOST = "^error unlock_fail a: the lock was lost: "
+
+restarts = not_with("url", because="the locks of a URL daemon end with it")
+
+
+def setUpModule() -> None:
+    os.chmod(shutil.copy(f"{world.BUILD}/tests/url/simple_holder", PROGRAM), 0o755)
+
+
+class SimpleCase(BadDayCase):
+    def locked(self, url: str = URL) -> Holder:
+        holder = self.start(PROGRAM, url=url)
+        holder.lock("a")
+        return holder
+
+    def assert_lost(self, holder: Holder, cause: str) -> None:
+        self.assertRegex(holder.ask("check"), LOST + cause)
+        self.assertRegex(holder.ask("release"), LOST + cause)
+
+
+@for_clients(["c"])
+class Simple(SimpleCase):
+    def test_holders_take_turns_with_growing_fences(self) -> None:
+        first = self.start(PROGRAM)
+        second = self.start(PROGRAM)
+        fence = int(first.lock("a"))
+        for wait_ms in (0, 300):
+            self.assertRegex(second.ask(f"lock a {wait_ms}"), "^error already_locked a: ")
+        second.send(f"lock a {FOREVER}")
+        self.await_waiter("a")
+        first.release()
+        self.assertGreater(int(second.expect("ok")), fence)
+
+    @restarts
+    def test_lock_is_kept_without_a_call_for_two_leases(self) -> None:
+        holder = self.locked(SHORT_LEASE)
+        for how in (UPGRADE, RESTART, CRASH):
+            self.replace_daemon(how)
+        self.assert_held_for_leases("a", 2)
+        holder.release()
+        self.assertFalse(self.is_held("a"))
+
+    @restarts
+    def test_waiter_survives_a_restart_and_a_crash(self) -> None:
+        holder = self.locked()
+        waiter = self.start(PROGRAM)
+        waiter.send(f"lock a {FOREVER}")
+        for how in (RESTART, CRASH):
+            self.await_waiter("a")
+            self.replace_daemon(how)
+        holder.release()
+        waiter.expect("ok")
+
+    def test_dead_host_keeps_the_lock_only_for_the_host_timeout(self) -> None:
+        holder = self.locked(SHORT_LEASE)
+        own_machine.end_daemons()
+        holder.process.kill()
+        self.assertIn(self.left_ms("a"), range(1, LEASE_S * 1000 + 1))
+
+    def test_check_and_unlock_give_the_cause_of_a_loss(self) -> None:
+        holder = self.locked()
+        self.command("break", "a")
+        self.assert_lost(holder, "broken")
+        holder.lock("a")
+        self.redis.ask("DEL", key_of("a"))
+        self.assertRegex(holder.ask("release"), LOST + "replaced; .")
+
+    @not_with("sidecar", "user", because="only the URL daemon differs from the service here")
+    def test_outage_at_the_unlock_is_only_a_warning(self) -> None:
+        holder = self.locked(SHORT_TIMEOUT)
+        with self.outage():
+            holder.send("release")
+            world.until("the warning", lambda: "warning: a release is delayed: a: " in holder.errors())
+        holder.expect("ok")
+        world.until("the release", lambda: not self.is_held("a"))
+
+    def test_unlock_without_a_lock_is_harmless(self) -> None:
+        holder = self.locked()
+        self.assertRegex(holder.ask("scope a"), "^error already_locked a: ")
+        self.assertEqual([holder.ask(line) for line in ("release", "release", "scope a")], 3 * ["ok 0"])
+        self.assertRegex(holder.ask("check"), "^error unlock_fail")
+        self.assertFalse(self.is_held("a"))
+
+    def test_forked_child_spares_the_lock(self) -> None:
+        holder = self.locked()
+        self.assertRegex(holder.ask("child unlocks"), "^error forked")
+        self.assertRegex(holder.ask("child exits"), "^ok")
+        self.assertGreater(self.left_ms("a"), 5000)  # a goodbye would cut the lease to this
+        holder.release()
+
+    def test_lock_inside_its_own_job_never_hangs(self) -> None:
+        holder = self.start("redmutex", "run", "a", "--", PROGRAM)
+        nests = self.daemon_kind in ("url", "user")
+        self.assertRegex(holder.ask(f"lock a {FOREVER}"), "^ok" if nests else "^error deadlock")
+
+
+class Service(SimpleCase):
+    def test_invalid_arguments(self) -> None:
+        holder = self.start(PROGRAM)
+        for line in ("lock a -2", f"lock a {2**63 - 1}", "lock \x1b 0"):
+            self.assertRegex(holder.ask(line), "^error invalid [ -~]+$")
+
+    def test_missing_daemon_or_permission_ends_even_an_endless_wait(self) -> None:
+        self.drop_root()
+        holder = self.start(PROGRAM)
+        os.chmod(self.service.path, 0o600)
+        self.assertRegex(holder.ask(f"lock a {FOREVER}"), "^error denied .*Permission denied")
+        self.service.stop()
+        self.assertRegex(holder.ask(f"lock a {FOREVER}"), "^error connect .*No such file")
+
+    def test_stop_is_a_loss(self) -> None:
+        holder = self.locked()
+        self.service.stop()
+        self.assert_lost(holder, "shutdown")
+
+    def test_unlock_between_two_daemons_succeeds(self) -> None:
+        holder = self.locked()
+        self.service.kill()
+        holder.release()
+        self.service.start()
+        world.until("the release", lambda: not self.is_held("a"))
+
+
+class User(SimpleCase):
+    daemon_kind = "user"
+
+    def test_waiter_starts_the_next_daemon_after_a_stop(self) -> None:
+        waiter = self.start(PROGRAM)
+        (daemon,) = own_machine.daemons()
+        holder = self.locked(OTHER_HOST)
+        waiter.send(f"lock a {FOREVER}")
+        self.await_waiter("a")
+        os.kill(daemon, signal.SIGTERM)
+        world.until("the end of the daemon", lambda: own_machine.has_exited(daemon))
+        holder.release()
+        waiter.expect("ok")
+
+
+class Url(SimpleCase):
+    daemon_kind = "url"
+
+    def test_failed_goodbye_does_not_hide_the_cause(self) -> None:
+        holder = self.locked(SHORT_LEASE)
+        with self.paused(*own_machine.daemons()):
+            world.until("the end of the lease", lambda: not self.is_held("a"))
+            self.assert_lost(holder, "expired")
+        self.assertIn("may stay", holder.errors())

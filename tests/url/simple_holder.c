@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A holder that uses redmutex_simple_lock(), and makes no call between two lines of input. It
+ * answers each line with `ok FENCE`, or with `error NAME TEXT`.
+ */
+#include "config.h"
+
+#include <err.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "client/lib/redmutex.h"
+
+static int unlock(redmutex_simple_t **lock)
+{
+	int error;
+
+	errno = EDOM;
+	error = redmutex_simple_unlock(lock);
+	if (errno != EDOM)
+		errx(EXIT_FAILURE, "errno has changed");
+	if (lock != NULL && *lock != NULL)
+		errx(EXIT_FAILURE, "the handle is not NULL");
+	return error;
+}
+
+static int lock_in_scope(const char *name)
+{
+	__attribute__((cleanup(redmutex_simple_unlock))) redmutex_simple_t *lock = NULL;
+
+	return redmutex_simple_lock(&lock, name, 0);
+}
+
+/* Return: the result of the child's unlock. */
+static int unlock_in_child(redmutex_simple_t **lock)
+{
+	int status;
+
+	if (fork() == 0)
+		exit(-unlock(lock));
+	wait(&status);
+	return WIFEXITED(status) ? -WEXITSTATUS(status) : REDMUTEX_EINTERNAL;
+}
+
+static int handle_line(redmutex_simple_t **lock, const char *line)
+{
+	char word[REDMUTEX_NAME_SIZE];
+	long long number;
+
+	if (sscanf(line, "lock %255s %lld", word, &number) == 2)
+		return redmutex_simple_lock(lock, word, number);
+	if (sscanf(line, "scope %255s", word) == 1)
+		return lock_in_scope(word);
+	if (sscanf(line, "setuid %lld", &number) == 1)
+		return setuid((uid_t)number);
+	if (sscanf(line, "chroot %255s", word) == 1)
+		return chroot(word);
+	if (strcmp(line, "check\n") == 0)
+		return redmutex_simple_check(*lock);
+	if (strcmp(line, "release\n") == 0)
+		return unlock(lock);
+	if (strcmp(line, "child unlocks\n") == 0)
+		return unlock_in_child(lock);
+	if (strcmp(line, "child exits\n") == 0)
+		return unlock_in_child(NULL);
+	errx(EXIT_FAILURE, "unknown line: %s", line);
+}
+
+int main(void)
+{
+	static redmutex_simple_t *lock;
+	char line[512];
+
+	while (fgets(line, sizeof(line), stdin) != NULL) {
+		const int error = handle_line(&lock, line);
+
+		if (error < 0)
+			printf("error %s %s\n", redmutex_error_name(error),
+			       redmutex_error_text(NULL));
+		else
+			printf("ok %lld\n", (long long)redmutex_simple_fence(lock));
+		fflush(stdout);
+	}
+	return EXIT_SUCCESS;
+}
