@@ -51,6 +51,27 @@ static bool ask_at_last(struct redmutex *rm, const char *token)
 	return true;
 }
 
+/*
+ * After a restart, asks the new daemon whether it has the lock, and waits for the answer. An event
+ * loop gets that answer by itself. Return: false when a callback closed the connection.
+ */
+static bool await_resume(struct redmutex *rm, const char *token)
+{
+	struct rm_wait wait = {.done = false};
+	struct rm_call *call;
+
+	if (rm->loop_fd >= 0 || !rm_lease_is_absent(rm, token))
+		return true;
+	if (!rm_read(rm)) /* this reconnects, and sends RESUME */
+		return false;
+	if (rm->fd < 0 || !rm_lease_is_absent(rm, token))
+		return true;
+	call = rm_lease_open_query(rm, rm_lease_find(rm, token));
+	if (call != NULL && call->ask.wait == NULL)
+		rm_await(rm, call, &wait, call->sent_us + RM_CHECK_WAIT_MS * 1000);
+	return !wait.gone;
+}
+
 int redmutex_check(redmutex_t *rm, const char *token, int64_t *left_ms)
 {
 	char name[REDMUTEX_NAME_SIZE] = "";
@@ -69,7 +90,7 @@ int redmutex_check(redmutex_t *rm, const char *token, int64_t *left_ms)
 	lease = rm_lease_find_held(rm, token);
 	if (lease != NULL)
 		lease->checked = true;
-	if (!rm_read(rm) || !ask_at_last(rm, token))
+	if (!rm_read(rm) || !await_resume(rm, token) || !ask_at_last(rm, token))
 		return REDMUTEX_ECLOSED;
 
 	lease = rm_lease_find_held(rm, token);

@@ -340,6 +340,10 @@ void rm_leases_disconnected(struct redmutex *rm, bool by_daemon)
 				continue;
 			lease->resumable = lease->absent = by_daemon;
 			rm->resume.n_absent += by_daemon;
+			/* The program has been busy, so the next daemon may have renewed the lease.
+			 */
+			if (redmutex_now_us() > lease->until_us + RM_LATE_US)
+				lease->step = LEASE_ASK;
 		}
 	}
 }

@@ -1127,7 +1127,8 @@ REDMUTEX_EXPORT int redmutex_synchronize(redmutex_t *rm, const char *name,
  * callback may run before the error is returned.
  *
  * Halfway through a lease, the library asks the daemon whether it was renewed. This call waits for
- * the reply only if the lease appears to have expired, and then for at most a second.
+ * the reply only if the lease appears to have expired, and then for at most a second. Without an
+ * event loop, it waits in the same way for a restarted daemon to confirm the lock.
  *
  * Return: 0 if the lock is held, with *left_ms above 0. REDMUTEX_EUNLOCK_FAIL if it was lost,
  * released or not acquired here; see redmutex_error_text(). That result is final, and the library

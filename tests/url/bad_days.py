@@ -8,7 +8,7 @@ import signal
 import time
 from typing import Any, Optional
 
-from url_case import OTHER_HOST, URL, Holder, UrlCase, own_machine, world
+from url_case import URL, Holder, UrlCase, own_machine, world
 
 from table_daemons import Service
 
@@ -52,10 +52,11 @@ class BadDayCase(UrlCase):
         with open(f"/proc/{pid}/auxv", "rb") as vector:
             return vector.read()
 
-    def assert_held_for_leases(self, name: str, n_leases: int) -> None:
-        end = time.monotonic() + n_leases * LEASE_S
-        world.until("the end of the leases", lambda: time.monotonic() > end or not self.is_held(name))
-        self.command("run", "-n", name, "--", "true", url=OTHER_HOST, status=1)
+    def assert_held_for(self, seconds: float, name: str) -> None:
+        """Leases in Redis run in real time."""
+        end = time.monotonic() + seconds
+        world.until("the end of that time", lambda: time.monotonic() > end or not self.is_held(name))
+        self.assertTrue(self.is_held(name))
 
     def await_waiter(self, name: str) -> None:
         world.until("the waiter", lambda: self.command("queue", name).stdout)

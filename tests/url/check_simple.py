@@ -49,7 +49,7 @@ class Simple(SimpleCase):
         holder = self.locked(SHORT_LEASE)
         for how in (UPGRADE, RESTART, CRASH):
             self.replace_daemon(how)
-        self.assert_held_for_leases("a", 2)
+        self.assert_held_for(2 * LEASE_S, "a")
         holder.release()
         self.assertFalse(self.is_held("a"))
 
@@ -120,6 +120,21 @@ class Service(SimpleCase):
         self.assertRegex(holder.ask(f"lock a {FOREVER}"), "^error denied .*Permission denied")
         self.service.stop()
         self.assertRegex(holder.ask(f"lock a {FOREVER}"), "^error connect .*No such file")
+
+    def test_first_check_after_a_restart_finds_a_loss(self) -> None:
+        holder = self.locked()
+        self.replace_daemon(CRASH)
+        self.command("break", "a")
+        self.assert_lost(holder, "disconnected")
+
+    def test_question_that_a_crash_left_unanswered_does_not_lose_the_lock(self) -> None:
+        holder = self.locked(SHORT_LEASE)
+        self.assert_held_for(0.5 * LEASE_S, "a")
+        self.service.signal(signal.SIGSTOP)
+        self.assertRegex(holder.ask("check"), "^ok")
+        self.replace_daemon(CRASH)
+        self.assert_held_for(LEASE_S, "a")
+        holder.release()
 
     def test_stop_is_a_loss(self) -> None:
         holder = self.locked()
