@@ -119,6 +119,7 @@ bool rm_retry(struct redmutex *rm, bool block)
 		error = connect_once(rm, block);
 		if (error < 0)
 			snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
+		rm_leases_note_unreachable(rm, text);
 		if (rm_url_is_overdue(rm))
 			rm_calls_prolong_waiters(rm);
 		else if (rm_url_is_starting(rm)) /* even a single try gets its daemon */

@@ -419,13 +419,21 @@ static bool is_about(const struct redmutex *rm, const struct redmutex_info *info
 				: info->fence <= 0 && info->pid == rm->client;
 }
 
-/* Keeps the store's error without its hint, in case the lease ends by this process's clock. */
+/* Keeps an error without its hint, as the cause of a loss that may follow. */
 static void note_failure(struct rm_lease *lease, const char *failure)
 {
 	const char *hint = strstr(failure, PROTO_TEXT_HINT);
 	const size_t len = hint != NULL ? (size_t)(hint - failure) : strlen(failure);
 
 	rm_span_copy((struct span){failure, len}, lease->cause, sizeof(lease->cause));
+}
+
+void rm_leases_note_unreachable(struct redmutex *rm, const char *text)
+{
+	struct rm_lease *lease;
+
+	TAILQ_FOREACH (lease, &rm->held, turn)
+		note_failure(lease, text);
 }
 
 void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
@@ -449,8 +457,9 @@ void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 	if (call->ask.verb == VERB_RESUME
 		    ? result->error < 0 && result->error != REDMUTEX_ESHUTTING_DOWN
 		    : result->error == REDMUTEX_EUNLOCK_FAIL && !lease->bound) {
-		rm_lease_lose(rm, lease,
-			      "disconnected"); /* the next daemon does not have the lock */
+		/* The next daemon does not have the lock, or refuses it. */
+		note_failure(lease, result->text);
+		rm_lease_lose(rm, lease, "disconnected");
 		return;
 	}
 	if (ttl_ms >= 0 && (lease->guessed || sent_us + ttl_ms * 1000 > lease->until_us))

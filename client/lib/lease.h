@@ -89,6 +89,9 @@ int64_t rm_lease_warning_due_us(const struct rm_lease *lease);
 /* Calls on_expiring without an event from the daemon, if the warning is due. Calls back. */
 void rm_lease_warn_by_clock(struct redmutex *rm, struct rm_lease *lease, int64_t now_us);
 
+/* Notes why connecting has failed, as the cause for leases that end now. "": it has succeeded. */
+void rm_leases_note_unreachable(struct redmutex *rm, const char *text);
+
 /* Notes the result of a RESUME, or of an INFO of one lock. Calls back. */
 void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 		       const struct redmutex_result *result);

@@ -114,7 +114,10 @@ void session_resume_lock(struct session *session, struct span tag, struct lock *
 
 	if (server->phase != SERVER_RUNNING) {
 		session_error(session, tag, PROTO_E_SHUTTING_DOWN, NULL);
-	} else if (!is_own || !lock_resume(lock, &session->holder, &credentials)) {
+	} else if (lock && !is_own) {
+		session_error(session, tag, PROTO_E_UNLOCK_FAIL,
+			      "the lock was taken as another user, for example before setuid(2)");
+	} else if (!lock || !lock_resume(lock, &session->holder, &credentials)) {
 		session_error(session, tag, PROTO_E_UNLOCK_FAIL, NULL);
 	} else {
 		session_line_begin(session, &w, tag, "OK");

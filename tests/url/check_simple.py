@@ -5,7 +5,7 @@ import os
 import shutil
 import signal
 
-from url_case import OTHER_HOST, TOOLS, URL, Holder, for_clients, key_of, not_with, own_machine, world
+from url_case import OTHER_HOST, PYTHON, TOOLS, URL, Holder, for_clients, key_of, not_with, own_machine, world
 
 from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, UPGRADE, BadDayCase
 
@@ -136,6 +136,23 @@ class Service(SimpleCase):
         self.assert_held_for(LEASE_S, "a")
         holder.release()
 
+    def test_setuid_after_the_lock_is_given_as_the_cause(self) -> None:
+        self.require_root()
+        holder = self.locked()
+        self.assertRegex(holder.ask(f"setuid {own_machine.ALICE}"), "^ok")
+        self.replace_daemon(RESTART)
+        self.assert_lost(holder, "disconnected; .*setuid")
+        holder.lock("b")  # the right order
+        self.replace_daemon(RESTART)
+        holder.release()
+
+    def test_socket_outside_a_chroot_is_given_as_the_cause(self) -> None:
+        holder = self.locked(SHORT_LEASE)
+        self.assertRegex(holder.ask(f"chroot {TOOLS}"), "^ok")
+        self.replace_daemon(RESTART)
+        world.until("the loss", lambda: holder.ask("check").startswith("error"))
+        self.assert_lost(holder, f"expired; cannot connect to {self.service.path}: No such file")
+
     def test_stop_is_a_loss(self) -> None:
         holder = self.locked()
         self.service.stop()
@@ -147,6 +164,39 @@ class Service(SimpleCase):
         holder.release()
         self.service.start()
         world.until("the release", lambda: not self.is_held("a"))
+
+
+class OtherLibraries(SimpleCase):
+    """They give the same causes."""
+
+    client = "node"
+    IN_PYTHON = """if True:
+        import os, redmutex, sys
+        with redmutex.lock(sys.argv[1]) as lock:
+            exec(sys.argv[1])
+            print("ok", flush=True)
+            lock.lost.wait()"""
+    IN_NODE = """require("redmutex").lock("node", ({ signal }) => {
+        process.setuid(1000);
+        console.log("ok");
+        process.stdin.resume();
+        return require("events").once(signal, "abort");
+    })"""
+
+    def test_setuid_and_chroot_are_given_as_causes(self) -> None:
+        self.require_root()
+        self.start_daemon(SHORT_LEASE)
+        causes = {
+            self.start("node", "-e", self.IN_NODE): "before setuid",
+            self.start(PYTHON, "-c", self.IN_PYTHON, "os.setuid(1000)"): "before setuid",
+            self.start(PYTHON, "-c", self.IN_PYTHON, f"import logging; os.chroot('{TOOLS}')"): self.service.path,
+        }
+        for holder in causes:
+            holder.expect("ok")
+        self.replace_daemon(RESTART)
+        for holder, cause in causes.items():
+            self.assertNotEqual(holder.process.wait(world.WAIT_S), 0)
+            self.assertIn(cause, holder.errors())
 
 
 class User(SimpleCase):

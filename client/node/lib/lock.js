@@ -371,6 +371,9 @@ class HeldLock {
                     this.#polling = true;
                 } else if (hasCode(error, "unlock_fail", "unknown_mutex", "denied")) {
                     const reason = now() < this.#deadline ? "unknown" : "expired";
+                    if (this.#connection.closed) {
+                        this.#detail = /** @type {Error} */ (error).message;
+                    }
                     this.lose(this.#connection.closed ? "disconnected" : reason);
                 } else {
                     await sleep(RETRY_MS); // a limit, for example; the lease still holds

@@ -204,7 +204,9 @@ class Channel:
             try:
                 await self._connect()
                 await self._await_resumed()
-            except Error:
+            except Error as error:
+                for lock in [*session.locks.values()]:
+                    lock.detail = str(error).partition("\n")[0]  # without the hint
                 # If clients start the daemon, each attempt has run a program that could not start it.
                 starts_daemon = connection.address == "user" or isinstance(connection.address, Url)
                 is_outage = starts_daemon or monotonic() > outage

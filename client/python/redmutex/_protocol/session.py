@@ -357,6 +357,7 @@ class Session:
             self.forget(lock, lock.new_loss("disconnected" if lock.is_polled else "expired"))
         elif call.verb == "RESUME" and not isinstance(call.error, ShuttingDown):
             if lock.is_bound:
+                lock.detail = str(call.error).removeprefix(f"{lock.name}: ")
                 self.forget(lock, lock.new_loss("disconnected"))
             else:
                 self._poll(lock)  # an older daemon may have kept the lock for its process
