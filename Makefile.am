@@ -81,11 +81,7 @@ nobase_dist_doc_DATA = \
 	examples/containers/kubernetes/daemonset.yaml \
 	examples/containers/kubernetes/url.yaml \
 	examples/containers/redmutexd.ini \
-	examples/event_service.c \
-	examples/fenced_worker.c \
-	examples/guard.cc \
 	examples/order.c \
-	examples/order_pool.c \
 	examples/poll_loop.c \
 	examples/python/asyncio_worker.py \
 	examples/python/prefork_worker.py \
@@ -95,7 +91,6 @@ nobase_dist_doc_DATA = \
 	examples/shop/pytest.ini \
 	examples/shop/shop.py \
 	examples/shop/test_shop.py \
-	examples/synchronize.c \
 	examples/systemd/README.md \
 	examples/systemd/cleanup.service \
 	examples/systemd/leader.service \

@@ -497,22 +497,6 @@ START_TEST(a_wait_is_shown_on_a_terminal)
 		close(fd);
 	}
 END_TEST
-static const char *const examples[] = {
-	"examples/poll_loop m",
-	"examples/synchronize m",
-	"examples/guard m",
-	"examples/fenced_worker m $D/store",
-};
-
-START_TEST(the_examples_do_what_they_say)
-	{
-		char text[256];
-
-		snprintf(text, sizeof(text), "%s >/dev/null", examples[_i]);
-		ck_assert_msg(sh(text) == 0, "%s", examples[_i]);
-		await_state("m", "false", 0);
-	}
-END_TEST
 
 int main(void)
 {
@@ -537,8 +521,6 @@ int main(void)
 	tcase_add_test(outcomes, people_read_who_holds_it_and_for_how_long);
 	tcase_add_test(outcomes, a_rest_is_visible_and_can_be_ended);
 	tcase_add_test(outcomes, machines_can_read_what_is_printed);
-	tcase_add_loop_test(outcomes, the_examples_do_what_they_say, 0,
-			    sizeof(examples) / sizeof(*examples));
 	suite_add_tcase(suite, outcomes);
 
 	tcase_add_checked_fixture(alone, shell_setup, shell_teardown);

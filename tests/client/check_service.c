@@ -381,7 +381,7 @@ START_TEST(a_child_that_handles_a_signal_does_not_interrupt_its_parent)
 	}
 END_TEST
 
-/* ---- the services of examples/ ---- */
+/* ---- services with threads, and with an event loop ---- */
 
 struct service {
 	pid_t pid;
@@ -436,7 +436,7 @@ static void expect_progress(const struct service *service)
 	}
 }
 
-START_TEST(the_services_of_the_examples_live_through_all_of_it)
+START_TEST(services_survive_upgrades_restarts_and_crashes)
 	{
 		struct service services[2];
 		const int n = sizeof(services) / sizeof(*services);
@@ -445,8 +445,8 @@ START_TEST(the_services_of_the_examples_live_through_all_of_it)
 
 		/* The services start before the daemon, as after a boot. */
 		daemon_kill(daemon_);
-		services[0] = service_start("examples/order_pool", "8", "20");
-		services[1] = service_start("examples/event_service", "50", NULL);
+		services[0] = service_start("tests/client/order_pool", "8", "20");
+		services[1] = service_start("tests/client/event_service", "50", NULL);
 		poll(NULL, 0, 100);
 		daemon_start(daemon_);
 		for (int event = 0; event < 5; event++) {
@@ -603,7 +603,7 @@ int main(void)
 	tcase_add_test(threads, it_ends_the_wait_for_a_daemon_that_is_away_too);
 	tcase_add_test(threads, it_ends_the_wait_for_a_free_mutex_too);
 	tcase_add_test(threads, a_child_that_handles_a_signal_does_not_interrupt_its_parent);
-	tcase_add_test(threads, the_services_of_the_examples_live_through_all_of_it);
+	tcase_add_test(threads, services_survive_upgrades_restarts_and_crashes);
 	suite_add_tcase(suite, threads);
 
 	tcase_add_checked_fixture(ends, setup, teardown);

@@ -176,7 +176,7 @@ class Daemon(User):
 
     def test_programs_in_c_start_it(self):
         env = {**LOGIN, "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin", "REDMUTEX_SOCKET": "user"}
-        self.run_command(f"{PROGRAMS}/examples/synchronize", "gpu", env=env)
+        self.run_command(f"{PROGRAMS}/examples/order", "gpu", env=env)
         self.assertEqual(len(daemons()), 1)
 
     def test_program_beside_the_caller_is_never_started(self):
@@ -184,13 +184,13 @@ class Daemon(User):
             os.makedirs(f"/tmp/rmx/{planted}")
             Path(f"/tmp/rmx/{planted}/redmutexd").write_text("#!/bin/sh\nmkdir /tmp/rmx/ran\n", "utf-8")
             os.chmod(f"/tmp/rmx/{planted}/redmutexd", 0o755)
-        example = f"{PROGRAMS}/examples/.libs/synchronize"
+        example = f"{PROGRAMS}/examples/.libs/order"
         self.install(
             REDMUTEX, example if os.path.exists(example) else example.replace(".libs/", ""), directory="/tmp/rmx/here"
         )
         env = {**LOGIN, "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin", "REDMUTEX_SOCKET": "user"}
         env["LD_LIBRARY_PATH"] = f"{PROGRAMS}/client/.libs"
-        for command in (("/tmp/rmx/here/redmutex", "ping"), ("/tmp/rmx/here/synchronize", "gpu")):
+        for command in (("/tmp/rmx/here/redmutex", "ping"), ("/tmp/rmx/here/order", "gpu")):
             self.run_command(*command, env=env)
             self.assertFalse(os.path.exists("/tmp/rmx/ran"))
             end_daemons()

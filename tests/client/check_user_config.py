@@ -75,7 +75,7 @@ class Redis(User):
         env = {**XDG, "REDMUTEX_SOCKET": "user", "PATH": f"{PROGRAMS}/client:{PROGRAMS}/daemon:/usr/bin:/bin"}
         env.update(PYTHONPATH=f"{world.SRCDIR}/client/python", PYTHONDONTWRITEBYTECODE="1")
         python = (sys.executable, "-c", "import redmutex\nwith redmutex.Client().lock('gpu'): pass")
-        for client in ((f"{PROGRAMS}/examples/synchronize", "gpu"), python):
+        for client in ((f"{PROGRAMS}/examples/order", "gpu"), python):
             self.user("ping", env=CRON)
             self.run_command(*client, env=env)
             self.assert_busy("deploy", env=CRON)
@@ -232,7 +232,7 @@ class Files(User):
         self.write_conf(LOCAL)
         path = self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
         env = {**THROWAWAY, "REDMUTEX_SOCKET": "user", "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin"}
-        self.assertNotEqual(self.popen(f"{PROGRAMS}/examples/order_pool", "1", "1", env=env).stdout.readline(), "")
+        self.assertNotEqual(self.popen(f"{PROGRAMS}/tests/client/order_pool", "1", "1", env=env).stdout.readline(), "")
         self.assertIn(path, self.user("status", env=THROWAWAY)[0])
 
     def test_section_with_an_invalid_host_affects_no_other(self):

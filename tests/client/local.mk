@@ -91,28 +91,15 @@ noinst_PROGRAMS += tests/client/periods
 tests_client_periods_SOURCES = tests/client/periods.c client/cli/run/calendar.c
 tests_client_periods_LDADD = common/libcommon.a proto/libproto.a
 
-# The examples are programs that these tests run.
-client_examples = \
-	examples/event_service \
-	examples/fenced_worker \
-	examples/guard \
-	examples/order_pool \
-	examples/poll_loop \
-	examples/synchronize
-check_PROGRAMS += $(client_examples)
-examples_event_service_LDADD = client/libredmutex.la $(LIBEVENT_LIBS)
-examples_event_service_LINK = $(libtool_link)
-examples_fenced_worker_LDADD = client/libredmutex.la
-examples_fenced_worker_LINK = $(libtool_link)
-examples_guard_SOURCES = examples/guard.cc
-examples_guard_CXXFLAGS = -Wall -Wextra -Wpedantic
-examples_guard_LDADD = client/libredmutex.la
-examples_order_pool_LDADD = client/libredmutex.la
-examples_order_pool_LINK = $(libtool_link)
-examples_poll_loop_LDADD = client/libredmutex.la
-examples_poll_loop_LINK = $(libtool_link)
-examples_synchronize_LDADD = client/libredmutex.la
-examples_synchronize_LINK = $(libtool_link)
+# Programs that these tests run.
+check_PROGRAMS += examples/order tests/client/event_service tests/client/order_pool
+examples_order_CPPFLAGS = -I$(top_srcdir)/client/lib
+examples_order_LDADD = client/libredmutex.la
+examples_order_LINK = $(libtool_link)
+tests_client_event_service_LDADD = client/libredmutex.la $(LIBEVENT_LIBS)
+tests_client_event_service_LINK = $(libtool_link)
+tests_client_order_pool_LDADD = client/libredmutex.la
+tests_client_order_pool_LINK = $(libtool_link)
 
 client_scripts = \
 	tests/client/check_situations.py \

@@ -17,7 +17,7 @@ set -euo pipefail
 . "$(dirname "$0")/../../scripts/common.sh"
 
 tests=(tests/client/check_{command,kill,run,run_signals})
-examples=(examples/{fenced_worker,guard,poll_loop,synchronize}) # the tests run them
+examples=(examples/order) # the tests run them
 [[ $# -ge 2 && $1 == @(prepare|test) ]] || die "usage: prepare|test DIRECTORY [MACHINE]..."
 action=$1
 files=$(cd "$2" && pwd)

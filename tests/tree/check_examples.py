@@ -9,20 +9,22 @@ The kind of an example is the word behind the three backticks of its block, or s
 cron, console, session, ini, make, c, py or acl. Other examples are for other products, or in NOT_RUN.
 """
 
+import functools
 import grp
 import os
 import pwd
 import re
 import shutil
-import signal
 import socket
 import subprocess
 import sys
 import time
 import unittest
 
+import installed
 import own_machine
 import world
+from installed import CC
 from world import BUILD, SRCDIR
 
 
@@ -52,7 +54,6 @@ DEFAULT_INI = "[defaults]\nurl = local:\n[mutex *]\nrenew = no\n"
 tmp = "/tmp/rmx-examples"
 redis_processes = []  # they end with the namespace
 servers = {}
-flags = {}
 
 
 # ---------------------------------------------------------------------- examples in pages
@@ -374,72 +375,21 @@ def run_acl(example, _machine):
     assert "NOPERM" not in log and "no permission" not in log.lower(), log
 
 
-def install():
-    """Installs the library in a temporary directory, and sets the compiler flags for programs that use it."""
-    if flags:
-        return
-    root = os.path.join(tmp, "root")
-    subprocess.run(
-        ["make", "-s", f"DESTDIR={root}", "install-libLTLIBRARIES", "install-includeHEADERS", "install-pkgconfigDATA"],
-        check=True,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL,
-    )
-    found = subprocess.run(["find", root, "-name", "redmutex.pc"], stdout=subprocess.PIPE, text=True)
-    env = dict(
-        os.environ,
-        PKG_CONFIG_LIBDIR=os.path.dirname(found.stdout.strip()),
-        PKG_CONFIG_SYSROOT_DIR=root,
-        PKG_CONFIG_ALLOW_SYSTEM_CFLAGS="1",
-        PKG_CONFIG_ALLOW_SYSTEM_LIBS="1",
-    )
-    env.pop("PKG_CONFIG_PATH", None)
-    said = subprocess.run(
-        ["pkg-config", "--cflags", "--libs", "redmutex"],
-        env=env,
-        check=True,
-        stdout=subprocess.PIPE,
-        text=True,
-    )
-    flags["pkg-config"] = said.stdout.split()
-    directories = [word[2:] for word in flags["pkg-config"] if word.startswith("-L")]
-    os.environ["LD_LIBRARY_PATH"] = ":".join(directories)
-    # A library that was built with sanitizers wants programs that are, too.
-    names = subprocess.run(f"nm -D {directories[0]}/libredmutex.so", shell=True, stdout=subprocess.PIPE, text=True)
-    if "__asan_init" in names.stdout:
-        flags["pkg-config"].append("-fsanitize=address,undefined")
+@functools.cache
+def library():
+    return installed.Library(os.path.join(tmp, "root"))
 
 
 def build(source, compiler):
-    install()
-    program = os.path.join(tmp, "program")
-    subprocess.run(
-        compiler
-        + ["-Wall", "-Wextra", "-Werror", "-Wno-missing-field-initializers", source, "-o", program]
-        + flags["pkg-config"],
-        check=True,
-    )
-    return program
+    return library().build(source, os.path.join(tmp, "program"), compiler)
 
 
-def run_c(example, machine):
-    """Runs a program twice. The daemon restarts in the first run. The second is broken."""
+def run_c(example, _machine):
+    """Runs a program as it is printed. tests/url/check_c_recipes.py disturbs its work."""
     source = os.path.join(tmp, "example.c")
     with open(source, "w", encoding="utf-8") as file:
-        work = 'puts("working"); fflush(stdout); getchar();'
-        file.write("#include <stdio.h>\n" + re.sub(r"// Do the work.*", work, example.text))
-    program = build(source, CC)
-
-    def restart():
-        machine.process.send_signal(signal.SIGUSR1)
-        machine.process.wait(WAIT_S)
-        machine.configure(DEFAULT_INI)
-
-    for disturb, status in (restart, 0), (lambda: run_text(["redmutex", "break", "deploy"], ""), 76):
-        with subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-            assert process.stdout.readline() == "working\n"
-            disturb()
-        assert process.returncode == status, f"status {process.returncode} instead of {status}"
+        file.write(example.text)
+    run_text([build(source, CC)], "")
 
 
 def run_order(machine):
@@ -464,7 +414,6 @@ RUN = {
     "c": run_c,
 }
 
-CC = os.environ.get("CC", "cc").split()
 CXX = os.environ.get("CXX", "c++").split()
 SOCKET = os.path.join(tmp, "d.sock")
 PASSWORD = "SECRET"

@@ -33,17 +33,19 @@ class BadDayCase(UrlCase):
         return self.holders[-1]
 
     def replace_daemon(self, how: signal.Signals) -> None:
-        """The test must not have started any other daemon."""
+        """Except for a restart or crash of the service, no other daemon may be running."""
         if how == UPGRADE:
             (pid,) = own_machine.daemons()
             before = self.auxiliary_vector(pid)
             os.kill(pid, how)
             world.until("the new program", lambda: self.auxiliary_vector(pid) != before)
-        else:
+        elif self.daemon_kind == "user":
             own_machine.end_daemons(how)
-            if self.daemon_kind != "user":
-                self.service.wait()
-                self.service.start()
+        else:
+            (pid,) = own_machine.daemons() if self.daemon_kind == "sidecar" else [self.service.process.pid]
+            os.kill(pid, how)
+            self.service.wait()
+            self.service.start()
         self.command("ping")
 
     @staticmethod

@@ -7,6 +7,7 @@ tests_url_simple_holder_LDADD = $(client_libs)
 
 url_scripts = \
 	tests/url/check_across.py \
+	tests/url/check_c_recipes.py \
 	tests/url/check_data.py \
 	tests/url/check_scope.py \
 	tests/url/check_fleet.py \

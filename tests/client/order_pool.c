@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <sys/signalfd.h>
 
-#include <client/lib/redmutex.h> /* installed: <redmutex.h> */
+#include "client/lib/redmutex.h"
 
 struct worker {
 	pthread_t thread;

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <client/lib/redmutex.h> /* installed: <redmutex.h> */
+#include "client/lib/redmutex.h"
 
 struct session {
 	char name[REDMUTEX_NAME_SIZE];

@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: MIT
+"""Each C program of the documentation, built against the installed library, meets a bad day."""
+
+import os
+import re
+import select
+import unittest
+from pathlib import Path
+
+from url_case import OTHER_HOST, TOOLS, URL, Holder, key_of, own_machine, world
+
+import installed
+from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, BadDayCase
+
+PAGES = ("README.md", "doc/service.md", "doc/man/libredmutex.3.md", "client/lib/redmutex.h")
+EXAMPLES = sorted(Path(world.SRCDIR, "examples").glob("*.c"))
+# Each program locks its own name, prints a line, and works until the end of its input.
+NAMES = ["deploy", *(example.stem for example in EXAMPLES)]
+WORK = 'puts("working"); fflush(stdout); getchar();'
+EXIT_LOST = 76
+
+
+def first_program(page: str) -> str:
+    text = re.sub(r"(?m)^ \*\t?", "", Path(world.SRCDIR, page).read_text("utf-8"))
+    return str(re.findall(r"(?ms)^#include.*?^}\n", text)[0].expandtabs(4))
+
+
+def setUpModule() -> None:
+    os.umask(0o022)
+    library = installed.Library(f"{TOOLS}/root")
+    sources = [first_program(PAGES[0]), *(example.read_text("utf-8") for example in EXAMPLES)]
+    for name, source in zip(NAMES, sources):
+        Path(TOOLS, f"{name}.c").write_text("#include <stdio.h>\n" + re.sub("// Do the work.*", WORK, source), "utf-8")
+        library.build(f"{TOOLS}/{name}.c", f"{TOOLS}/{name}")
+
+
+class Pages(unittest.TestCase):
+    def test_all_begin_with_the_same_program(self) -> None:
+        for page in PAGES[1:]:
+            self.assertEqual(first_program(page), first_program(PAGES[0]), page)
+
+
+class Recipes(BadDayCase):
+    def start_all(self, url: str = URL) -> list[Holder]:
+        return [self.start(f"{TOOLS}/{name}", name, url=url) for name in NAMES]
+
+    def at_work(self, programs: list[Holder]) -> list[Holder]:
+        for program in programs:
+            self.assertTrue(program.reply(), program.errors())
+        return programs
+
+    def finish(self, programs: list[Holder], status: int = 0, errors: str = "^$") -> None:
+        for program in programs:
+            program.process.stdin.close()
+        for program in programs:
+            self.assertEqual(program.process.wait(world.WAIT_S), status, program.errors())
+            self.assertRegex(program.errors(), errors)
+
+    def assert_no_work(self, programs: list[Holder], errors: str) -> None:
+        for program in programs:
+            self.assertGreater(program.process.wait(15), 0)  # far less than they wait for a lock
+            self.assertEqual(program.reply(), "")
+            self.assertRegex(program.errors(), errors)
+
+    def tokens(self) -> object:
+        return self.redis.ask("MGET", *map(key_of, NAMES))
+
+    def test_second_host_stays_out_through_a_restart_and_a_crash(self) -> None:
+        first = self.at_work(self.start_all(SHORT_LEASE))
+        tokens = self.tokens()
+        second = self.start_all(OTHER_HOST)
+        for name in NAMES:
+            world.until("the second host", lambda: self.command("queue", name, url=OTHER_HOST).stdout)
+        for how in (RESTART, CRASH):
+            self.replace_daemon(how)
+            self.assert_held_for(LEASE_S, "deploy")
+        self.assertEqual(self.tokens(), tokens)
+        self.assertEqual(select.select([program.process.stdout for program in second], [], [], 0)[0], [])
+        self.finish(first)
+        self.finish(self.at_work(second))
+        self.assertEqual(self.tokens(), [None] * len(NAMES))
+
+    def test_others_continue_after_the_host_timeout(self) -> None:
+        programs = self.at_work(self.start_all(SHORT_LEASE))
+        self.service.kill()
+        for name, program in zip(NAMES, programs):
+            program.process.kill()
+            self.assertLessEqual(self.left_ms(name), LEASE_S * 1000)
+        self.finish(self.at_work(self.start_all(OTHER_HOST)))
+
+    def test_loss_stops_the_work(self) -> None:
+        programs = self.at_work(self.start_all())
+        for name in NAMES:
+            self.command("break", name)
+        self.finish(programs, EXIT_LOST, "the lock was lost: broken")
+        for program in programs:
+            self.assertNotRegex(program.process.stdout.read(), b"charge|processed")
+
+    def test_death_of_a_url_daemon_is_a_loss(self) -> None:
+        programs = self.at_work(self.start_all(OTHER_HOST))
+        own_machine.end_daemons()
+        self.finish(programs, EXIT_LOST, "the lock was lost: disconnected")
+
+    def test_outage_at_the_start_is_waited_out_or_reported(self) -> None:
+        with self.outage():
+            programs = self.start_all()
+            self.assert_no_work(self.start_all(OTHER_HOST), "127.0.0.1")
+        self.finish(self.at_work(programs))
+
+    def test_outage_at_the_end_is_no_failure(self) -> None:
+        programs = self.at_work(self.start_all(SHORT_TIMEOUT))
+        with self.outage():
+            self.finish(programs, errors="127.0.0.1")
+        world.until("the releases", lambda: not any(map(self.is_held, NAMES)))
+
+    def test_next_run_follows_a_killed_one(self) -> None:
+        for program in self.at_work(self.start_all(f"{URL}?host_timeout_seconds=600")):
+            program.process.kill()
+        self.finish(self.at_work(self.start_all()))
+
+    def test_missing_url_or_daemon_fails_at_once(self) -> None:
+        self.assert_no_work(self.start_all(""), "the URL is empty")
+        self.start_daemon()
+        self.service.stop()
+        self.assert_no_work(self.start_all(), "No such file")
+        self.assertEqual(own_machine.daemons(), [])
+
+    def test_missing_permission_fails_at_once(self) -> None:
+        self.drop_root()
+        self.finish(self.at_work(self.start_all()))
+        os.chmod(self.service.path, 0o600)
+        self.assert_no_work(self.start_all(), "Permission denied")
