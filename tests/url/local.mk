@@ -22,6 +22,7 @@ url_scripts = \
 	tests/url/check_login.py \
 	tests/url/check_marks.py \
 	tests/url/check_max_age.py \
+	tests/url/check_minimal_client.py \
 	tests/url/check_names.py \
 	tests/url/check_once.py \
 	tests/url/check_once_per.py \

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: MIT
+"""The first page of PROTOCOL.md is enough for a client that stops whenever another one could get its lock."""
+
+import re
+import sys
+from pathlib import Path
+
+from url_case import OTHER_HOST, URL, Holder, world
+
+from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, UPGRADE, BadDayCase
+from minimal_client import EXIT_LOST
+
+CLIENT = f"{world.SRCDIR}/tests/url/minimal_client.py"
+LONG_LEASE = f"{URL}?host_timeout_seconds=3000"  # so that its end cannot be what stops the client
+
+
+class MinimalClient(BadDayCase):
+    def start_client(self, url: str) -> Holder:
+        request = re.findall("(?m)^> (.*)", Path(world.SRCDIR, "proto/PROTOCOL.md").read_text("utf-8"))[0]
+        return self.start(sys.executable, CLIENT, request, url=url)
+
+    def working(self, url: str) -> Holder:
+        client = self.start_client(url)
+        client.expect("working")
+        return client
+
+    def assert_stops(self, client: Holder) -> None:
+        self.assertEqual(client.process.wait(world.WAIT_S), EXIT_LOST, client.errors())
+
+    def test_work_and_wait_outlast_a_lease_and_an_upgrade(self) -> None:
+        first = self.working(SHORT_LEASE)
+        second = self.start_client(SHORT_LEASE)
+        self.await_waiter("backup")
+        self.replace_daemon(UPGRADE)
+        self.assert_held_for(LEASE_S, "backup")
+        first.exit()
+        second.expect("working")
+        second.exit()
+        self.assertFalse(self.is_held("backup"))
+
+    def test_stops_before_the_next_daemon_starts(self) -> None:
+        for how in (CRASH, RESTART):
+            client = self.working(LONG_LEASE)
+            self.service.signal(how)
+            self.assert_stops(client)
+            self.service.wait()
+            self.service.start()
+
+    def test_stops_after_a_break(self) -> None:
+        client = self.working(LONG_LEASE)
+        self.command("break", "backup")
+        self.assert_stops(client)
+
+    def test_stops_if_the_daemon_hangs(self) -> None:
+        client = self.working(SHORT_LEASE)
+        with self.paused(self.service.process.pid):
+            self.assert_stops(client)
+
+    def test_stops_in_a_long_outage(self) -> None:
+        client = self.working(SHORT_LEASE)
+        with self.outage():
+            self.assert_stops(client)
+
+    def test_outage_at_the_release_is_no_failure(self) -> None:
+        client = self.working(SHORT_TIMEOUT)
+        with self.outage():
+            client.exit()
+        self.command("run", "backup", "--", "true", url=OTHER_HOST)
