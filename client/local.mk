@@ -65,7 +65,11 @@ client_libredmutex_la_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 client_libredmutex_la_LDFLAGS = -no-undefined -version-info $(REDMUTEX_VERSION_INFO) \
 	-Wl,--version-script=$(top_srcdir)/client/lib/libredmutex.sym
 client_libredmutex_la_DEPENDENCIES = $(top_srcdir)/client/lib/libredmutex.sym
-EXTRA_DIST += client/lib/libredmutex.sym
+client_libredmutex_la_LINK = \
+	AR='$(AR)' CC="$(CC) $(CFLAGS) $(PARTIAL_LINK_FLAGS) -w -fno-sanitize=all" \
+	$(SHELL) $(top_srcdir)/client/lib/link.sh client/.libs/libredmutex.a \
+	$(libtool_link) $(client_libredmutex_la_LDFLAGS)
+EXTRA_DIST += client/lib/libredmutex.sym client/lib/link.sh
 
 client/redmutex.pc: $(top_srcdir)/client/lib/redmutex.pc.in config.status
 	$(AM_V_GEN)$(MKDIR_P) client && cd $(top_builddir) && ./config.status --file=$@:$<

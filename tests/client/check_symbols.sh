@@ -21,6 +21,12 @@ tr '\n' ' ' <"$header" | grep -o 'REDMUTEX_EXPORT [^(;]*(' | sed 's/(//; s/.*[ *
 diff "$directory/listed" "$directory/exported" || { echo "exported is not what is listed"; exit 1; }
 diff "$directory/listed" "$directory/declared" || { echo "declared is not what is listed"; exit 1; }
 
+# The static library defines no other name either, apart from the compiler's.
+if [ -e "${library%.so}.a" ]; then
+	nm --extern-only --defined-only "${library%.so}.a" | awk 'NF == 3 && $3 !~ /^__/ { print $3 }' | sort |
+		diff "$directory/listed" - || { echo "the static library defines other names"; exit 1; }
+fi
+
 # A sanitizer's library is the build's own affair.
 needed=$(objdump -p "$library" | awk '$1 == "NEEDED" { print $2 }' | grep -vE '^lib(asan|ubsan|tsan)\.so')
 case $needed in
