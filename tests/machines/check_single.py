@@ -2,6 +2,7 @@
 """The file of scripts/static, in a root that has only /proc and /dev. Needs root."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -160,6 +161,22 @@ class Single(unittest.TestCase):
                 got, said = self.ask("daemon", "-t")
                 self.assertEqual(got, status, said)
                 self.assertIn(cause, said)
+
+    def test_relocations_are_read_only_and_the_stack_is_not_executable(self) -> None:
+        headers = subprocess.check_output(["readelf", "--segments", "--wide", FILE], text=True)
+        (relro,) = re.findall(r"GNU_RELRO +\S+ (\S+)", headers)
+        self.write("etc/redmutexd.ini", "[mutex a]\nurl = local:\n")
+        maps = Path(f"/proc/{self.start_daemon().pid}/maps").read_text()
+        modes = {int(start, 16): mode for start, mode in re.findall(r"^(\w+)-\w+ (\S+) .*/redmutex$", maps, re.M)}
+        address = min(modes) + int(relro, 16)
+        self.assertEqual(modes[max(start for start in modes if start <= address)], "r--p")
+        self.assertNotIn(" rwx", maps)
+
+    @unittest.skipUnless(os.uname().machine == "x86_64", "the test reads machine code of x86_64")
+    def test_libraries_have_a_stack_protector(self) -> None:
+        load_canary = rb"\x64[\x48\x4c]\x8b.\x25\x28\0\0\0"  # mov %fs:0x28, REGISTER
+        # OpenSSL has about half of the 2,500 protected functions.
+        self.assertGreater(len(re.findall(load_canary, Path(FILE).read_bytes(), re.S)), 2000)
 
     def test_help_and_version_tell_of_the_file(self) -> None:
         self.assertIn("redmutex daemon", self.ask("--help")[1])
