@@ -14,7 +14,7 @@ daemon_libs = \
 	daemon/conf/libconf.a \
 	daemon/store/libstore.a \
 	$(core_libs) \
-	$(LIBEVENT_LIBS) $(TLS_LIBS) $(HIREDIS_LIBS) $(INIH_LIBS)
+	$(LIBEVENT_LIBS) $(TLS_LIBS) $(HIREDIS_LIBS) $(INIH_LIBS) -lrt
 
 sbin_PROGRAMS += daemon/redmutexd
 daemon_redmutexd_SOURCES = \

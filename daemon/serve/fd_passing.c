@@ -4,8 +4,13 @@
 
 #include "serve/fd_passing.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -13,31 +18,66 @@
 #include <unistd.h>
 
 #include "serve/account.h"
+#include "serve/closer.h"
+
+#ifndef SO_PASSRIGHTS
+#define SO_PASSRIGHTS 83
+#endif
 
 /*
  * The most descriptors that a message can have (SCM_MAX_FD). If the buffer were smaller, the kernel
- * would close the rest of them, which can block the daemon: see fd_passing_end().
+ * would close the rest of them, which can block the daemon: see closer.h.
  */
 enum { MESSAGE_FDS_MAX = 253 };
 
-void fd_passing_end(int fd)
+/* Otherwise a read would skip a byte of MSG_OOB, and close the descriptors that came with it. */
+static void keep_urgent_data_inline(int fd)
 {
-	static const struct sockaddr nobody = {.sa_family = AF_UNSPEC};
-	static const struct linger none;
+	setsockopt(fd, SOL_SOCKET, SO_OOBINLINE, &(int){1}, sizeof(int));
+}
 
-	setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof(none));
-	/* Also disconnect: then close(2) can't block even if the client sets SO_LINGER again. */
-	(void)connect(fd, &nobody, sizeof(nobody));
-	close(fd);
+void fd_passing_init(struct passed *passed, int fd, struct account *account)
+{
+	passed->account = account;
+	keep_urgent_data_inline(fd);
+}
+
+void fd_passing_forbid(int listen_fd)
+{
+	setsockopt(listen_fd, SOL_SOCKET, SO_PASSRIGHTS, &(int){0}, sizeof(int));
+}
+
+/* The link is "anon_inode:[pidfd]" or "pidfd:[N]". Unlike fstat(2), it asks no file system. */
+static bool is_pidfd(int fd)
+{
+	char path[32], target[32] = "";
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	if (readlink(path, target, sizeof(target) - 1) < 0)
+		return false;
+	return *target != '/' && strstr(target, "pidfd");
+}
+
+static bool has_room(const struct passed *passed, int fd)
+{
+	if (passed->n == PASSED_FDS_MAX || account_is_full(passed->account, ACCOUNT_DESCRIPTORS))
+		return false;
+	return !descriptors_scarce_for(fd, passed->account);
 }
 
 static void keep(struct passed *passed, int fd, size_t n_bytes)
 {
 	struct account *account = passed->account;
+	const bool is_wanted = has_room(passed, fd);
 
-	if (!account || passed->n == PASSED_FDS_MAX ||
-	    account_is_full(account, ACCOUNT_DESCRIPTORS) || descriptors_scarce_for(fd, account)) {
-		fd_passing_end(fd);
+	if (!is_pidfd(fd)) {
+		closer_add(account->uid, fd);
+		fd = is_wanted ? eventfd(0, EFD_CLOEXEC) : -1;
+	}
+	if (fd < 0)
+		return;
+	if (!is_wanted) {
+		close(fd);
 		return;
 	}
 	account_charge(account, ACCOUNT_DESCRIPTORS, 1);
@@ -56,8 +96,23 @@ static void take_over(struct passed *passed, const struct cmsghdr *head, size_t 
 		keep(passed, fds[i], n_bytes);
 }
 
-ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, int flags,
-			   bool *had_any)
+/* As recv(2), but fails with ETOOMANYREFS instead of reading bytes that have descriptors. */
+static ssize_t receive_only_bytes(int fd, void *buf, size_t size)
+{
+	struct iovec iovec = {buf, size};
+	struct msghdr message = {.msg_iov = &iovec, .msg_iovlen = 1};
+	const ssize_t n = recvmsg(fd, &message, MSG_PEEK | MSG_DONTWAIT);
+
+	if (n <= 0)
+		return n;
+	if (message.msg_flags & MSG_CTRUNC) {
+		errno = ETOOMANYREFS;
+		return -1;
+	}
+	return recv(fd, buf, (size_t)n, MSG_DONTWAIT);
+}
+
+ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, bool *had_any)
 {
 	union {
 		struct cmsghdr head;
@@ -70,8 +125,14 @@ ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size
 		.msg_control = &control,
 		.msg_controllen = sizeof(control),
 	};
-	ssize_t n = recvmsg(fd, &message, flags | MSG_CMSG_CLOEXEC);
+	ssize_t n;
 
+	if (closer_is_full(passed->account->uid)) {
+		message.msg_controllen = 0;
+		n = receive_only_bytes(fd, buf, size);
+	} else {
+		n = recvmsg(fd, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	}
 	*had_any = n > 0 && (message.msg_controllen > 0 || message.msg_flags & MSG_CTRUNC);
 	if (n <= 0)
 		return n;
@@ -125,30 +186,56 @@ int fd_passing_take(struct passed *passed, uint64_t at)
 void fd_passing_drop(struct passed *passed, uint64_t before)
 {
 	while (passed->n > 0 && passed->list[0].end <= before)
-		fd_passing_end(shift(passed));
+		close(shift(passed));
 }
 
-ssize_t fd_passing_discard(int fd, void *buf, size_t size)
+ssize_t fd_passing_discard(struct passed *passed, int fd, void *buf, size_t size)
 {
-	struct passed passed = {0};
 	bool had_any;
+	const ssize_t n = fd_passing_receive(passed, fd, buf, size, &had_any);
 
-	return fd_passing_receive(&passed, fd, buf, size, MSG_DONTWAIT, &had_any);
+	fd_passing_drop(passed, passed->n_received);
+	return n;
 }
 
-void fd_passing_drain(int fd)
+/* Ends a socket's input, and discards it up to the first descriptor. Return: false: there is one.
+ */
+static bool drain_bytes(int fd)
 {
-	char bytes[4096];
+	char bytes[16384];
+	int n_unread;
+	ssize_t n;
 
 	shutdown(fd, SHUT_RD); /* the client can't send more, so the loop below ends */
-	while (fd_passing_discard(fd, bytes, sizeof(bytes)) > 0)
-		;
+	if (ioctl(fd, FIONREAD, &n_unread) == 0 && n_unread == 0)
+		return true;
+	keep_urgent_data_inline(fd);
+	do
+		n = receive_only_bytes(fd, bytes, sizeof(bytes));
+	while (n > 0);
+	return n == 0 || errno == ECONNRESET; /* that error comes after the last byte */
+}
+
+bool fd_passing_drain(int fd)
+{
+	int copy;
+
+	if (drain_bytes(fd))
+		return true;
+	copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	if (copy >= 0)
+		closer_add_connection(copy);
+	return copy >= 0;
 }
 
 void fd_passing_close(int fd)
 {
-	fd_passing_drain(fd);
-	close(fd);
+	if (drain_bytes(fd)) {
+		close(fd);
+		return;
+	}
+	shutdown(fd, SHUT_WR);
+	closer_add_connection(fd);
 }
 
 /*

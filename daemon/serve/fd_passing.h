@@ -4,6 +4,9 @@
 /*
  * Descriptors that a client has sent with its requests (SCM_RIGHTS). A descriptor belongs to a line
  * that begins among the bytes that were received with it. Descriptors that no line uses are closed.
+ *
+ * Only pidfds are kept. Any other descriptor goes to closer.h on arrival, and an eventfd takes its
+ * place, so that its line gets the right error. So close(2) is safe for all that are kept.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -14,7 +17,7 @@ struct account;
 enum { PASSED_FDS_MAX = 8 }; /* descriptors that a session can have; more are closed on arrival */
 
 struct passed {
-	struct account *account; /* charged for the descriptors; NULL: each is closed on arrival */
+	struct account *account; /* charged for the descriptors */
 	unsigned n;
 	uint64_t n_received; /* bytes that the session has received */
 	struct {
@@ -23,15 +26,19 @@ struct passed {
 	} list[PASSED_FDS_MAX];
 };
 
+/* @passed: zeroed. @fd: the client's socket */
+void fd_passing_init(struct passed *passed, int fd, struct account *account);
+/* Keeps the clients of a socket from sending descriptors. Has no effect before Linux 6.16. */
+void fd_passing_forbid(int listen_fd);
+
 /*
  * fd_passing_receive - recvmsg(2), which also takes descriptors
  * @had_any: out: a descriptor came, whether it was kept or not. The kernel ends a read after the
  * bytes with a descriptor, so a short read does not mean that the socket is empty.
  *
- * Return: as recv(2).
+ * Return: as recv(2). ETOOMANYREFS: a descriptor came, but too many of this user are being closed.
  */
-ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, int flags,
-			   bool *had_any);
+ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, bool *had_any);
 
 /* Sends bytes, and a copy of @passed_fd with the first of them. Return: as send(2). */
 ssize_t fd_passing_send(int fd, const void *buf, size_t size, int passed_fd);
@@ -41,17 +48,10 @@ int fd_passing_take(struct passed *passed, uint64_t at);
 /* Closes the unused descriptors that came with the first `before` bytes of the client's input. */
 void fd_passing_drop(struct passed *passed, uint64_t before);
 
-/*
- * fd_passing_end - close a descriptor that a client has sent
- *
- * If it is a socket with SO_LINGER, a plain close(2) could block the daemon for as long as the
- * client likes.
- */
-void fd_passing_end(int fd);
 /* Receives bytes, and closes the descriptors that come with them. Return: as recv(2). */
-ssize_t fd_passing_discard(int fd, void *buf, size_t size);
-/* Ends the input of a client's socket, and closes the descriptors that are still in it. */
-void fd_passing_drain(int fd);
+ssize_t fd_passing_discard(struct passed *passed, int fd, void *buf, size_t size);
+/* Ends and discards the input of a client's socket. Return: true if close(2) is now safe. */
+bool fd_passing_drain(int fd);
 /* Drains a client's socket, and closes it. */
 void fd_passing_close(int fd);
 

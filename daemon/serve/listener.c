@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "proto/reply.h"
+#include "serve/closer.h"
 #include "serve/fd_passing.h"
 #include "serve/holders/peer.h"
 #include "serve/scheduler.h"
@@ -29,7 +30,7 @@
 #include "util/path_error.h"
 #include "util/record.h"
 
-enum { ACCEPTS_PER_TICK = 64 };
+enum { ACCEPTS_PER_TICK = 64, CONGESTED_PAUSE_US = 1000 };
 /*
  * Beyond max_clients, users with fewer than FEW_CLIENTS connections can still connect, up to
  * another 1/SPARE_PART of max_clients. So users with many connections can't keep all others out.
@@ -57,14 +58,12 @@ struct listener {
 	int64_t next_warning_us; /* refusals before this time are not logged */
 };
 
-static void listener_pause(struct listener *listener)
+static void listener_pause(struct listener *listener, struct timeval duration)
 {
-	const struct timeval second = {1, 0};
-
 	listener->paused = true;
 	for (int i = 0; i < listener->n_sockets; i++)
 		event_del(&listener->sockets[i].event);
-	event_add(&listener->pause_event, &second);
+	event_add(&listener->pause_event, &duration);
 }
 
 void listener_resume(struct listener *listener)
@@ -167,8 +166,13 @@ static void serve_client(struct listener *listener, int fd)
 static void accept_some(struct listener *listener, int listen_fd)
 {
 	for (int i = 0; i < ACCEPTS_PER_TICK; i++) {
-		int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		int fd;
 
+		if (closer_is_congested()) {
+			listener_pause(listener, (struct timeval){.tv_usec = CONGESTED_PAUSE_US});
+			return;
+		}
+		fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd >= 0) {
 			listener->server->scheduler.has_accepted = true;
 			serve_client(listener, fd);
@@ -177,7 +181,7 @@ static void accept_some(struct listener *listener, int listen_fd)
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
 			warn_throttled(listener, "temporarily not accepting clients",
 				       strerror(errno));
-			listener_pause(listener);
+			listener_pause(listener, (struct timeval){.tv_sec = 1});
 			return;
 		}
 		if (errno == EINTR || errno == ECONNABORTED)
@@ -377,7 +381,7 @@ static void forget_file(struct listener *listener)
 	listener->n_sockets = 0;
 	for (int i = 0; i < n; i++) {
 		if (socket_has_path(fds[i]))
-			close(fds[i]);
+			closer_close_listener(fds[i]);
 		else
 			add_socket(listener, fds[i]);
 	}
@@ -428,7 +432,7 @@ void listener_close(struct listener *listener)
 	for (int i = 0; i < listener->n_sockets; i++) {
 		event_del(&listener->sockets[i].event);
 		if (!listener->server->env.is_single_user)
-			close(listener->sockets[i].fd);
+			closer_close_listener(listener->sockets[i].fd);
 	}
 	if (listener->lock_fd >= 0)
 		close(listener->lock_fd);

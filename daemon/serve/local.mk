@@ -6,6 +6,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/buffer.c \
 	daemon/serve/call.c \
 	daemon/serve/cooldowns.c \
+	daemon/serve/closer.c \
 	daemon/serve/fd_passing.c \
 	daemon/serve/goodbye.c \
 	daemon/serve/holders/detached_warning.c \

@@ -21,6 +21,7 @@
 #include "common/process.h"
 #include "core/upgrade/table_presave.h"
 #include "history/history.h"
+#include "serve/closer.h"
 #include "serve/fd_passing.h"
 #include "serve/report/log_query.h"
 #include "serve/report/shared_history.h"
@@ -132,10 +133,16 @@ static bool state_continue(struct upgrade *upgrade)
 /* Completes the state with saver_finish(). Return: its descriptor, borrowed; -1: error, logged */
 static int state_finish(struct upgrade *upgrade, int64_t since_us)
 {
+	char why[128];
 	int fd;
 
 	saver_finish(upgrade->saver, since_us);
 	fd = record_flush(&upgrade->w);
+	/* This comes last, since clients are greeted while the state is written. */
+	if (!closer_finish(why, sizeof(why))) {
+		log_error("upgrade: %s" GOING_ON, why);
+		return -1;
+	}
 	if (fd >= 0)
 		return fd;
 	log_error("upgrade: cannot save the state: %s" GOING_ON, strerror(-fd));

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "serve/closer.h"
+#include "serve/fd_passing.h"
 #include "serve/listener.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
@@ -28,6 +30,11 @@ static void ring_cb(evutil_socket_t listen_fd, short what, void *arg)
 
 	(void)what;
 	server_tick(doorbell->control->server);
+	/* Anybody can ring, and locks matter more than the doorbell. */
+	if (closer_is_congested()) {
+		doorbell_close(doorbell);
+		return;
+	}
 	fd = accept4(listen_fd, NULL, NULL, SOCK_CLOEXEC);
 	if (fd >= 0) {
 		restore_sockets(doorbell->control);
@@ -46,6 +53,7 @@ void doorbell_open(struct doorbell *doorbell, struct control *control)
 	doorbell->fd = socket_listen_at(&address, size, SOCK_STREAM);
 	if (doorbell->fd < 0)
 		return;
+	fd_passing_forbid(doorbell->fd);
 	event_assign(&doorbell->event, control->server->base, doorbell->fd, EV_READ | EV_PERSIST,
 		     ring_cb, doorbell);
 	event_add(&doorbell->event, NULL);
@@ -56,6 +64,6 @@ void doorbell_close(struct doorbell *doorbell)
 	if (doorbell->fd < 0)
 		return;
 	event_del(&doorbell->event);
-	close(doorbell->fd);
+	closer_close_listener(doorbell->fd);
 	doorbell->fd = -1;
 }

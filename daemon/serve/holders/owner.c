@@ -232,17 +232,10 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
 
 pid_t pidfd_pid(int pidfd)
 {
-	char path[64], line[128] = "";
+	char path[64], line[128];
 	int pid = -1;
 	FILE *file;
 
-	/*
-	 * The link is "anon_inode:[pidfd]", or "pidfd:[N]" since Linux 6.9. Check it before reading
-	 * fdinfo, which may be megabytes long for an epoll set or the like.
-	 */
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", pidfd);
-	if (readlink(path, line, sizeof(line) - 1) < 0 || *line == '/' || !strstr(line, "pidfd"))
-		return -1;
 	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", pidfd);
 	file = fopen(path, "re");
 	if (!file)
@@ -270,7 +263,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 	*why = pid < 0 ? "the descriptor passed with this request is not a pidfd"
 		       : "the owner process has exited";
 	if (pid < 0 || pidfd_ended(pidfd)) {
-		fd_passing_end(pidfd);
+		close(pidfd);
 		return NULL;
 	}
 	if (pid > 0)

@@ -58,12 +58,12 @@ bool unread_proof_keep(struct session *session)
 		return false;
 	event_assign(&unread->event, server->base, session->fd, EV_WRITE | EV_ET | EV_PERSIST,
 		     writable_cb, unread);
-	if (event_add(&unread->event, NULL) < 0) {
+	if (event_add(&unread->event, NULL) < 0 || !fd_passing_drain(session->fd)) {
+		event_del(&unread->event);
 		free(unread);
 		return false;
 	}
 	/* To the client, this looks like close(2). */
-	fd_passing_drain(session->fd);
 	shutdown(session->fd, SHUT_WR);
 	unread->server = server;
 	unread->account = session->account;

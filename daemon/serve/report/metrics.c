@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "serve/fd_passing.h"
 #include "serve/report/stats.h"
 #include "serve/scheduler.h"
 #include "serve/socket_path.h"
@@ -25,10 +26,6 @@
 #include "util/log.h"
 #include "util/path_error.h"
 #include "util/record.h"
-
-#ifndef SO_PASSRIGHTS
-#define SO_PASSRIGHTS 83 /* since Linux 6.16 */
-#endif
 
 enum { BACKLOG = 128, RETRY_S = 2 };
 
@@ -304,12 +301,11 @@ static int address_listen(const char *text)
 /* Listens at a path. Metrics are no secret, so all local users may connect. */
 static int path_listen(const char *path)
 {
-	int fd = socket_path_bind(path), off = 0, error;
+	int fd = socket_path_bind(path), error;
 
 	if (fd < 0)
 		return fd;
-	/* Forbid SCM_RIGHTS: closing a client's descriptor could block, see fd_passing_end(). */
-	setsockopt(fd, SOL_SOCKET, SO_PASSRIGHTS, &off, sizeof(off));
+	fd_passing_forbid(fd); /* libevent would close them in the loop: see closer.h */
 	if (chmod(path, 0666) == 0 && listen(fd, BACKLOG) == 0)
 		return fd;
 	error = errno;
