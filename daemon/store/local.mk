@@ -31,6 +31,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/sentinel.c \
 	daemon/store/redis/server_error.c \
 	daemon/store/redis/to_cluster.c \
+	daemon/store/redis/topology.c \
 	daemon/store/redis/warnings.c \
 	daemon/store/redis/watch.c \
 	daemon/store/settings.c \

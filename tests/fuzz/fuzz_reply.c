@@ -8,8 +8,10 @@
 #include <string.h>
 
 #include "serve/report/elsewhere.h"
+#include "store/cluster/cluster.h"
 #include "store/redis/script.h"
 #include "store/redis/server_error.h"
+#include "store/redis/topology.h"
 
 static char own[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
@@ -75,6 +77,34 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	script_room_deinit(&room);
 }
 
+static void check_server(const struct named_server *server)
+{
+	CHECK(memchr(server->host, '\0', sizeof(server->host)) != NULL);
+	CHECK(server->port >= 1 && server->port <= 65535);
+}
+
+/* The same reply from a sentinel, and from a node of a cluster. */
+static void try_topology(const redisReply *reply)
+{
+	struct hash_slot_range range;
+	struct named_server server;
+
+	if (topology_read_master(reply, &server)) {
+		check_server(&server);
+		CHECK(server.host[0] != '\0');
+	}
+	CHECK(!topology_is_announcement(reply) || reply->elements == 3);
+	CHECK(topology_read_epoch(reply) == 0 || reply->elements >= 2);
+	if (reply->type == REDIS_REPLY_ERROR && topology_read_redirection(reply->str, &server))
+		check_server(&server);
+	for (size_t i = 0; i < reply->elements; i++) {
+		if (!topology_read_range(reply->element[i], N_HASH_SLOTS, &range))
+			continue;
+		check_server(&range.master);
+		CHECK(range.first <= range.last && range.last < N_HASH_SLOTS);
+	}
+}
+
 /* hiredis allocates memory for as many members as an answer announces. */
 static bool announces_too_much(const uint8_t *data, size_t size)
 {
@@ -115,6 +145,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		while (redisReaderGetReply(reader, &reply) == REDIS_OK && reply) {
 			for (unsigned how = 0; how < 3; how++)
 				try_reply(data[0], how, reply);
+			try_topology(reply);
 			freeReplyObject(reply);
 		}
 	}

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "store/redis/tls.h"
+#include "store/redis/topology.h"
 #include "store/redis/warnings.h"
 
 static struct cluster *cluster_of(struct store *store)
@@ -180,24 +181,13 @@ static void cluster_sweep(struct cluster *cluster)
 
 /* ------------------------------------------------------------------ redirections */
 
-/*
- * Parses "MOVED 3999 host:port". An empty host means the node that answered
- * (https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#moved-redirection).
- */
 static struct node *node_of_redirection(struct node *from, const char *error)
 {
-	const char *space = strrchr(error, ' '), *colon = strrchr(error, ':');
-	char host[256];
-	int port;
+	struct named_server target;
 
-	if (!space || !colon || colon < space ||
-	    (size_t)(colon - space) > sizeof(host)) /* the host's length, and 1 for the final NUL */
+	if (!topology_read_redirection(error, &target))
 		return NULL;
-	snprintf(host, sizeof(host), "%.*s", (int)(colon - space - 1), space + 1);
-	port = atoi(colon + 1);
-	if (port < 1 || port > 65535 || strcmp(host, "?") == 0)
-		return NULL;
-	return cluster_node(from->cluster, *host ? host : from->host, port);
+	return cluster_node(from->cluster, *target.host ? target.host : from->host, target.port);
 }
 
 /* Does the op's command have only one key? */

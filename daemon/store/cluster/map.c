@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "store/message.h"
+#include "store/redis/topology.h"
 
 /*
  * While a node is down, each daemon asks up to ten times a second. With hundreds of daemons, a new
@@ -159,32 +160,17 @@ static void cluster_end_round(struct cluster *cluster)
 	}
 }
 
-/* Reads one range of the map: first and last hash slot, master (host, port, ...), replicas. */
-static void map_range(struct cluster *cluster, struct node **map, const redisReply *range)
+static void map_range(struct cluster *cluster, struct node **map, const redisReply *reply)
 {
-	const redisReply *master;
+	struct hash_slot_range range;
 	const char *host;
 	struct node *node;
 
-	if (range->type != REDIS_REPLY_ARRAY || range->elements < 3)
+	if (!topology_read_range(reply, N_HASH_SLOTS, &range))
 		return;
-	if (range->element[0]->type != REDIS_REPLY_INTEGER || range->element[0]->integer < 0)
-		return;
-	if (range->element[1]->type != REDIS_REPLY_INTEGER ||
-	    range->element[1]->integer >= N_HASH_SLOTS)
-		return;
-	master = range->element[2];
-	if (master->type != REDIS_REPLY_ARRAY || master->elements < 2 ||
-	    master->element[1]->type != REDIS_REPLY_INTEGER || master->element[1]->integer < 1 ||
-	    master->element[1]->integer > 65535)
-		return;
-	/* An empty host means the node that was asked; "?" means that the host is unknown. */
-	host = master->element[0]->type == REDIS_REPLY_STRING ? master->element[0]->str : "";
-	if (strcmp(host, "?") == 0)
-		return;
-	node = cluster_node(cluster, *host ? host : cluster->asked.host,
-			    (int)master->element[1]->integer);
-	for (long long i = range->element[0]->integer; i <= range->element[1]->integer; i++)
+	host = *range.master.host ? range.master.host : cluster->asked.host;
+	node = cluster_node(cluster, host, range.master.port);
+	for (unsigned i = range.first; i <= range.last; i++)
 		map[i] = node;
 }
 

@@ -25,6 +25,7 @@
 #include "store/message.h"
 #include "store/redis/log_throttle.h"
 #include "store/redis/server_error.h"
+#include "store/redis/topology.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -33,14 +34,13 @@ enum {
 	ASK_SOON_MS = 100,	/* the least time between two questions */
 	RETRY_MIN_MS = 50,
 	RETRY_MAX_MS = 2000,
-	HOST_SIZE = 256,
 	WHY_SIZE = 256,
 };
 
 /* A sentinel's answer about the master. */
 struct opinion {
 	bool valid;
-	char host[HOST_SIZE];
+	char host[TOPOLOGY_HOST_SIZE];
 	int port;
 	int64_t epoch;
 };
@@ -191,36 +191,16 @@ void sentinel_ask(struct sentinel *sentinel)
 	}
 }
 
-static const char *text_of(const redisReply *reply)
-{
-	return reply->type == REDIS_REPLY_STRING || reply->type == REDIS_REPLY_STATUS ? reply->str
-										      : "";
-}
-
-/* Reads the reply to GET-MASTER-ADDR-BY-NAME: host and port, or nil. */
 static void peer_read_address(struct sentinel_peer *peer, const redisReply *reply)
 {
 	struct opinion *answer = &peer->answer;
-	const char *host;
+	struct named_server master;
 
-	if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2)
+	if (!topology_read_master(reply, &master))
 		return;
-	host = text_of(reply->element[0]);
-	answer->port = atoi(text_of(reply->element[1]));
-	if (!*host || strlen(host) >= sizeof(answer->host) || answer->port < 1 ||
-	    answer->port > 65535)
-		return;
-	strcpy(answer->host, host);
+	strcpy(answer->host, master.host);
+	answer->port = master.port;
 	answer->valid = true;
-}
-
-/* Reads the reply to MASTER, a list of names and values. */
-static void peer_read_epoch(struct sentinel_peer *peer, const redisReply *reply)
-{
-	for (size_t i = 0; reply->type == REDIS_REPLY_ARRAY && i + 1 < reply->elements; i += 2) {
-		if (strcmp(text_of(reply->element[i]), "config-epoch") == 0)
-			peer->answer.epoch = atoll(text_of(reply->element[i + 1]));
-	}
 }
 
 /*
@@ -254,7 +234,7 @@ static void ask_reply(struct conn *conn, const redisReply *reply)
 		peer_read_address(peer, reply);
 		return;
 	}
-	peer_read_epoch(peer, reply);
+	peer->answer.epoch = topology_read_epoch(reply);
 	peer->tried = true;
 	if (peer->answer.valid && *peer->log_throttle.text) {
 		log_info("sentinel %s:%d: connection restored", peer->address.host,
@@ -345,8 +325,7 @@ static void ear_reply(struct conn *conn, const redisReply *reply)
 			    "by up to %d s: %s",
 			    peer->address.host, peer->address.port, ASK_INTERVAL_MS / 1000,
 			    reply->str);
-	} else if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 3 &&
-		   strcmp(text_of(reply->element[0]), "message") == 0) {
+	} else if (topology_is_announcement(reply)) {
 		sentinel_ask(peer->sentinel);
 	}
 }

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_TOPOLOGY_H
+#define REDMUTEXD_STORE_REDIS_TOPOLOGY_H
+/* Parses the replies in which a sentinel or a node of a cluster names another server. */
+#include <hiredis/hiredis.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { TOPOLOGY_HOST_SIZE = 256 };
+
+struct named_server {
+	char host[TOPOLOGY_HOST_SIZE]; /* in a cluster, "" is the node that has replied */
+	int port;
+};
+
+struct hash_slot_range {
+	unsigned first, last;
+	struct named_server master;
+};
+
+/* The reply to SENTINEL GET-MASTER-ADDR-BY-NAME. Return: false: it names no server. */
+bool topology_read_master(const redisReply *reply, struct named_server *master);
+/* The reply to SENTINEL MASTER. Return: the configuration epoch; 0: it has none. */
+int64_t topology_read_epoch(const redisReply *reply);
+/* True for a message on a sentinel's subscribed connection. */
+bool topology_is_announcement(const redisReply *reply);
+
+/* One element of the reply to CLUSTER SLOTS. Return: false: it is invalid, or names no server. */
+bool topology_read_range(const redisReply *reply, unsigned n_hash_slots,
+			 struct hash_slot_range *range);
+/* An error such as "MOVED 3999 host:port". Return: false: it names no server. */
+bool topology_read_redirection(const char *error, struct named_server *target);
+
+#endif
