@@ -90,6 +90,18 @@ START_TEST(a_node_is_found_however_its_host_is_written)
 	}
 END_TEST
 
+START_TEST(a_hash_slot_is_assigned_only_once_in_a_map)
+	{
+		snprintf(fake_map, sizeof(fake_map),
+			 "*2\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$-1\r\n:%d\r\n"
+			 "*3\r\n:0\r\n:16383\r\n*2\r\n$-1\r\n:%d\r\n",
+			 fakes[0].port, fakes[1].port);
+		bench_open(&bench, url, NULL);
+		EXPECT_OK(STORE_RELEASE, &key, 'a');
+		ck_assert_uint_eq(n_locks[0], 1);
+	}
+END_TEST
+
 static const char *const nonsense[] = {
 	"*0\r\n",
 	"*1\r\n:1\r\n",
@@ -334,6 +346,7 @@ int main(void)
 	tcase_set_timeout(lies, 60);
 	tcase_add_loop_test(lies, a_node_is_found_however_its_host_is_written, 0,
 			    sizeof(hosts) / sizeof(hosts[0]));
+	tcase_add_test(lies, a_hash_slot_is_assigned_only_once_in_a_map);
 	tcase_add_loop_test(lies, a_map_that_makes_no_sense_is_told_and_asked_for_again, 0,
 			    sizeof(nonsense) / sizeof(nonsense[0]));
 	tcase_add_loop_test(lies, a_lock_that_has_not_moved_excludes_others_on_old_versions, 0,

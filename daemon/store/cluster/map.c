@@ -170,7 +170,10 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 		return;
 	host = *range.master.host ? range.master.host : cluster->asked.host;
 	node = cluster_node(cluster, host, range.master.port);
-	for (unsigned i = range.first; i <= range.last; i++)
+	if (!node)
+		return;
+	/* Stop at an overlap. Thousands of overlapping ranges would hold up the event loop. */
+	for (unsigned i = range.first; i <= range.last && !map[i]; i++)
 		map[i] = node;
 }
 
