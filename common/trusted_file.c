@@ -19,7 +19,7 @@
 enum { LINKS_MAX = 40, PROC_MAGIC = 0x9fa0 };
 
 /* Each name is opened before it is checked, so that nobody can replace it in between. */
-struct walk {
+struct path_walk {
 	int directory_fd;
 	char name[NAME_MAX + 1]; /* in that directory */
 	char rest[PATH_MAX];	 /* of the path, after the name */
@@ -68,7 +68,7 @@ static bool is_guest(uid_t owner, const struct stat *directory)
 	return (directory->st_mode & S_IWGRP) && directory->st_gid != 0;
 }
 
-static bool is_planted(const struct walk *walk, int fd, const struct stat *st)
+static bool is_planted(const struct path_walk *walk, int fd, const struct stat *st)
 {
 	struct stat directory;
 
@@ -79,7 +79,7 @@ static bool is_planted(const struct walk *walk, int fd, const struct stat *st)
 	return mount_id(fd) == mount_id(walk->directory_fd);
 }
 
-static bool may_pass(struct walk *walk, int fd, const struct stat *st)
+static bool may_pass(struct path_walk *walk, int fd, const struct stat *st)
 {
 	if (walk->planted[0] == '\0') {
 		if (!is_planted(walk, fd, st))
@@ -95,7 +95,7 @@ static bool may_pass(struct walk *walk, int fd, const struct stat *st)
 /* ---- the walk; a negative result is an errno ---- */
 
 /* Opens and checks the current name. @st: out. Return: a descriptor */
-static int open_name(struct walk *walk, int flags, struct stat *st)
+static int open_name(struct path_walk *walk, int flags, struct stat *st)
 {
 	const int fd = openat(walk->directory_fd, walk->name, flags | O_CLOEXEC);
 	int error;
@@ -115,7 +115,7 @@ static int open_name(struct walk *walk, int flags, struct stat *st)
 }
 
 /* @fd: taken over */
-static void enter(struct walk *walk, int fd)
+static void enter(struct path_walk *walk, int fd)
 {
 	if (walk->directory_fd >= 0)
 		close(walk->directory_fd);
@@ -123,7 +123,7 @@ static void enter(struct walk *walk, int fd)
 }
 
 /* Continues with @path, and then with the rest. */
-static int insert_path(struct walk *walk, const char *path)
+static int insert_path(struct path_walk *walk, const char *path)
 {
 	const size_t len = strlen(path), rest_size = strlen(walk->rest) + 1;
 
@@ -137,7 +137,7 @@ static int insert_path(struct walk *walk, const char *path)
 }
 
 /* @fd: taken over */
-static int follow_link(struct walk *walk, int fd)
+static int follow_link(struct path_walk *walk, int fd)
 {
 	char target[PATH_MAX];
 	const ssize_t len = readlinkat(fd, "", target, sizeof(target) - 1);
@@ -152,7 +152,7 @@ static int follow_link(struct walk *walk, int fd)
 	return insert_path(walk, target);
 }
 
-static bool next_name(struct walk *walk)
+static bool next_name(struct path_walk *walk)
 {
 	const char *name = walk->rest + strspn(walk->rest, "/");
 	const size_t len = strcspn(name, "/");
@@ -168,7 +168,7 @@ static bool next_name(struct walk *walk)
 }
 
 /* Only the kernel can follow a link such as /proc/PID/root. */
-static bool is_in_proc(const struct walk *walk)
+static bool is_in_proc(const struct path_walk *walk)
 {
 	struct statfs file_system;
 
@@ -176,7 +176,7 @@ static bool is_in_proc(const struct walk *walk)
 }
 
 /* Return: a descriptor */
-static int walk_to_file(struct walk *walk, const char *path, int flags)
+static int walk_to_file(struct path_walk *walk, const char *path, int flags)
 {
 	int error = insert_path(walk, path);
 
@@ -207,7 +207,7 @@ static int walk_to_file(struct walk *walk, const char *path, int flags)
 
 int trusted_file_open(const char *path, int flags, char why[TRUSTED_WHY_SIZE])
 {
-	struct walk walk = {.directory_fd = -1};
+	struct path_walk walk = {.directory_fd = -1};
 	const int fd = walk_to_file(&walk, path, flags);
 	char name[128];
 
