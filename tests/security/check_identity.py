@@ -85,6 +85,12 @@ class Installed(UsersCase):
         self.start(0o2755, "user").expect("ok")
         self.assertEqual(ids_of_daemon(), {"Uid": {STRANGER}, "Gid": {STRANGER}, "CapPrm": {0}})
 
+    def test_set_gid_daemon_takes_no_url_from_a_process_without_its_group(self) -> None:
+        os.chown(f"{self.sbindir}/redmutexd", 0, USER)
+        os.chmod(f"{self.sbindir}/redmutexd", 0o2755)
+        self.assertEqual(self.start(0o755, URL).reply(), "error 69")
+        self.start(0o2755, URL, "/mnt/case/member").expect("ok")
+
     def test_daemon_cannot_become_root_again_after_seteuid(self) -> None:
         for address in (URL, "user"):
             self.holders.append(Holder([CONNECTOR, address, str(USER)], environment(None)))
