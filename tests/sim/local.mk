@@ -34,6 +34,7 @@ tests_sim_sim_SOURCES = \
 	tests/sim/oracle_waits.c \
 	tests/sim/restart.c \
 	tests/sim/server.c \
+	tests/sim/server_call.c \
 	tests/sim/server_queue.c \
 	tests/sim/store.c \
 	tests/sim/trace.c \

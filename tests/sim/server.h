@@ -32,11 +32,15 @@ struct server_call {
 	char broken[TOKEN_SIZE];
 	unsigned slot;
 	uint64_t taken, cooling;
-	struct store_slot found[MAX_SLOTS]; /* without `holder`, which is in `holders` */
+	struct store_slot found[MAX_SLOTS]; /* `holder` points into `holders` */
 	char holders[MAX_SLOTS][16];
 };
 
+/* Copies the command, since it may outlive the op. The caller adds the sender. */
+void server_call_init(struct server_call *call, const struct store_op *op);
 void server_execute(struct sim_server *server, struct server_call *call);
+/* Completes the answer of an op whose status is set. The answer points into the call. */
+void server_call_answer(struct server_call *call, struct store_op *op);
 
 /* Sends a message to all subscribers except the daemon `from`. Return: how many get it */
 int64_t server_publish(struct sim_server *server, int key, enum store_message what, int from);

@@ -161,12 +161,6 @@ static void message_arrives(struct world *world, struct event *event)
 	free(message);
 }
 
-bool server_listens(const struct sim_server *server, int key, const struct sim_host *host)
-{
-	return server->world->daemons[host->daemon].n_born == host->born &&
-	       server->keys[key].subscribers & 1u << host->daemon;
-}
-
 bool server_tell(struct sim_server *server, int key, enum store_message what,
 		 const struct sim_host *to)
 {
@@ -188,19 +182,6 @@ bool server_tell(struct sim_server *server, int key, enum store_message what,
 	return true;
 }
 
-int64_t server_publish(struct sim_server *server, int key, enum store_message what, int from)
-{
-	const struct world *world = server->world;
-	int64_t n = 0;
-
-	for (int i = 0; i < world->traits.n_daemons; i++) {
-		const struct sim_host to = {.daemon = i, .born = world->daemons[i].n_born};
-
-		n += i != from && server_tell(server, key, what, &to);
-	}
-	return n;
-}
-
 /* ------------------------------------------------------------------ answers */
 static const char *const verb_words[] = {"acquire", "replace", "release", "extend", "check",
 					 "look",    "break",   "raise",	  "rest",   "serve"};
@@ -210,7 +191,6 @@ static void answer(struct cmd *cmd, enum store_status status)
 {
 	struct store_op *op = cmd->op;
 	struct daemon *daemon = &cmd->world->daemons[cmd->call.daemon];
-	struct store_slot found[MAX_SLOTS];
 
 	TRACE(cmd->world, "d%d: %s k%d %t: %s", cmd->call.daemon,
 	      (intptr_t)verb_words[cmd->call.verb], cmd->call.key, trace_tag(cmd->call.value),
@@ -225,36 +205,13 @@ static void answer(struct cmd *cmd, enum store_status status)
 	op->status = status;
 	op->lasting = cmd->call.lasting && status == STORE_REFUSED;
 	op->settled = cmd->call.settled && status != STORE_UNKNOWN;
-	op->acquire.plain = cmd->call.plain;
-	op->fence.value = cmd->call.fence;
+	server_call_answer(&cmd->call, op);
 	op->fence.origin = op->fence.value && status == STORE_OK ? cmd->conn->fence_origin : 0;
 	if (status == STORE_HELD && op->queuing.on && cmd->call.counts_on)
 		op->fence.origin = cmd->fence_origin;
-	op->fence.is_new = cmd->call.fence_is_new;
-	op->acquire.has_listener = cmd->call.has_listener;
-	op->acquire.other = cmd->call.other;
-	op->acquire.is_foreign = cmd->call.other_is_foreign;
-	op->kind = cmd->call.kind;
-	op->period = cmd->call.period;
-	op->pttl_ms = cmd->call.pttl_ms;
-	op->contenders = cmd->call.contenders;
-	op->receivers = cmd->call.receivers;
 	op->text = status == STORE_REFUSED   ? "sim: refused"
 		   : status == STORE_UNKNOWN ? "sim: no answer"
 					     : NULL;
-	op->writer_waits = cmd->call.writer_waits;
-	op->queued = cmd->call.queued;
-	op->acquire.slot_no = cmd->call.slot;
-	if (op->verb == STORE_LOOK && status_is_answer(status)) {
-		for (unsigned i = 0; i < MAX_SLOTS; i++) {
-			found[i] = cmd->call.found[i];
-			found[i].holder = *cmd->call.holders[i] ? cmd->call.holders[i] : NULL;
-		}
-		op->look.taken = cmd->call.taken;
-		op->look.cooling = cmd->call.cooling;
-		op->look.found = found;
-	}
-	op->broken = cmd->call.broken[0] ? cmd->call.broken : NULL;
 	if (op->queuing.ask && status == STORE_HELD)
 		cmd->world->server.keys[key_base(cmd->call.key)].last_deferred_us =
 			cmd->world->now_us;
@@ -595,34 +552,12 @@ static void sim_submit(struct store *base, struct store_op *op)
 	cmd->world = world;
 	cmd->server = store->server;
 	cmd->store = store;
+	server_call_init(&cmd->call, op);
 	cmd->call.daemon = store->daemon->index;
 	cmd->call.born = store->daemon->n_born;
 	cmd->call.submitted_us = world->now_us;
-	cmd->call.queuing = op->queuing;
 	cmd->op = op;
-	cmd->call.verb = op->verb;
-	cmd->call.key = key_index(op->key->key);
-	cmd->call.pttl_ms = -2;
-	cmd->call.contenders = cmd->call.receivers = -1;
-	memcpy(cmd->call.value, op->value, TOKEN_SIZE);
-	memcpy(cmd->call.next, op->next, TOKEN_SIZE);
-	if (op->announce)
-		snprintf(cmd->call.announce, sizeof(cmd->call.announce), "%s", op->announce);
-	cmd->call.ttl_ms = op->ttl_ms;
-	cmd->call.floor = op->fence.floor;
-	cmd->call.fenced = op->fence.wanted;
 	cmd->fence_origin = op->fence.origin;
-	cmd->call.proposed = op->fence.proposed;
-	cmd->call.plain = op->acquire.plain;
-	cmd->call.want = op->want;
-	cmd->call.quiet = op->release.quiet;
-	cmd->call.foreign = op->release.foreign;
-	cmd->call.seeks_listener = op->acquire.seeks_listener;
-	cmd->call.shared = op->shared;
-	cmd->call.writer_ms = op->writer_ms;
-	cmd->call.n_slots = op->slots.n;
-	cmd->call.slot_limit = op->slots.limit;
-	cmd->call.slots = op->slots.selected;
 	assert(op->slots.n <= MAX_SLOTS);
 	assert(!op->acquire.plain ||
 	       (op->verb == STORE_ACQUIRE && !op->want && (!op->fence.wanted || op->fence.origin)));
