@@ -59,7 +59,9 @@ if is_asking then
   local prefix = type(values[1]) == 'string' and string.sub(values[1], 1, SCRIPT_PREFIX_LEN) or ''
   return with_queue({SCRIPT_HELD, redis.call('PTTL', KEYS[1]), UNKNOWN_COUNT, prefix})
 end
-if not is_vacated or turn or served_ms and not gap_us then return with_queue({SCRIPT_DONE}) end
+local is_in_gap = gap_us and gap_us < 0
+local gave_turn = served_ms and not is_in_gap
+if not is_vacated or turn or gave_turn then return with_queue({SCRIPT_DONE}) end
 redis.pcall('PUBLISH', channel,
   (served_ms or has_flag('gap')) and 'free,gap ' .. daemon_id or message)
 return with_queue({SCRIPT_GONE})
