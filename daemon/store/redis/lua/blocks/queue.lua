@@ -18,7 +18,7 @@ local LONG_WAIT_US = 1000000
 
 local queue_time     -- the reply to TIME
 local entries        -- the head of the queue in reverse: {..., second, score, first, score}
-local is_queued      -- enter_queue() has succeeded
+local is_queued      -- enter_queue() has succeeded, and the entry is still there
 local first_since_us -- the score of the first host
 local served_ms      -- the longest turn or gap that the script has given; nil: none
 local hosts = {}     -- the ids of the first hosts
@@ -66,6 +66,7 @@ end
 
 local function drop(host)
   if type(redis.pcall('ZREM', queue_key, host)) ~= 'number' then entries = {} end
+  if host == daemon_id then is_queued = false end
   list_hosts(host)
   if #hosts < 2 and #entries == 2 * STORE_POSITION_FAR then read_queue() end
   expire_if_empty()
