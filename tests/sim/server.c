@@ -266,19 +266,27 @@ static void want(struct sim_server *server, struct server_call *call)
 						 call->daemon);
 }
 
-static int64_t publish_free(struct sim_server *server, const struct server_call *call)
+static void publish_free(struct sim_server *server, struct server_call *call)
 {
 	if (call->quiet)
-		return 0;
+		return;
+	if (call->verb == STORE_RELEASE)
+		call->contenders = contenders(server, call);
 	if (call->want)
 		server_publish(server, key_base(call->key), STORE_MESSAGE_WANT, call->daemon);
-	return server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
+	server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
 }
 
 static void publish_loss(struct sim_server *server, const struct server_call *call)
 {
-	server_publish(server, loss_channel(call->key),
-		       call->has_listener ? STORE_MESSAGE_FORGOTTEN : STORE_MESSAGE_FREE, -1);
+	const int channel = loss_channel(call->key);
+
+	if (call->verb == STORE_BREAK)
+		server_publish(server, channel, STORE_MESSAGE_BROKEN, -1);
+	else if (call->has_listener)
+		server_publish(server, channel, STORE_MESSAGE_FORGOTTEN, -1);
+	else if (call->foreign)
+		server_publish(server, channel, STORE_MESSAGE_FREE, -1);
 }
 
 /* Gives a key that was released to the next host, or publishes that it is free. */
@@ -286,13 +294,12 @@ static void pass_on(struct sim_server *server, struct server_call *call)
 {
 	const bool in_gap = hosts_is_gap_open(server, key_base(call->key));
 
-	if (!call->queuing.expected && server->node >= 0 && !call->quiet)
-		call->contenders = contenders(server, call);
-	if (!call->queuing.expected && publish_free(server, call) == 0 &&
-	    !(server->keys[key_base(call->key)].subscribers & 1u << call->daemon)) {
-		call->queuing.on = false;
-		return;
+	if (!call->queuing.expected) {
+		publish_free(server, call);
+		if (call->quiet || !server->keys[key_base(call->key)].subscribers)
+			return;
 	}
+	hosts_open(server, call);
 	if (hosts_any(server, call) && call->queuing.enter)
 		hosts_enter(server, call);
 	hosts_serve(server, call);
@@ -303,12 +310,16 @@ static void pass_on(struct sim_server *server, struct server_call *call)
 /* Answers an ACQUIRE of a free key that other hosts wait for. */
 static void answer_not_first(struct sim_server *server, struct server_call *call)
 {
+	const struct sim_key *key = &server->keys[call->key];
+
 	call->status = STORE_HELD;
 	call->other = store_other("~turn.");
 	want(server, call);
 	hosts_serve(server, call);
-	if (server->keys[call->key].stands)
-		call->pttl_ms = STORE_TURN_MS;
+	if (!call->shared)
+		call->pttl_ms = pttl_ms(server, key);
+	else if (server_ms(server) < key->writer_until_ms)
+		call->pttl_ms = key->writer_until_ms - server_ms(server);
 }
 
 /* Stores the value of a new claim at a key that is free, or has a turn. */
@@ -375,9 +386,19 @@ static void take(struct sim_server *server, struct server_call *call, int index)
 }
 
 /* ------------------------------------------------------------------ one key, one holder */
+/* acquire_writer.lua expects no wish at a first attempt on a name without a counter. */
+static bool skips_wish(const struct server_call *call, const struct sim_key *key)
+{
+	const bool is_first_attempt = !call->want && !call->queuing.on;
+
+	return is_first_attempt && call->fence_is_new && !call->has_listener && !key->stands;
+}
+
 static void acquire(struct sim_server *server, struct server_call *call, struct sim_key *key,
 		    bool same)
 {
+	if (!hosts_is_own_turn(call, key))
+		hosts_open(server, call);
 	if (key->stands && (same ? call->plain : !hosts_may_take(server, call, key))) {
 		if (store_kind(key->value) == STORE_KIND_SHARED && !call->plain)
 			writer(server, call);
@@ -389,15 +410,16 @@ static void acquire(struct sim_server *server, struct server_call *call, struct 
 		answer_not_first(server, call);
 		return;
 	}
+	if (call->writer_ms && !call->plain && !skips_wish(call, key))
+		key->writer_until_ms = 0;
 	if (hosts_is_own_turn(call, key)) {
-		/* The script reads no queue then. */
+		/* The script reads no queue then, and reports no listener. */
+		call->has_listener = false;
 		call->queuing.on = false;
 		call->queued.others = true;
 	}
 	if (!same)
 		claim(server, call, call->key, call->value);
-	if (call->writer_ms && !call->plain)
-		key->writer_until_ms = 0;
 	take(server, call, call->key);
 	hosts_leave(server, call, STORE_MESSAGE_FIRST, false);
 }
@@ -427,6 +449,7 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 			server_publish(server, key_base(call->key), STORE_MESSAGE_DONE,
 				       call->daemon);
 		}
+		hosts_open(server, call);
 		hosts_tell_first(server, call, STORE_MESSAGE_TURN);
 		if (call->queuing.gap)
 			server_publish(server, key_base(call->key), STORE_MESSAGE_GAP,
@@ -455,6 +478,8 @@ static void serve(struct sim_server *server, struct server_call *call)
 {
 	bool had_turn = false;
 
+	hosts_open(server, call);
+	hosts_expire_if_empty(server, call);
 	for (unsigned i = 1; i <= call->n_slots || i == 1; i++) {
 		const int index = slot_key(call->key, i);
 
@@ -504,7 +529,8 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 	case STORE_RELEASE:
 		if (same) {
 			release(server, call, call->key);
-			pass_on(server, call);
+			if (!hosts_hand_over(server, call))
+				pass_on(server, call);
 		}
 		break;
 	case STORE_EXTEND:
@@ -557,9 +583,6 @@ static void answer_slots_held(struct sim_server *server, struct server_call *cal
 	call->status = STORE_HELD;
 	call->kind =
 		call->taken && call->taken == call->cooling ? STORE_KIND_COOLDOWN : STORE_KIND_LOCK;
-	if (call->found[0].kind == STORE_KIND_DONE)
-		call->kind = STORE_KIND_DONE;
-	call->period = call->found[0].period;
 	for (unsigned i = 0; i < call->n_slots; i++) {
 		const struct sim_key *key = &server->keys[slot_key(call->key, i + 1)];
 		const int64_t ms = call->found[i].pttl_ms;
@@ -568,6 +591,14 @@ static void answer_slots_held(struct sim_server *server, struct server_call *cal
 			continue;
 		call->pttl_ms = ms;
 		call->other = key_is_turn(key) ? store_other("~turn.") : 0;
+	}
+	if (call->found[0].kind == STORE_KIND_DONE) {
+		/* A LOOK reports the mark only if no other slot is taken. */
+		const bool reports_mark = call->verb == STORE_ACQUIRE || call->taken == 1;
+
+		call->kind = reports_mark ? STORE_KIND_DONE : STORE_KIND_LOCK;
+		call->period = reports_mark ? call->found[0].period : 0;
+		call->other = 0;
 	}
 	want(server, call);
 }
@@ -603,6 +634,7 @@ static void acquire_slot(struct sim_server *server, struct server_call *call)
 {
 	unsigned at = 0;
 
+	hosts_open(server, call);
 	for (unsigned i = call->n_slots; i > 0; i--) {
 		if (key_is(&server->keys[slot_key(call->key, i)], call->value))
 			at = i;
@@ -713,20 +745,30 @@ static void join(struct sim_server *server, struct server_call *call, struct sim
 	hosts_leave(server, call, STORE_MESSAGE_TURN, has_turn);
 }
 
+/* The writer acquires soon, or has given up. A wish that was about to expire gets longer. */
+static void end_wish_soon(struct sim_server *server, int index)
+{
+	const int64_t left_us = STORE_WRITER_LEFT_MS * MS_US;
+	int64_t *latest_us = &server->world->server.keys[index].writer_latest_us;
+
+	server->keys[index].writer_until_ms = server_ms(server) + STORE_WRITER_LEFT_MS;
+	*latest_us = max_us(*latest_us, server->world->now_us + left_us + lease_drift_us(left_us));
+}
+
 static void leave(struct sim_server *server, struct server_call *call, struct sim_key *key,
 		  struct sim_member *member)
 {
 	oracle_found(server->world, call->daemon, call->value);
 	remove_member(server, call->key, member, REMOVED_RELEASED, server->world->now_us);
-	call->contenders = contenders(server, call);
 	if (!LIST_EMPTY(&key->members)) {
+		if (!call->quiet)
+			call->contenders = contenders(server, call);
 		set_shared_expiry(key);
 		return;
 	}
 	server_remove(server, call->key, REMOVED_RELEASED, server->world->now_us);
-	/* The writer gets the message and acquires soon, or it has given up. */
-	key->writer_until_ms =
-		min_us(key->writer_until_ms, server_ms(server) + STORE_WRITER_LEFT_MS);
+	if (server_ms(server) < key->writer_until_ms)
+		end_wish_soon(server, call->key);
 	pass_on(server, call);
 }
 
@@ -738,6 +780,7 @@ static void execute_shared(struct sim_server *server, struct server_call *call)
 	if (call->verb != STORE_RELEASE)
 		call->writer_waits = server_ms(server) < key->writer_until_ms;
 	if (call->verb == STORE_ACQUIRE) {
+		hosts_open(server, call);
 		join(server, call, key, member);
 		return;
 	}
@@ -788,7 +831,6 @@ void server_execute(struct sim_server *server, struct server_call *call)
 		return;
 	}
 	count(server, call);
-	hosts_open(server, call);
 	if (call->queuing.advice)
 		hosts_advise(server, call);
 	else if (call->shared)
@@ -797,8 +839,7 @@ void server_execute(struct sim_server *server, struct server_call *call)
 		execute_slots(server, call);
 	else
 		execute_one(server, call);
-	if (call->status == STORE_OK &&
-	    (call->verb == STORE_BREAK || call->foreign || call->has_listener))
+	if (call->status == STORE_OK)
 		publish_loss(server, call);
 	hosts_answer(server, call);
 }

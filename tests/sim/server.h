@@ -3,7 +3,7 @@
 #define REDMUTEXD_TESTS_SIM_SERVER_H
 /*
  * A command at a simulated server, and its answer. The server does what the scripts of
- * daemon/store/redis/lua/ do.
+ * daemon/store/redis/lua/ do; scripts/check_scripts.c compares the two.
  */
 #include "world.h"
 
@@ -22,6 +22,7 @@ struct server_call {
 	struct store_queuing queuing;
 
 	/* The answer: */
+	bool has_read_queue;
 	enum store_status status;
 	bool lasting, settled, fence_is_new, writer_waits, has_listener;
 	struct store_queued queued;

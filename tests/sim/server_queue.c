@@ -41,13 +41,25 @@ static bool is_gap_first(const struct sim_queue *queue)
 	return queue->gap_us && (!queue->n || queue->gap_us < queue->hosts[0].since_us);
 }
 
-static void drop(struct sim_server *server, struct sim_queue *queue, unsigned i)
+static void remove_entry(struct sim_queue *queue, unsigned i)
 {
 	if (i < queue->n)
 		memmove(&queue->hosts[i], &queue->hosts[i + 1],
 			(--queue->n - i) * sizeof(*queue->hosts));
+}
+
+void hosts_expire_if_empty(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+
 	if (!queue->n)
 		queue->expire_us = now_us(server) + 1000000;
+}
+
+static void drop(struct sim_server *server, const struct server_call *call, unsigned i)
+{
+	remove_entry(queue_of(server, call), i);
+	hosts_expire_if_empty(server, call);
 }
 
 static void turn_value(char value[TOKEN_SIZE], int daemon, unsigned born)
@@ -56,13 +68,14 @@ static void turn_value(char value[TOKEN_SIZE], int daemon, unsigned born)
 	snprintf(value, TOKEN_SIZE, "~turn.%d.%u", daemon, born);
 }
 
-void hosts_open(struct sim_server *server, const struct server_call *call)
+void hosts_open(struct sim_server *server, struct server_call *call)
 {
 	struct sim_queue *queue = queue_of(server, call);
 	const int64_t now = now_us(server);
 
 	if (!call->queuing.on)
 		return;
+	call->has_read_queue = true;
 	if (now >= queue->expire_us)
 		*queue = (struct sim_queue){.turn = queue->turn};
 	if (queue->gap_us < 0 && (-queue->gap_us <= now || -queue->gap_us > now + GAP_US))
@@ -76,7 +89,7 @@ void hosts_answer(struct sim_server *server, struct server_call *call)
 	const struct sim_queue *queue = queue_of(server, call);
 	const unsigned i = find(queue, call);
 
-	if (!call->queuing.on)
+	if (!call->has_read_queue)
 		return;
 	call->queued.position = i < queue->n ? (unsigned char)min_us(i + 1, STORE_POSITION_FAR) : 0;
 	call->queued.others = queue->n > (i < queue->n ? 1 : 0);
@@ -157,7 +170,7 @@ bool hosts_tell_first(struct sim_server *server, const struct server_call *call,
 
 	while (hosts_any(server, call) &&
 	       !server_tell(server, key_base(call->key), message, &queue->hosts[0]))
-		drop(server, queue, 0);
+		drop(server, call, 0);
 	return hosts_any(server, call);
 }
 
@@ -169,7 +182,7 @@ void hosts_leave(struct sim_server *server, const struct server_call *call,
 
 	if (!call->queuing.on)
 		return;
-	drop(server, queue, find(queue, call));
+	drop(server, call, find(queue, call));
 	if (was_first || had_turn)
 		hosts_tell_first(server, call, message);
 }
@@ -223,10 +236,41 @@ static int free_key(struct sim_server *server, const struct server_call *call)
 	return -1;
 }
 
+/* Keeps a free key for the first host. */
+static void set_turn(struct sim_server *server, struct server_call *call, int key)
+{
+	const struct sim_queue *queue = queue_of(server, call);
+	char value[TOKEN_SIZE];
+
+	turn_value(value, queue->hosts[0].daemon, queue->hosts[0].born);
+	server_set(server, key, value, begin_turn(call, queue), false);
+	server->keys[key].turn_watch =
+		(struct sim_host){call->daemon, call->born, server->world->now_us, 0};
+	server->keys[key_base(key)].passes = 0;
+}
+
+bool hosts_hand_over(struct sim_server *server, struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+	const int base = key_base(call->key);
+
+	if (!call->queuing.expected || call->queuing.gap || call->queuing.enter)
+		return false;
+	if (now_us(server) >= queue->expire_us || !queue->n || is_gap_first(queue))
+		return false;
+	if (queue->n > 1 && !server_tell(server, base, STORE_MESSAGE_FIRST, &queue->hosts[1]))
+		return false;
+	if (!server_tell(server, base, STORE_MESSAGE_TURN, &queue->hosts[0]))
+		return false;
+	server->keys[base].last_deferred_us = server->world->now_us;
+	set_turn(server, call, call->key);
+	remove_entry(queue, 0);
+	return true;
+}
+
 void hosts_serve(struct sim_server *server, struct server_call *call)
 {
 	struct sim_queue *queue = queue_of(server, call);
-	char value[TOKEN_SIZE];
 	bool gave = false;
 
 	for (int key; (key = free_key(server, call)) >= 0;) {
@@ -238,12 +282,8 @@ void hosts_serve(struct sim_server *server, struct server_call *call)
 		}
 		if (!hosts_tell_first(server, call, STORE_MESSAGE_TURN))
 			break;
-		turn_value(value, queue->hosts[0].daemon, queue->hosts[0].born);
-		server_set(server, key, value, begin_turn(call, queue), false);
-		server->keys[key].turn_watch =
-			(struct sim_host){call->daemon, call->born, server->world->now_us, 0};
-		server->keys[key_base(key)].passes = 0;
-		drop(server, queue, 0);
+		set_turn(server, call, key);
+		drop(server, call, 0);
 		gave = true;
 	}
 	if (gave)
@@ -265,7 +305,7 @@ static void give_advised_turn(struct sim_server *server, struct server_call *cal
 	} else if (hosts_tell_first(server, call, STORE_MESSAGE_TURN)) {
 		queue->turn = queue->hosts[0];
 		queue->turn.since_us = now_us(server) + begin_turn(call, queue) * 1000;
-		drop(server, queue, 0);
+		drop(server, call, 0);
 		hosts_tell_first(server, call, STORE_MESSAGE_FIRST);
 	}
 }
@@ -277,10 +317,12 @@ static bool ask(struct sim_server *server, struct server_call *call, bool is_fre
 	const bool was_alone = hosts_is_first(server, call) && queue->n == 1;
 
 	hosts_enter(server, call);
-	if (has_turn(server, call))
-		return is_sender(&queue->turn, call);
+	if (has_turn(server, call) && is_sender(&queue->turn, call))
+		return true;
 	if (was_alone)
 		server_publish(server, key_base(call->key), STORE_MESSAGE_ENTER, call->daemon);
+	if (has_turn(server, call))
+		return false;
 	return hosts_is_first(server, call) &&
 	       (!is_free || !is_gap_first(queue) || call->queuing.freed);
 }
@@ -293,6 +335,7 @@ void hosts_advise(struct sim_server *server, struct server_call *call)
 	const bool is_free = queuing->vacated || free_key(server, call) >= 0;
 	bool had_turn;
 
+	hosts_open(server, call);
 	call->status = STORE_OK;
 	if ((queuing->vacated || queuing->leave) && is_sender(&queue->turn, call))
 		queue->turn.since_us = 0;
@@ -304,6 +347,7 @@ void hosts_advise(struct sim_server *server, struct server_call *call)
 		return;
 	if (!queuing->ask && queuing->enter && hosts_any(server, call))
 		hosts_enter(server, call);
+	hosts_expire_if_empty(server, call);
 	had_turn = has_turn(server, call);
 	if (is_free && !had_turn)
 		give_advised_turn(server, call);

@@ -7,8 +7,8 @@
  */
 #include "server.h"
 
-/* Call these before and after the command. */
-void hosts_open(struct sim_server *server, const struct server_call *call);
+/* Call this where the script includes queue.lua, and hosts_answer() after the command. */
+void hosts_open(struct sim_server *server, struct server_call *call);
 void hosts_answer(struct sim_server *server, struct server_call *call);
 
 bool hosts_any(struct sim_server *server, const struct server_call *call);
@@ -28,6 +28,10 @@ bool hosts_tell_first(struct sim_server *server, const struct server_call *call,
 		      enum store_message message);
 /* Gives the free key of the command, or each of its free slots, to the first host. */
 void hosts_serve(struct sim_server *server, struct server_call *call);
+/* Gives a turn as give_turn.lua does, without hosts_open(). Return: whether that was possible */
+bool hosts_hand_over(struct sim_server *server, struct server_call *call);
+/* Lets a queue without hosts expire soon. */
+void hosts_expire_if_empty(struct sim_server *server, const struct server_call *call);
 /* Carries out a SERVE with queuing.advice, as advise.lua does. */
 void hosts_advise(struct sim_server *server, struct server_call *call);
 /* Is the mutex left free for programs outside the queue? */

@@ -140,8 +140,8 @@ static int64_t way(struct sim_server *server, int daemon)
 static void message_arrives(struct world *world, struct event *event)
 {
 	struct message *message = container_of(event, struct message, event);
-	static const char *const words[] = {"free",  "want", "enter", "turn",
-					    "first", "gap",  "done",  "forgotten"};
+	static const char *const words[] = {"free", "want", "enter",	 "turn",  "first",
+					    "gap",  "done", "forgotten", "broken"};
 	struct daemon *daemon = event->daemon;
 
 	if (daemon->up && daemon->n_born == message->born) {
