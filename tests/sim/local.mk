@@ -54,3 +54,25 @@ tests_sim_machine_CPPFLAGS = $(tests_sim_sim_CPPFLAGS)
 tests_sim_machine_LDADD = $(tests_sim_sim_LDADD)
 
 TESTS += tests/sim/machine tests/sim/seeds.sh tests/sim/mistakes.sh
+
+# The simulated server, compared with the scripts in a real Redis.
+check_PROGRAMS += tests/sim/scripts/check_scripts
+TESTS += tests/sim/scripts/check_scripts
+tests_sim_scripts_check_scripts_SOURCES = \
+	tests/sim/scripts/check_scripts.c \
+	tests/sim/scripts/random_op.c \
+	tests/sim/scripts/random_op.h \
+	tests/sim/scripts/real_side.c \
+	tests/sim/scripts/side.h \
+	tests/sim/scripts/simulated_side.c \
+	tests/sim/server.c \
+	tests/sim/server_call.c \
+	tests/sim/server_queue.c
+tests_sim_scripts_check_scripts_LDADD = tests/libredisserver.a $(daemon_libs) $(CHECK_LIBS)
+
+tests/wall_clock_preload.so: tests/sim/scripts/wall_clock_preload.c
+	$(AM_V_CCLD)$(MKDIR_P) tests && $(CC) -O1 -Wall -Wextra -shared -fPIC \
+		-o $@ $(top_srcdir)/tests/sim/scripts/wall_clock_preload.c
+EXTRA_tests_sim_scripts_check_scripts_DEPENDENCIES = tests/wall_clock_preload.so
+EXTRA_DIST += tests/sim/scripts/wall_clock_preload.c
+CLEANFILES += tests/wall_clock_preload.so
