@@ -94,6 +94,17 @@ class Success(OnceCase):
         self.assertEqual(runs, ["ran\n", ""])
         self.assertEqual(self.command("log", "a").stdout.count("exit 0"), 1)
 
+    def test_a_background_process_delays_the_record(self) -> None:
+        daemon = host()
+        work = ("sh", "-c", 'sleep 600 >/dev/null 2>&1 & echo $!; exit "$0"')
+        self.assertIn("stays locked", self.at(daemon, *ONCE, "failed", *work, "3", status=3).stderr)
+        self.assertEqual(self.at(daemon, *ONCE, "-o", "closed", *work, "0").stderr, "")
+        first = self.at(daemon, *ONCE, "a", *work, "0")
+        self.assertRegex(first.stderr, "success of 'a' is not recorded yet.*\nhint: use -o")
+        waiter = self.waiting(daemon)
+        os.kill(int(first.stdout), signal.SIGKILL)
+        self.assert_skips(waiter)
+
     def test_it_is_shown_until_break(self) -> None:
         daemon = host()
         self.finish(self.running(daemon))

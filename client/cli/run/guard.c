@@ -412,7 +412,7 @@ static void detach(struct guard *guard)
 	struct run *run = guard->run;
 
 	if (guard->front.fd < 0 || guard->aborting || run->background != BACKGROUND_HOLD ||
-	    !leftovers_report_work(run))
+	    !leftovers_report_work(run, guard->status == 0))
 		return;
 	check_success(guard);
 	record_early_exit(run, exit_status_of(guard->status));

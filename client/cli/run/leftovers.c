@@ -16,16 +16,23 @@ static struct text name_processes(const struct process *first, size_t n)
 	return text;
 }
 
-bool leftovers_report_work(const struct run *run)
+bool leftovers_report_work(const struct run *run, bool has_succeeded)
 {
 	const struct process *work;
 	const size_t n = tree_find(&work);
 
-	if (n > 0 && !run->options.quiet)
+	if (n == 0 || run->options.quiet)
+		return n > 0;
+	if (has_succeeded && run->options.acquire.once_ms != 0)
+		print_notice(
+			"warning: the success of '%s' is not recorded yet, because %s %s still "
+			"running" HINT "use -o to record it when the command exits",
+			run->locks[0].name, name_processes(work, n).s, n > 1 ? "are" : "is");
+	else
 		print_notice("'%s' stays locked until %s exit%s; use -o to release it immediately, "
 			     "or --children to wait",
 			     run->locks[0].name, name_processes(work, n).s, n > 1 ? "" : "s");
-	return n > 0;
+	return true;
 }
 
 void leftovers_report_detached(const struct run *run, bool had_slots)

@@ -5,7 +5,7 @@
 #include "client/cli/run/state.h"
 
 /* leftovers_report_work - name the work that keeps the locks. Return: false if there is none. */
-bool leftovers_report_work(const struct run *run);
+bool leftovers_report_work(const struct run *run, bool has_succeeded);
 
 /* leftovers_report_detached - name the processes that continue without the released locks */
 void leftovers_report_detached(const struct run *run, bool had_slots);
