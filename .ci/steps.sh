@@ -376,7 +376,7 @@ fuzz()
 {
 	# The same inputs each time: what is found by chance must not stop a change that has no part in it.
 	(cd "$src" && BUILD_DIR=$ci/fuzz scripts/fuzz -r 2000 serve &&
-		BUILD_DIR=$ci/fuzz scripts/fuzz -r 10000 conf history journal &&
+		BUILD_DIR=$ci/fuzz scripts/fuzz -r 10000 conf history journal period &&
 		BUILD_DIR=$ci/fuzz scripts/fuzz -r 100000 proto reply state)
 }
 

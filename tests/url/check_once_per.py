@@ -7,13 +7,15 @@ import json
 import os
 import shutil
 import signal
+import zoneinfo
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 from once_case import crash, old_program, upgrade
 from once_per_case import DAY, HOUR, OncePerCase
-from url_case import AS_ANY_USER, CONTAINER, PASSWORD, PORT, URL, Holder, world
+from url_case import AS_ANY_USER, CONTAINER, PASSWORD, PORT, URL, Holder, UrlCase, key_of, world
 import own_machine
 
 OTHER_SUCCESS = "by a success that does not count for"
@@ -367,12 +369,33 @@ class Refusals(OncePerCase):
         self.assert_fails(self.job(f"{URL}?slots.a=2"), 70, "slots")
         self.assert_fails(self.job(URL, before=["redmutex", "run", "a", "--"]), 70, "inside a lock")
 
+
+class TimeZones(UrlCase):
+    """These use the real clock, so they also test the static file's C library."""
+
+    def test_the_mark_names_the_local_period(self) -> None:
+        for name in ("Australia/Lord_Howe", "America/St_Johns", "Africa/Abidjan"):
+            try:
+                now = datetime.now(zoneinfo.ZoneInfo(name))
+            except zoneinfo.ZoneInfoNotFoundError:
+                self.skipTest("tzdata is not installed")
+            # Far from now, and from the hours in which clocks change.
+            start = now.replace(hour=12, minute=0, second=0, microsecond=0) - timedelta(days=3)
+            end = start + timedelta(days=7)
+            words = ("run", "--once-per", f"week+{start.weekday()}d12h", "--verbose", name)
+            self.command(*words, "true", TZ=name)
+            message = f"the week that began on {start:%b %d} 12:00; next run from {end:%b %d} 12:00"
+            self.assertIn(message, self.command(*words, "false", TZ=name).stderr)
+            number = f"{start.timestamp():.0f}{end.timestamp() - start.timestamp():07.0f}"
+            self.assertEqual(self.redis.ask("GET", key_of(name)).decode().split(".")[:2], ["~done", number])
+
     def test_without_tzdata(self) -> None:
-        slim = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /usr/share && exec env "$@"', "-"]
+        slim = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /usr/share && exec "$@"', "-"]
+        words = ("run", "--once-per", "month", "a", "true")
         for zone in ("Europe/Berlin", ":Europe/Berlin", "Etc/GMT+1", "CET"):
-            self.assert_fails(self.job(URL, before=[*slim, f"TZ={zone}"]), 64, "install tzdata")
+            self.assertIn("install tzdata", self.command(*words, before=slim, status=64, TZ=zone).stderr)
         for zone in ("", "UTC", "Etc/UTC", "WET0", "<+00>0"):
-            self.assert_exits(self.job(URL, before=[*slim, f"TZ={zone}"], work=["true"]), 0)
+            self.command(*words, before=slim, TZ=zone)
 
 
 class OlderRelease(OncePerCase):
