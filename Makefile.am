@@ -96,6 +96,7 @@ nobase_dist_doc_DATA = \
 	examples/systemd/leader.service \
 	examples/systemd/nightly.service \
 	examples/systemd/nightly.timer \
+	examples/systemd/url.conf \
 	proto/PROTOCOL.md \
 	tests/README.md \
 	tests/conformance/README.md \

@@ -55,9 +55,11 @@ kind: CronJob
 metadata: {name: shop-report}
 spec:
   schedule: "0 3 * * *"
+  timeZone: Etc/UTC
   jobTemplate:
     spec:
       backoffLimit: 3
+      activeDeadlineSeconds: 14400  # a report that hangs must not block the next night
       template:
         spec:
           restartPolicy: Never
@@ -67,7 +69,9 @@ spec:
             - name: report
               image: shop
               imagePullPolicy: IfNotPresent
-              command: [redmutex, run, --once, 1h, nightly, --, python3, -m, flask, --app, shop, report]
+              command: [redmutex, run, --once-per, day+3h, nightly, --, python3, -m, flask, --app, shop, report]
+              # The same as timeZone. For another zone, the image needs tzdata.
+              env: [{name: TZ, value: Etc/UTC}]
               envFrom: [{secretRef: {name: shop}}]
               volumeMounts: [{name: tmp, mountPath: /tmp}]
               securityContext:

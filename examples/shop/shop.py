@@ -67,5 +67,5 @@ def migrate() -> None:
 
 @app.cli.command()
 def report() -> None:
-    """Print the nightly report. kubernetes.yaml runs it under `redmutex run --once`."""
+    """Print the nightly report. kubernetes.yaml runs it under `redmutex run --once-per`."""
     print("orders without a label:", orders.count_unlabelled())

@@ -1,12 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 #
+# Usage: systemd-nspawn.sh [PART...]
+#
 # Boots a Debian container and runs the scripts of tests/systemd/ in it. They test the service, the units of
 # examples/systemd and the packages. Run it as root in a build directory after make. Where that is impossible,
 # it is skipped with the reason.
 #
 # The container has the Debian release of the host. mmdebstrap makes it once, which needs the network, and it
-# is kept in the build directory or in $NSPAWN_CACHE. That takes two minutes, and the test a minute and a half,
+# is kept in the build directory or in $NSPAWN_CACHE. That takes two minutes, and the test two or three more,
 # so `make check` leaves it out. `make check-systemd` and .ci/run run it.
 #
 # $DEBS: a directory with Debian packages for the release $CODENAME, which are tested instead of the build:
@@ -80,7 +82,7 @@ libraries()
 }
 
 mkdir -p "$cache"
-packages=systemd,systemd-sysv,procps,redis-server,$(libraries)
+packages=systemd,systemd-sysv,cron,procps,redis-server,$(libraries)
 [ -z "${DEBS:-}" ] || packages+=,needrestart
 # Another list of packages is another root.
 image=$cache/$codename-$(echo "$packages" | cksum | cut -d' ' -f1).tar
@@ -280,15 +282,10 @@ boot
 ok "booted"
 # shellcheck source=tests/systemd/packages.sh
 [ -z "${DEBS:-}" ] || . "$tests/systemd/packages.sh"
-# shellcheck source=tests/systemd/service.sh
-. "$tests/systemd/service.sh"
-# shellcheck source=tests/systemd/restart.sh
-. "$tests/systemd/restart.sh"
-# shellcheck source=tests/systemd/user.sh
-. "$tests/systemd/user.sh"
-# shellcheck source=tests/systemd/url.sh
-. "$tests/systemd/url.sh"
-# shellcheck source=tests/systemd/samples.sh
-. "$tests/systemd/samples.sh"
+[ $# -gt 0 ] || set -- service restart user url samples schedule
+for part; do
+	# shellcheck source=/dev/null
+	. "$tests/systemd/$part.sh"
+done
 [ -z "${DEBS:-}" ] || remove_packages
 echo "$passed passed in $SECONDS s"

@@ -25,13 +25,10 @@ while :; do
 	sleep 0.2 9>&-
 done
 END
-printf '#!/bin/sh\necho x >>/run/nightly.done\n' >"$root/usr/bin/nightly-report"
-chmod 755 "$root/usr/local/bin/service" "$root/usr/bin/nightly-report"
+chmod 755 "$root/usr/local/bin/service"
 [[ $redmutex == /usr?(/local)/bin/redmutex ]] || ln -s "$redmutex" "$root/usr/local/bin"
 for host in a b; do
-	for unit in leader nightly; do
-		cp "$tests/../examples/systemd/$unit.service" "$root/etc/systemd/system/$unit-$host.service"
-	done
+	cp "$tests/../examples/systemd/leader.service" "$root/etc/systemd/system/leader-$host.service"
 done
 inside systemctl daemon-reload
 status_of()
@@ -48,7 +45,7 @@ is_active()
 }
 fail_sample()
 {
-	inside journalctl --no-pager -b -n 30 -u "leader-*" -u "nightly-*" -u cleanup.service || true
+	inside journalctl --no-pager -b -n 30 -u "leader-*" -u cleanup.service || true
 	fail "$@"
 }
 inside systemctl start leader-a.service || fail_sample "the first sample does not start"
@@ -100,13 +97,6 @@ touch "$root/var/tmp/leader.slow"
 inside systemctl stop leader-a.service redmutexd.service 2>/dev/null
 [ -e "$root/var/tmp/leader.ended" ] || fail_sample "it was killed before it had ended"
 ok "a service that is stopped together with the daemon has the time that it needs"
-
-inside systemctl start nightly-a.service || fail_sample "the job of the timer"
-inside systemctl start nightly-b.service || fail_sample "the job that comes second"
-[ "$(inside cat /run/nightly.done)" = x ] || fail_sample "the job was done twice"
-inside "$redmutex" info nightly | grep -F "cooling down for another 22h" >/dev/null ||
-	fail_sample "a host that was off does it again: $(inside "$redmutex" info nightly)"
-ok "a timer's job: once a night"
 
 sed -e "s|remove-old-files$|/bin/touch /run/cleanup.done|" \
 	"$tests/../examples/systemd/cleanup.service" >"$root/etc/systemd/system/cleanup.service"

@@ -255,8 +255,12 @@ def run_cron(example, _machine):
     *settings, line = example.text.rstrip("\n").split("\n")
     assert all(re.fullmatch(r"\w+=\S+", setting) for setting in settings), settings
     command = re.fullmatch(r"(\S+ +){5}(.*)", line).group(2)
+    urls = dict(put_in_place(setting).split("=", 1) for setting in settings if setting.startswith("REDMUTEX_URL="))
+    env = {**os.environ, **urls}
+    if urls:
+        del env["REDMUTEX_SOCKET"]
     jobs = [
-        subprocess.Popen(["/bin/sh", "-c", command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        subprocess.Popen(["/bin/sh", "-c", command], env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         for _ in range(10)
     ]
     ends = [(job.wait(WAIT_S), job.communicate()[0]) for job in jobs]
