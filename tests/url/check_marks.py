@@ -2,10 +2,17 @@
 """Every daemon stays usable among many marks. tests/serve/check_cooldown_limits.c has the exact limits."""
 
 import json
+import os
 import re
+import shutil
+import signal
+from pathlib import Path
 
 from url_case import OTHER_HOST, URL, WAIT_MS, for_clients, not_with, world
 from marks_case import MarksCase
+from connection import Connection
+import own_machine
+import releases
 
 MAX_LOCKS = 100
 IDLE_MAX = 4096  # TABLE_IDLE_MAX
@@ -60,3 +67,24 @@ class Marks(MarksCase):
         self.assertEqual(self.output("queue"), "")
         connection.ok("STATS")
         self.assertEqual([item.split()[-1] for item in connection.items if '"QUEUE"' in item.upper()], ["1"])
+
+
+class Releases(MarksCase):
+    def test_marks_survive_an_upgrade_and_a_downgrade_and_block_no_lock(self) -> None:
+        self.require_root()
+        old = f"{releases.prefix('0.8.0')}/sbin/redmutexd"
+        installed = Path(self.redis.directory, "redmutexd")
+        shutil.copy(old, installed)
+        sections = f"[mutex *]\nurl = {URL}\ncommand_timeout_ms = {WAIT_MS}\n"
+        daemon = world.Daemon(sections, "max_locks_per_user = 3\nsocket_mode = 0666", program=str(installed))
+        os.chmod(daemon.directory, 0o755)
+        with Connection(daemon.path, own_machine.ALICE) as connection:
+            self.leave_marks(connection, 3)
+            self.assertRegex(connection.ask("ACQUIRE a"), "^ERR limit")
+            for n, program in enumerate((world.DAEMON, old), 1):
+                installed.unlink()
+                shutil.copy(program, installed)
+                daemon.signal(signal.SIGUSR2)
+                daemon.until_it_logs("took over", n)
+                connection.ok(f"ACQUIRE lock-{n}")
+                self.assertEqual(connection.ok("LIST event-*"), "OK 3")
