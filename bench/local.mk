@@ -38,6 +38,7 @@ EXTRA_DIST += \
 	bench/forgetting \
 	bench/host-fairness \
 	bench/lock-cost \
+	bench/marks \
 	bench/other-services \
 	bench/run \
 	bench/throughput \
