@@ -2,6 +2,7 @@
 noinst_LIBRARIES += daemon/serve/libserve.a
 daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/account.c \
+	daemon/serve/admission.c \
 	daemon/serve/answer.c \
 	daemon/serve/buffer.c \
 	daemon/serve/call.c \

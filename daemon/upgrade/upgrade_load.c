@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "core/upgrade/table_save.h"
+#include "serve/admission.h"
 #include "serve/call.h"
 #include "serve/holders/owner.h"
 #include "serve/listener.h"
@@ -24,7 +25,6 @@
 #include "serve/report/metrics.h"
 #include "serve/server_sections.h"
 #include "serve/session.h"
-#include "serve/verbs.h"
 #include "store/open.h"
 #include "upgrade/greeter.h"
 #include "upgrade/saved_fields.h"
