@@ -12,8 +12,12 @@
 #include "client/lib/synchronize.h"
 #include "client/lib/system.h"
 #include "client/lib/warning.h"
+#include "proto/error_texts.h"
 
-enum { RESTART_WAIT_MS = 15000 }; /* how long a waiter waits for its daemon to come back */
+enum {
+	RESTART_WAIT_MS = 15000, /* how long a waiter waits for its daemon to come back */
+	SILENT_LOGIN_MS = 30000, /* until the warning that the first login for a URL is delayed */
+};
 
 struct redmutex_simple {
 	struct redmutex *rm; /* owned */
@@ -35,14 +39,40 @@ static void simple_free(struct redmutex_simple *simple)
 	errno = saved;
 }
 
-static int simple_connect(struct redmutex_simple *simple, int64_t wait_ms)
+static int connect_within(struct redmutex **rm, int64_t login_wait_ms)
 {
 	const struct redmutex_connect_options options = {
 		.size = sizeof(options),
 		.restart_wait_ms = RESTART_WAIT_MS,
-		.login_wait_ms = wait_ms,
+		.login_wait_ms = login_wait_ms,
 	};
-	const int error = redmutex_connect(&simple->rm, NULL, &options);
+
+	return redmutex_connect(rm, NULL, &options);
+}
+
+/* Waits for a delayed login for as long as for the lock, and warns if that takes long. */
+static int connect_patiently(struct redmutex **rm, int64_t wait_ms)
+{
+	const bool is_endless = wait_ms == REDMUTEX_FOREVER;
+	char warning[RM_TEXT_SIZE], *hint;
+	int error;
+
+	if (!is_endless && wait_ms <= SILENT_LOGIN_MS)
+		return connect_within(rm, wait_ms);
+	error = connect_within(rm, SILENT_LOGIN_MS);
+	if (error != REDMUTEX_ECONNECT || errno != ETIMEDOUT)
+		return error;
+	snprintf(warning, sizeof(warning), "still waiting for %s", redmutex_error_text(NULL));
+	hint = strstr(warning, PROTO_TEXT_HINT); /* it would say how to wait longer */
+	if (hint != NULL)
+		*hint = '\0';
+	rm_warning_print(warning, NULL);
+	return connect_within(rm, is_endless ? REDMUTEX_FOREVER : wait_ms - SILENT_LOGIN_MS);
+}
+
+static int simple_connect(struct redmutex_simple *simple, int64_t wait_ms)
+{
+	const int error = connect_patiently(&simple->rm, wait_ms);
 
 	if (error < 0)
 		return error;
