@@ -634,6 +634,7 @@ int request_format(const struct request *request, char *out, size_t size, char *
 		else
 			reply_span(&w, word);
 	}
+#pragma GCC unroll 64 /* the compiler then looks up each rule */
 	for (unsigned option = 0; option < N_OPTIONS; option++)
 		if (is_to_be_written(request, (enum option)option))
 			option_format((enum option)option, request, &w);

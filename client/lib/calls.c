@@ -214,17 +214,13 @@ int redmutex_extend(redmutex_t *rm, const char *name, const char *token, int64_t
 
 int redmutex_info(redmutex_t *rm, const char *name, struct redmutex_info *info)
 {
-	struct rm_wait wait = {.done = false};
-	int error;
+	struct rm_wait wait = {.info = info};
 
 	if (info == NULL)
 		return rm_invalid(rm, "info must not be NULL");
 	if (info->size < rm_size_upto(struct redmutex_info, members))
 		return rm_invalid(rm, "info must be initialized with REDMUTEX_INFO_INIT");
-	error = ASK(rm, &wait, .verb = VERB_INFO, .name = name);
-	if (error == 0)
-		rm_struct_out(info, &wait.info, sizeof(wait.info));
-	return error;
+	return ASK(rm, &wait, .verb = VERB_INFO, .name = name);
 }
 
 int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_info_fn *fn, void *arg)
@@ -241,18 +237,19 @@ int redmutex_list_all_hosts(redmutex_t *rm, const char *pattern, redmutex_info_f
 
 int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg)
 {
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
 	struct rm_wait wait;
 	int64_t place = 1;
 	int error;
 
 	do {
-		wait = (struct rm_wait){.done = false};
+		wait = (struct rm_wait){.info = &info};
 		error = ASK(rm, &wait, .verb = VERB_QUEUE, .name = name, .place = place,
 			    .info_item = fn, .arg = arg);
 		if (error < 0 || wait.result.count == 0 || wait.result.count > INT32_MAX)
 			return error;
 		place += wait.result.count;
-	} while (place <= wait.info.waiters);
+	} while (place <= info.waiters);
 	return 0;
 }
 
@@ -331,15 +328,11 @@ int redmutex_queue_all_hosts(redmutex_t *rm, const char *name, redmutex_info_fn 
 int redmutex_dequeue_pid(redmutex_t *rm, const char *name, int64_t place, int64_t pid,
 			 struct redmutex_info *removed)
 {
-	struct rm_wait wait = {.done = false};
-	int error;
+	struct rm_wait wait = {.info = removed};
 
 	if (removed != NULL && removed->size < rm_size_upto(struct redmutex_info, members))
 		return rm_invalid(rm, "info must be initialized with REDMUTEX_INFO_INIT");
-	error = ASK(rm, &wait, .verb = VERB_DEQUEUE, .name = name, .place = place, .pid = pid);
-	if (error == 0 && removed != NULL)
-		rm_struct_out(removed, &wait.info, sizeof(wait.info));
-	return error;
+	return ASK(rm, &wait, .verb = VERB_DEQUEUE, .name = name, .place = place, .pid = pid);
 }
 
 int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place, struct redmutex_info *removed)

@@ -35,7 +35,8 @@ static bool ask_at_last(struct redmutex *rm, const char *token)
 
 	while ((lease = rm_lease_find_held(rm, token)) != NULL && !lease->releasing &&
 	       left_of(lease) == 0 && !rm->silent) {
-		struct rm_wait wait = {.done = false};
+		struct redmutex_info info = REDMUTEX_INFO_INIT;
+		struct rm_wait wait = {.info = &info};
 		struct rm_call *call = rm_lease_open_query(rm, lease);
 
 		/* Another thread may wait for the answer to the open query. */
@@ -45,7 +46,7 @@ static bool ask_at_last(struct redmutex *rm, const char *token)
 			break;
 		until_us = rm_min(until_us, call->sent_us + RM_CHECK_WAIT_MS * 1000);
 		/* The answer of daemon 0.1.0 may be about another lock: don't ask it again. */
-		if (rm_await(rm, call, &wait, until_us) < 0 || wait.info.ttl_ms <= 0 || rm->old)
+		if (rm_await(rm, call, &wait, until_us) < 0 || info.ttl_ms <= 0 || rm->old)
 			return !wait.gone;
 	}
 	return true;

@@ -109,12 +109,13 @@ static bool needs_connection(const struct redmutex *rm)
 
 bool rm_retry(struct redmutex *rm, bool block)
 {
-	char text[RM_TEXT_SIZE] = "";
+	char text[RM_TEXT_SIZE];
 	int error = REDMUTEX_ECLOSED;
 	bool ended;
 
 	if (TAILQ_EMPTY(&rm->unsent) && rm->resume.n_absent == 0)
 		return false;
+	text[0] = '\0';
 	if (needs_connection(rm) && redmutex_now_us() >= rm_unsent_due(rm)) {
 		error = connect_once(rm, block);
 		if (error < 0)

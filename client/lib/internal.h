@@ -86,8 +86,8 @@ struct rm_wait {
 	struct redmutex_result result;
 	char text[RM_TEXT_SIZE];
 	struct redmutex_lock lock;
-	struct redmutex_info info;
-	int64_t dropped_ms; /* LOG */
+	struct redmutex_info *info; /* the caller's, with its size set; NULL: not wanted */
+	int64_t dropped_ms;	    /* LOG */
 };
 
 /* The arguments of a public call: the request, and where its result goes. */

@@ -9,6 +9,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "client/lib/structs.h"
+
 enum { SLEEP_MAX_MS = 3600000 };
 
 /* The longest poll(2) while a lock is held: its timeout pauses in suspend, leases don't. */
@@ -39,11 +41,12 @@ void rm_wake(struct rm_wait *wait, const struct redmutex_result *result)
 {
 	wait->done = true;
 	wait->result = *result;
-	snprintf(wait->text, sizeof(wait->text), "%s", result->text);
+	if (result->error < 0)
+		snprintf(wait->text, sizeof(wait->text), "%s", result->text);
 	if (result->lock != NULL)
 		wait->lock = *result->lock;
-	if (result->info != NULL)
-		wait->info = *result->info;
+	if (result->info != NULL && wait->info != NULL)
+		rm_struct_out(wait->info, result->info, sizeof(*result->info));
 	if (wait->linked)
 		pthread_cond_signal(&wait->cond);
 }
