@@ -138,6 +138,19 @@ class Schedule(OncePerCase):
         self.finish(job)
         self.assertFalse(self.is_held("a"))
 
+    def test_an_overrun_that_only_the_command_sees(self) -> None:
+        """The URL daemon is not on the test's clock, as if the time of day had been set."""
+        self.begin_at("2037-01-06 02:58")
+        job = self.running(URL, "--ttl", "1h")
+        self.advance_to("2037-01-06 03:01")
+        self.finish(job)
+        self.assertFalse(self.is_held("a"))
+
+    def test_a_nested_hold_outlasts_the_period_with_its_drift(self) -> None:
+        self.assert_exits(self.job(URL, work="redmutex run --nested --hold 30d a true".split()), 0)
+        self.assertGreater(self.left_ms("a"), 30 * DAY * 1000)
+        self.assert_skips(self.job(URL))
+
     def test_the_success_is_shown_until_break(self) -> None:
         self.assert_runs(self.job(URL))
         message = "'a' is done for the day that began at 03:00; next run from Jan 06 03:00\n"

@@ -577,7 +577,7 @@ static void name_command(const struct run *run)
 static void release(struct guard *guard)
 {
 	const bool is_done = guard->run->options.acquire.once_ms != 0 && guard->status == 0;
-	const char *lost = locks_release(guard->run, is_done && !once_per_is_over(guard->run));
+	const char *lost = locks_release(guard->run, is_done, once_per_is_over(guard->run));
 
 	if (lost != NULL && (is_done || !guard->lost))
 		print_error("lock '%s' was lost before the command ended", lost);

@@ -45,9 +45,10 @@ static void warn_of_repeat(const struct lock_wait *wait)
 		without_hint(error_reason(wait->name, exchange->error, exchange->text)).s);
 }
 
-const char *locks_release(struct run *run, bool is_done)
+const char *locks_release(struct run *run, bool is_done, bool is_late)
 {
-	const struct redmutex_release_options options = {.size = sizeof(options), .done = is_done};
+	const struct redmutex_release_options options = {.size = sizeof(options),
+							 .done = is_done && !is_late};
 	const char *lost = NULL;
 
 	for (unsigned i = 0; i < run->n_locks; i++) {
@@ -68,7 +69,7 @@ const char *locks_release(struct run *run, bool is_done)
 	for (unsigned i = 0; i < run->n_locks; i++) {
 		const int error = exchange_await(run->conn, &run->locks[i].exchange);
 
-		if (is_done && error < 0 && error != REDMUTEX_EUNLOCK_FAIL)
+		if (options.done && error < 0 && error != REDMUTEX_EUNLOCK_FAIL)
 			warn_of_repeat(&run->locks[i]);
 		if (error == REDMUTEX_ETIMEDOUT)
 			break;

@@ -10,10 +10,11 @@ bool locks_await(struct run *run, struct lock_wait *wait, const struct signal_so
 /*
  * locks_release - release all locks
  * @is_done: report a success, for --once
+ * @is_late: its period is over, so check the locks as for a success, but leave no mark
  *
  * Return: the name of a lock that was lost, or NULL.
  */
-const char *locks_release(struct run *run, bool is_done);
+const char *locks_release(struct run *run, bool is_done, bool is_late);
 
 /* locks_undo - release the locks without their cooldown, since the command has not started */
 void locks_undo(struct run *run);
