@@ -131,7 +131,7 @@ class Service(DescriptorCase):
     def test_socket_in_a_connection_that_waits_when_the_daemon_stops(self) -> None:
         with self.daemon_stopped():
             self.daemon.signal(signal.SIGTERM)
-            for _ in range(500):
+            for _ in range(120):  # more than one tick accepts, but within the backlog of musl
                 Connection(self.path, STRANGER).close()
             self.send_lingering(self.connect(self.path, STRANGER), b"PING\n")
         self.assertEqual(self.daemon.wait(), 0)
