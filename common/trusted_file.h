@@ -2,8 +2,7 @@
 #ifndef REDMUTEX_COMMON_TRUSTED_FILE_H
 #define REDMUTEX_COMMON_TRUSTED_FILE_H
 /*
- * Opens a file unless a stranger could have placed it. A stranger is anybody but this user and
- * root.
+ * Opens a file unless a stranger (anybody but this user and root) could have placed it.
  *
  * The file's owner alone does not tell: a mount or the user's own link may lead to anybody's file,
  * and a stranger's link may lead to one of the user's. So each name on the way is checked. A name

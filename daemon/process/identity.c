@@ -22,8 +22,7 @@ bool identity_settle(bool is_user_daemon)
 
 	if (uid == caller_uid && gid == getgid())
 		return true;
-	/* This daemon obeys its user's files, so it must not have the group of a set-gid program.
-	 */
+	/* The user daemon obeys its user's files, so it must not get a set-gid program's group. */
 	if (is_user_daemon && uid == caller_uid)
 		gid = getgid();
 	if (setresgid(gid, gid, gid) < 0)

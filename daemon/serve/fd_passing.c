@@ -198,8 +198,7 @@ ssize_t fd_passing_discard(struct passed *passed, int fd, void *buf, size_t size
 	return n;
 }
 
-/* Ends a socket's input, and discards it up to the first descriptor. Return: false: there is one.
- */
+/* Ends and discards a socket's input. Return: false if it has stopped at a descriptor. */
 static bool drain_bytes(int fd)
 {
 	char bytes[16384];

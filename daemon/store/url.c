@@ -181,8 +181,7 @@ static char *url_decode(struct parser *p, const char *text, const char *end, con
 	return NULL;
 }
 
-/* As url_decode(), for a part that messages show. With a password inside, it names nothing anyway.
- */
+/* As url_decode(), but hides a misplaced password, because messages show this part. */
 static char *url_decode_shown(struct parser *p, const char *text, const char *end, const char *what)
 {
 	char *shown = text_hide_password(text, end);
