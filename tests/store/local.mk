@@ -21,6 +21,7 @@ store_tests = \
 	tests/store/check_restricted \
 	tests/store/check_sentinel \
 	tests/store/check_server \
+	tests/store/check_stale \
 	tests/store/check_tls \
 	tests/store/check_url \
 	tests/store/check_verbs \
@@ -42,6 +43,7 @@ tests_store_check_liar_LDADD = $(store_bench_libs)
 tests_store_check_link_LDADD = $(store_bench_libs)
 tests_store_check_redis_LDADD = $(store_bench_libs)
 tests_store_check_server_LDADD = $(store_bench_libs)
+tests_store_check_stale_LDADD = $(store_bench_libs)
 tests_store_check_patience_LDADD = $(store_bench_libs)
 tests_store_check_url_LDADD = $(store_bench_libs)
 tests_store_check_verbs_LDADD = $(store_bench_libs)
