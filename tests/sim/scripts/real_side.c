@@ -21,11 +21,11 @@ static struct script_names names;
 static struct script_room room;
 static redisReply *last_reply; /* the last answer points into it */
 
-static struct listener {
+static struct subscriber {
 	char id[16];
 	redisContext *context;
 	bool is_on_channel;
-} listeners[MAX_DAEMONS];
+} subscribers[MAX_DAEMONS];
 
 static void set_clock(int64_t now_us)
 {
@@ -59,10 +59,10 @@ bool real_side_start(void)
 	for (int i = 0; i < MAX_DAEMONS; i++) {
 		/* As in the simulation, the id is the daemon's index and the number of its
 		 * restarts. */
-		snprintf(listeners[i].id, sizeof(listeners[i].id), "%d.0", i);
-		listeners[i].context = redisConnectUnix(server.path);
+		snprintf(subscribers[i].id, sizeof(subscribers[i].id), "%d.0", i);
+		subscribers[i].context = redisConnectUnix(server.path);
 		/* This keeps the form of the replies the same without other subscriptions. */
-		redisAppendCommand(listeners[i].context, "SUBSCRIBE unused");
+		redisAppendCommand(subscribers[i].context, "SUBSCRIBE unused");
 	}
 	set_clock(INT64_C(1000000001000002));
 	return strcmp(redis_server_ask(&server, "TIME"), "1000000001 2") == 0;
@@ -71,7 +71,7 @@ bool real_side_start(void)
 void real_side_stop(void)
 {
 	for (int i = 0; i < MAX_DAEMONS; i++)
-		redisFree(listeners[i].context);
+		redisFree(subscribers[i].context);
 	freeReplyObject(last_reply);
 	redis_server_stop(&server);
 }
@@ -85,8 +85,8 @@ static redisReply *next_reply(redisContext *context)
 	return reply;
 }
 
-/* Return: the bits of what a message such as "free,want 1.0" tells this listener */
-static unsigned parse_message(const struct listener *listener, const char *text)
+/* Return: the bits of what a message such as "free,want 1.0" tells this subscriber */
+static unsigned parse_message(const struct subscriber *subscriber, const char *text)
 {
 	static const struct {
 		const char *words;
@@ -110,7 +110,7 @@ static unsigned parse_message(const struct listener *listener, const char *text)
 
 		if (strncmp(text, messages[i].words, len) != 0)
 			continue;
-		if (strcmp(text + len, listener->id) == 0)
+		if (strcmp(text + len, subscriber->id) == 0)
 			return messages[i].bits & for_sender;
 		return messages[i].bits;
 	}
@@ -118,19 +118,19 @@ static unsigned parse_message(const struct listener *listener, const char *text)
 	return 0;
 }
 
-/* Reads all that Redis has sent to the listener. Return: the bits of the messages */
-static unsigned catch_up(const struct listener *listener)
+/* Reads all that Redis has sent to the subscriber. Return: the bits of the messages */
+static unsigned catch_up(const struct subscriber *subscriber)
 {
 	unsigned heard = 0;
 	bool is_pong;
 
-	redisAppendCommand(listener->context, "PING");
+	redisAppendCommand(subscriber->context, "PING");
 	do {
-		redisReply *reply = next_reply(listener->context);
+		redisReply *reply = next_reply(subscriber->context);
 
 		is_pong = strcmp(reply->element[0]->str, "pong") == 0;
 		if (strcmp(reply->element[0]->str, "message") == 0)
-			heard |= parse_message(listener, reply->element[2]->str);
+			heard |= parse_message(subscriber, reply->element[2]->str);
 		freeReplyObject(reply);
 	} while (!is_pong);
 	return heard;
@@ -138,17 +138,17 @@ static unsigned catch_up(const struct listener *listener)
 
 static void set_listening(int daemon, bool is_for_loss, bool listens)
 {
-	struct listener *listener = &listeners[daemon];
+	struct subscriber *subscriber = &subscribers[daemon];
 	const char *verb = listens ? "SUBSCRIBE" : "UNSUBSCRIBE";
 
 	if (is_for_loss) {
-		redisAppendCommand(listener->context, "%s " STEM ":lost", verb);
+		redisAppendCommand(subscriber->context, "%s " STEM ":lost", verb);
 	} else {
-		redisAppendCommand(listener->context, "%s " STEM ":free " STEM ":free:%s", verb,
-				   listener->id);
-		listener->is_on_channel = listens;
+		redisAppendCommand(subscriber->context, "%s " STEM ":free " STEM ":free:%s", verb,
+				   subscriber->id);
+		subscriber->is_on_channel = listens;
 	}
-	catch_up(listener);
+	catch_up(subscriber);
 }
 
 static void reset(void)
@@ -169,7 +169,7 @@ static void execute(int daemon, struct store_op *op, unsigned heard[MAX_DAEMONS]
 {
 	const struct script_caller caller = {
 		.names = &names,
-		.daemon_id = listeners[daemon].id,
+		.daemon_id = subscribers[daemon].id,
 		.counter_ttl_ms = counter_ttls_ms[0],
 	};
 	const int n_replies = script_is_transaction(op) ? SCRIPT_N_QUEUED + 1 : 1;
@@ -192,11 +192,11 @@ static void execute(int daemon, struct store_op *op, unsigned heard[MAX_DAEMONS]
 
 	/* A store does not count its own daemon. */
 	if (op->contenders > 0)
-		op->contenders -= listeners[daemon].is_on_channel;
+		op->contenders -= subscribers[daemon].is_on_channel;
 	if (op->receivers > 0)
-		op->receivers -= listeners[daemon].is_on_channel;
+		op->receivers -= subscribers[daemon].is_on_channel;
 	for (int i = 0; i < MAX_DAEMONS; i++)
-		heard[i] = catch_up(&listeners[i]);
+		heard[i] = catch_up(&subscribers[i]);
 }
 
 /* ARGV: the lock's key, its stem, the number of slots, and the time in ms */
