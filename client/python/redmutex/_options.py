@@ -6,7 +6,7 @@ from __future__ import annotations
 import functools
 import math
 import re
-from typing import TYPE_CHECKING, Any, Callable, Literal, Mapping, Optional, Protocol, Sequence, TypeVar, Union, cast
+from typing import TYPE_CHECKING, Any, Callable, Literal, Mapping, Optional, Protocol, Sequence, TypeVar, Union
 
 from ._errors import Invalid
 from ._wire import percent_encode
@@ -152,7 +152,7 @@ def checked_wait(argument: str, time: Optional[Seconds]) -> Optional[float]:
 class LockOptions:
     """The arguments of `lock()`. A new option needs a field here and a line in `_encode()`.
 
-    Calls with the same arguments share an instance, so it must not be changed.
+    Calls with the same options share `encoded`, so it must not be changed.
     """
 
     name: str
@@ -184,6 +184,8 @@ class LockOptions:
             self.wait = checked_wait("blocking_timeout", self.blocking_timeout)
             self.blocking_timeout = None
         self.wait = checked_wait("wait", self.wait)
+        #: `wait`, in seconds.
+        self.time_limit = self.wait
         #: Whether closing the client releases the lock.
         self.ends_with_client = self.owner in (None, "connection") and self.owner_pidfd is None
         self.has_callbacks = self.on_lost is not None or self.on_expiring is not None
@@ -195,10 +197,11 @@ class LockOptions:
         self.__dict__.update(state)
         self.__post_init__()
 
-    @property
-    def time_limit(self) -> Optional[float]:
-        """`wait`, in seconds."""
-        return cast("Optional[float]", self.wait)
+    def with_name(self, name: str) -> LockOptions:
+        """Return a copy for another lock."""
+        other = object.__new__(LockOptions)
+        other.__dict__ = {**self.__dict__, "name": checked_name(name)}
+        return other
 
     @property
     def keeps_order(self) -> bool:
@@ -275,10 +278,10 @@ _recent_options = functools.lru_cache(maxsize=256, typed=True)(_new_options)
 
 
 def lock_options(name: str, options: Mapping[str, Any]) -> LockOptions:
-    """Check and encode the arguments of `lock()`, unless a recent call had the same ones."""
+    """Check and encode the arguments of `lock()`, unless a recent call differed only in its name."""
     if "on_lost" not in options and "on_expiring" not in options:  # the cache would keep their objects alive
         try:
-            return _recent_options(name, **options)
+            return _recent_options("template", **options).with_name(name)
         except TypeError:
             pass  # possibly about hashing an argument, which would not help the caller
     return _new_options(name, **options)

@@ -52,6 +52,11 @@ def request_line(tag: str, verb: str, words: Sequence[str], options: Mapping[str
     return line.encode("ascii")
 
 
+@functools.lru_cache(maxsize=256)
+def is_key(word: str) -> bool:
+    return word != "" and not word.strip(KEY_CHARACTERS)
+
+
 class Reply:
     """One line from the daemon. The constructor raises ValueError if the line is malformed."""
 
@@ -68,7 +73,7 @@ class Reply:
             for part in parts:
                 key, equals, value = part.partition("=")
                 # A token can look like a key without a value.
-                if (value or (equals and len(part) != TOKEN_LENGTH)) and key and not key.strip(KEY_CHARACTERS):
+                if (value or (equals and len(part) != TOKEN_LENGTH)) and is_key(key):
                     self.options[key] = value
                 else:
                     self.words.append(part)

@@ -36,7 +36,6 @@ class LockState:
     handle: Any = None  # that `Lock`, while the lock is held
     block: Optional[Block] = None  # the `with` block that will release it
     interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
-    gone: Optional[Error] = None  # why the lock is no longer held
     announced: Optional[list[Event]] = None  # its event "acquired", until one thread takes it to announce the end
     reason = ""  # from EVENT LOST
     detail = ""  # the store's last error, or what else the daemon has said about a loss
@@ -44,7 +43,6 @@ class LockState:
     is_done = False  # it has `once`, and its block has ended normally
     has_failed = False  # its block has raised an exception
     is_unused = False  # the program never got it, because another lock of its group was refused
-    is_releasing = False
     is_release_unanswered = False  # a daemon exited without answering its RELEASE, and may have carried it out
     is_resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
     is_polled = False  # acquired over an earlier socket and not resumed, so the daemon sends no events for it
@@ -58,6 +56,8 @@ class LockState:
         ttl_ms = grant.number("ttl")
         if not grant.words or ttl_ms is None:
             raise ValueError("missing token or ttl in the reply")
+        self.gone: Optional[Error] = None  # why the lock is no longer held
+        self.is_releasing = False
         self.channel = channel
         self.connection = channel.connection
         self.caller = caller

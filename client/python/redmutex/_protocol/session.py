@@ -35,14 +35,12 @@ class Call:
     """A request and its outcome: an `error`, a `reply`, or the `lock` that ACQUIRE was granted."""
 
     tag = ""
-    done = False
     abandoned = False  #: the caller has stopped waiting
     must_arrive = False  #: repeat it over the next socket, although nobody waits for it
     wants_proof = False  #: an ACQUIRE whose lock or position should survive a restart
     is_written = False  #: the daemon may have received it
     has_progressed = False  #: the daemon has reported progress since the timeout began
     was_too_new = False  #: the daemon refused an option that the next attempt leaves out
-    descriptor: Optional[int] = None  #: to send with the request
     reply: Reply
     error: Optional[Error] = None
     lock: Optional[LockState] = None
@@ -55,6 +53,8 @@ class Call:
         self.verb = verb
         self.words = words
         self.options = options
+        self.descriptor: Optional[int] = None  #: to send with the request
+        self.done = False
         self.items: list[Reply] = []
         self.sent_ns = now_ns()
 
