@@ -28,12 +28,19 @@ wait_for()
 # start_redis SOCKET [WRAPPER...]: its pid is $redis_pid
 start_redis()
 {
-	"${@:2}" redis-server --port 0 --unixsocket "$1" --save '' --appendonly no --dir "$work" \
-		--maxclients 2000 --logfile "$1.log" >/dev/null &
+	"${@:2}" redis-server --bind 127.0.0.1 --port "${redis_port:-0}" --unixsocket "$1" --save '' \
+		--appendonly no --dir "$work" --maxclients 2000 --logfile "$1.log" >/dev/null &
 	redis_pid=$!
 	pids+=("$redis_pid")
 	wait_for "$1"
 	until redis-cli -s "$1" ping >/dev/null 2>&1; do sleep 0.002; done # it binds before it listens
+}
+
+# start_tcp_redis SOCKET: it also listens on $redis_port of 127.0.0.1
+start_tcp_redis()
+{
+	redis_port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+	start_redis "$1"
 }
 
 # median: of the numbers on standard input

@@ -5,6 +5,7 @@ bench_programs = \
 	bench/bench_command \
 	bench/bench_daemon \
 	bench/bench_direct \
+	bench/bench_library \
 	bench/bench_many \
 	bench/bench_relay \
 	bench/library_cost
@@ -19,10 +20,16 @@ bench_bench_daemon_SOURCES = bench/load/bench_daemon.c $(bench_common)
 bench_bench_daemon_LDADD = proto/libproto.a
 bench_bench_direct_SOURCES = bench/load/bench_direct.c $(bench_common)
 bench_bench_direct_LDADD = $(HIREDIS_LIBS)
+bench_bench_library_SOURCES = bench/load/bench_library.c $(bench_common)
+bench_bench_library_LDADD = client/libredmutex.la
+bench_bench_library_LDFLAGS = $(AM_LDFLAGS) -no-install
 bench_bench_many_SOURCES = bench/load/bench_many.c $(bench_common)
 bench_bench_many_LDADD =
 bench_bench_relay_SOURCES = bench/load/bench_relay.c $(bench_common)
 bench_bench_relay_LDADD =
+bench_library_cost_SOURCES = bench/load/library_cost.c
+bench_library_cost_LDADD = client/libredmutex.la
+bench_library_cost_LDFLAGS = $(AM_LDFLAGS) -no-install
 
 EXTRA_DIST += \
 	bench/application \

@@ -48,6 +48,18 @@ bool bench_goes_on(void)
 	return !atomic_load_explicit(&over, memory_order_relaxed);
 }
 
+void bench_format_name(const struct bench_options *options, unsigned client, unsigned long n_pairs,
+		       char name[BENCH_NAME_SIZE])
+{
+	const unsigned id = options->one ? 0 : client;
+	const unsigned long n = options->reuse_after ? n_pairs % options->reuse_after : n_pairs;
+
+	if (options->names)
+		snprintf(name, BENCH_NAME_SIZE, "%s-%u-%lu", options->prefix, id, n);
+	else
+		snprintf(name, BENCH_NAME_SIZE, "%s-%u", options->prefix, id);
+}
+
 static unsigned bucket_of(uint64_t ns)
 {
 	unsigned power, bucket;

@@ -18,12 +18,13 @@ struct bench_options {
 	bool fence; /* bench_direct: also get a fence, as the daemon does if it is configured */
 	bool one;   /* all clients want the same lock, and wait for it */
 	bool ahead; /* send RELEASE and the next ACQUIRE in one write */
-	bool names; /* bench_daemon: a new name for each pair, PREFIX-i-n */
+	bool names; /* a new name for each pair, PREFIX-i-n */
 	/* With names: each client starts over after this many; 0: never. */
 	unsigned reuse_after;
 };
 
 enum {
+	BENCH_NAME_SIZE = 128,
 	BENCH_SUB_BUCKETS = 32, /* for each power of two in nanoseconds, so a bucket is 3 % wide */
 	BENCH_BUCKETS = 40 * BENCH_SUB_BUCKETS,
 };
@@ -52,6 +53,10 @@ int bench_main(int argc, char **argv, bench_fn *run);
 /* Waits until all threads are ready. */
 void bench_go(void);
 bool bench_goes_on(void);
+
+/* Writes the name that a client locks after @n_pairs earlier pairs. */
+void bench_format_name(const struct bench_options *options, unsigned client, unsigned long n_pairs,
+		       char name[BENCH_NAME_SIZE]);
 
 uint64_t bench_now_ns(void);
 /* Counts a pair of acquire and release that began at begin_ns. */

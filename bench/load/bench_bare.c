@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A server that only answers, to compare the daemon with.
+ * Servers that do as little as possible, to compare the daemon with.
  *
- *	echo	answers each line at once with a constant: the cost of sockets and wake-ups
- *	fifo	grants one lock in the order of the requests: the least that a queue needs
+ *	fifo SOCKET		grants one lock in the order of the requests, to bench_daemon
+ *	copy SOCKET PORT	copies bytes between bench_direct and a Redis on 127.0.0.1
  *
- * It has one thread with epoll(7), uses no libraries, and makes one write(2) for each
- * answer. bench_daemon is its client.
+ * Each has one thread with epoll(7), uses no libraries, and makes one write(2) for each answer.
  */
 #include "config.h"
 
 #include "bench/load/bench.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +27,9 @@ enum { CLIENTS_MAX = 4096 };
 static const char granted[] = "OK AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= ttl=3600000\n";
 static const char released[] = "OK\n";
 
-static bool fifo;
+static int redis_port; /* 0: fifo */
+/* With copy: the descriptor that gets the input of each descriptor. */
+static int partners[CLIENTS_MAX];
 /* A ring of the clients that wait for the lock. The first one has it. */
 static int queue[CLIENTS_MAX];
 static unsigned head, n_queued;
@@ -56,14 +59,10 @@ static void leave(int fd)
 
 static void line_read(int fd, const char *line)
 {
-	if (*line == 'A' && fifo)
+	if (*line == 'A')
 		enter(fd);
-	else if (*line == 'A')
-		answer(fd, granted);
-	else if (fifo)
-		leave(fd);
 	else
-		answer(fd, released);
+		leave(fd);
 }
 
 /* A read never ends within a line: clients send one or two short lines, and wait. */
@@ -75,9 +74,15 @@ static void serve(int epoll, int fd)
 	if (n <= 0) {
 		epoll_ctl(epoll, EPOLL_CTL_DEL, fd, NULL);
 		close(fd);
+		if (redis_port)
+			close(partners[fd]);
 		return;
 	}
 	in[n] = '\0';
+	if (redis_port) {
+		answer(partners[fd], in);
+		return;
+	}
 	for (char *line = in, *end; (end = strchr(line, '\n')); line = end + 1)
 		line_read(fd, line);
 }
@@ -97,30 +102,57 @@ static int listen_at(const char *path)
 	return fd;
 }
 
+static void watch(int epoll, int fd)
+{
+	struct epoll_event event = {.events = EPOLLIN, .data.fd = fd};
+
+	if (fd < 0 || fd >= CLIENTS_MAX || epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) != 0)
+		bench_die("too many clients");
+}
+
+static void accept_client(int epoll, int listener)
+{
+	const struct sockaddr_in redis = {
+		.sin_family = AF_INET,
+		.sin_port = htons((uint16_t)redis_port),
+		.sin_addr = {htonl(INADDR_LOOPBACK)},
+	};
+	const int fd = accept(listener, NULL, NULL);
+	int redis_fd;
+
+	watch(epoll, fd);
+	if (!redis_port)
+		return;
+	redis_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	watch(epoll, redis_fd);
+	if (connect(redis_fd, (const struct sockaddr *)&redis, sizeof(redis)) != 0)
+		bench_die("cannot connect to Redis: %s", strerror(errno));
+	setsockopt(redis_fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+	partners[fd] = redis_fd;
+	partners[redis_fd] = fd;
+}
+
 int main(int argc, char **argv)
 {
-	struct epoll_event events[64], event = {.events = EPOLLIN};
+	struct epoll_event events[64];
 	int epoll = epoll_create1(EPOLL_CLOEXEC), listener;
 
-	if (argc != 3 || (strcmp(argv[1], "echo") != 0 && strcmp(argv[1], "fifo") != 0)) {
-		fprintf(stderr, "usage: %s echo|fifo SOCKET\n", argv[0]);
+	if (argc == 4 && strcmp(argv[1], "copy") == 0) {
+		redis_port = atoi(argv[3]);
+	} else if (argc != 3 || strcmp(argv[1], "fifo") != 0) {
+		fprintf(stderr, "usage: %s fifo SOCKET | copy SOCKET PORT\n", argv[0]);
 		return 64;
 	}
-	fifo = strcmp(argv[1], "fifo") == 0;
 	listener = listen_at(argv[2]);
-	event.data.fd = listener;
-	epoll_ctl(epoll, EPOLL_CTL_ADD, listener, &event);
+	watch(epoll, listener);
 	for (;;) {
 		int n = epoll_wait(epoll, events, 64, -1);
 
 		for (int i = 0; i < n; i++) {
-			if (events[i].data.fd != listener) {
+			if (events[i].data.fd == listener)
+				accept_client(epoll, listener);
+			else
 				serve(epoll, events[i].data.fd);
-				continue;
-			}
-			event.data.fd = accept(listener, NULL, NULL);
-			if (event.data.fd >= 0)
-				epoll_ctl(epoll, EPOLL_CTL_ADD, event.data.fd, &event);
 		}
 	}
 }

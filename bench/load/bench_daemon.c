@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Load on the socket of the daemon. With one thread for each client, threads block in read(2), as a
- * program with one lock does. With fewer threads, each has an epoll(7) loop for its clients.
+ * Load on the socket of the daemon, without the library. With one thread for each client, threads
+ * block in read(2). With fewer threads, each has an epoll(7) loop for its clients.
  */
 #include "config.h"
 
@@ -18,8 +18,6 @@
 
 #include "proto/line.h"
 #include "proto/reply.h"
-
-enum { NAME_SIZE = 128 };
 
 struct client {
 	unsigned id;
@@ -47,30 +45,19 @@ static void client_open(struct client *client, const struct bench_options *optio
 	if (strlen(options->socket) >= sizeof(address.sun_path))
 		bench_die("the path of the socket is too long");
 	strcpy(address.sun_path, options->socket);
-	client->id = options->one ? 0 : id;
+	client->id = id;
 	client->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (client->fd < 0 ||
 	    connect(client->fd, (struct sockaddr *)&address, sizeof(address)) != 0)
 		bench_die("cannot connect to %s: %s", options->socket, strerror(errno));
 }
 
-static void name_format(const struct client *client, const struct bench_options *options,
-			char name[NAME_SIZE])
-{
-	unsigned long n = options->reuse_after ? client->n % options->reuse_after : client->n;
-
-	if (options->names)
-		snprintf(name, NAME_SIZE, "%s-%u-%lu", options->prefix, client->id, n);
-	else
-		snprintf(name, NAME_SIZE, "%s-%u", options->prefix, client->id);
-}
-
 static int acquire_format(const struct client *client, const struct bench_options *options,
 			  char *out, size_t size)
 {
-	char name[NAME_SIZE];
+	char name[BENCH_NAME_SIZE];
 
-	name_format(client, options, name);
+	bench_format_name(options, client->id, client->n, name);
 	return snprintf(out, size, "%sACQUIRE %s%s\n", options->ahead ? "@a " : "", name,
 			options->one ? " wait=forever" : "");
 }
@@ -91,10 +78,10 @@ static void client_acquire(struct client *client, const struct bench_options *op
  */
 static void client_release(struct client *client, const struct bench_options *options)
 {
-	char out[512], name[NAME_SIZE];
+	char out[512], name[BENCH_NAME_SIZE];
 	int n;
 
-	name_format(client, options, name);
+	bench_format_name(options, client->id, client->n, name);
 	n = snprintf(out, sizeof(out), "%sRELEASE %s %.*s\n", options->ahead ? "@r " : "", name,
 		     PROTO_TOKEN_LEN, client->lock);
 	client->n++;

@@ -5,6 +5,8 @@
  * fences, a script does the SET and increments a counter. A client that has to wait tries again
  * each millisecond.
  *
+ * A socket is a path, or a TCP port of 127.0.0.1.
+ *
  * Several sockets, with commas between, make it Redlock: each command goes to all servers before
  * any reply is read, and a majority has to agree.
  */
@@ -80,7 +82,8 @@ static void client_open(struct client *client, const struct bench_options *optio
 		if (client->n_servers == SERVERS_MAX || len >= sizeof(socket))
 			bench_die("too many sockets, or one whose path is too long");
 		snprintf(socket, sizeof(socket), "%.*s", (int)len, path);
-		redis = redisConnectUnix(socket);
+		redis = strchr(socket, '/') ? redisConnectUnix(socket)
+					    : redisConnect("127.0.0.1", atoi(socket));
 		if (!redis || redis->err)
 			bench_die("cannot connect to %s: %s", socket,
 				  redis ? redis->errstr : "out of memory");
