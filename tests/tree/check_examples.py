@@ -25,6 +25,7 @@ import installed
 import own_machine
 import world
 from installed import CC
+from pages import examples_of
 from world import BUILD, SRCDIR
 
 
@@ -54,71 +55,6 @@ DEFAULT_INI = "[defaults]\nurl = local:\n[mutex *]\nrenew = no\n"
 tmp = "/tmp/rmx-examples"
 redis_processes = []  # they end with the namespace
 servers = {}
-
-
-# ---------------------------------------------------------------------- examples in pages
-
-
-class Example:
-    def __init__(self, page, line, kind, text):
-        self.page = page
-        self.line = line
-        self.kind = kind
-        self.text = text
-
-    def __str__(self):
-        return f"{self.page}:{self.line}"
-
-
-def kind_of(text):
-    first = text.split("\n", 1)[0]
-    if first.startswith("$ socat"):
-        return "session"
-    if first.startswith(("$ ", "# ")) and not first.startswith("# include"):
-        return "console"
-    if first.startswith("["):
-        return "ini"
-    if first.startswith("#include"):
-        return "c"
-    if first.startswith("ACL "):
-        return "acl"
-    return None
-
-
-def examples_of_markdown(page, lines):
-    found = []
-    block = None
-    begin = 0
-    kind = None
-    for number, line in enumerate(lines + [""], 1):
-        if kind is not None:  # between backticks
-            if line.startswith("```"):
-                found.append(Example(page, begin, kind, "\n".join(block) + "\n"))
-                block = None
-                kind = None
-            else:
-                block.append(line)
-        elif line.startswith("```"):
-            block = []
-            begin = number
-            kind = line[3:]
-        elif line.startswith("    ") and (block is not None or lines[number - 2] == ""):
-            if block is None:
-                block = []
-                begin = number
-            block.append(line[4:])
-        elif block is not None and line == "" and lines[number:] and lines[number][:4] == "    ":
-            block.append("")
-        elif block is not None:
-            text = "\n".join(block) + "\n"
-            found.append(Example(page, begin, kind_of(text), text))
-            block = None
-    return found
-
-
-def examples_of(page):
-    with open(os.path.join(SRCDIR, page), encoding="utf-8") as file:
-        return examples_of_markdown(page, file.read().split("\n"))
 
 
 # ---------------------------------------------------------------------- the reader's machine
