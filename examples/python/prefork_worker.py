@@ -32,11 +32,12 @@ def main():
         with multiprocessing.get_context("fork").Pool(3) as workers:
             for line in workers.map(write_report, range(6)):
                 print(line)
+            leader.check()  # before each further step; raises LockLost if the lock is lost
             for line in workers.map(skip_if_running, ["a", "b", "c"]):
                 print(line)
             workers.close()
             workers.join()
-        leader.check()  # raises LockLost if the lock is gone
+        leader.check()
         print("still the leader")
     return 0
 

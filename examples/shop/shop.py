@@ -27,6 +27,7 @@ def label_order(order: int) -> ResponseReturnValue:
     with redmutex.lock(f"order-{order}", wait=5) as lock:
         label = orders.claim(order, lock.fence)
         if label is None:
+            lock.check()
             label = buy_label(order)
             orders.save_label(order, label, lock.fence)
     return {"label": label}
