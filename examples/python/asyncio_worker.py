@@ -15,17 +15,20 @@ async def steps(order, fence):
 
 
 async def work_on(order):
-    """Process the order. Losing the lock cancels the work."""
+    """Process the order, and return whether that succeeded. Losing the lock cancels the work."""
     try:
         async with redmutex.aio.lock(f"order-{order}", wait=10, cancel=True) as lock:
             await steps(order, lock.fence)
     except redmutex.LockLost as error:
         print(f"{error}; order not processed", file=sys.stderr)
+        return False
+    return True
 
 
 async def main(orders):
-    await asyncio.gather(*(work_on(order) for order in orders))
+    results = await asyncio.gather(*(work_on(order) for order in orders))
+    return 0 if all(results) else 76
 
 
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1:] or ["1", "2", "1"]))
+    sys.exit(asyncio.run(main(sys.argv[1:] or ["1", "2", "1"])))
