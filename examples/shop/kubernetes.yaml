@@ -4,10 +4,6 @@
 #
 #	kubectl create secret generic shop --from-env-file=shop.env
 #	kubectl apply -f kubernetes.yaml
-#
-# After the first deployment, run the report once, or the alert fires until the next night:
-#
-#	kubectl rollout status deployment/shop && kubectl create job --from=cronjob/shop-report shop-report-first
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: shop}
@@ -60,6 +56,7 @@ spec:
     spec:
       backoffLimit: 3
       activeDeadlineSeconds: 14400  # a report that hangs must not block the next night
+      ttlSecondsAfterFinished: 86400  # otherwise a failed Job, and any alert on it, would stay for ever
       template:
         spec:
           restartPolicy: Never
@@ -78,6 +75,45 @@ spec:
                 allowPrivilegeEscalation: false
                 capabilities: {drop: [ALL]}
                 readOnlyRootFilesystem: true
+---
+# Without this Job, the alert would fire from the first deployment until the next night. At later deployments, it skips
+# the report if that has succeeded since 03:00.
+apiVersion: batch/v1
+kind: Job
+metadata: {name: shop-report-first}
+spec:
+  backoffLimit: 3
+  activeDeadlineSeconds: 14400
+  ttlSecondsAfterFinished: 60  # `kubectl apply` cannot change the image of a Job that still exists
+  template:
+    spec:
+      restartPolicy: Never
+      securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}}
+      volumes: [{name: tmp, emptyDir: {}}]
+      initContainers:
+        - name: migrate
+          image: shop
+          imagePullPolicy: IfNotPresent
+          command: [python3, -m, flask, --app, shop, migrate]
+          envFrom: [{secretRef: {name: shop}}]
+          volumeMounts: [{name: tmp, mountPath: /tmp}]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            readOnlyRootFilesystem: true
+      containers:
+        - name: report
+          image: shop
+          imagePullPolicy: IfNotPresent
+          command: [redmutex, run, --once-per, day+3h, nightly, --, python3, -m, flask, --app, shop, report]
+          # The same as in shop-report.
+          env: [{name: TZ, value: Etc/UTC}]
+          envFrom: [{secretRef: {name: shop}}]
+          volumeMounts: [{name: tmp, mountPath: /tmp}]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            readOnlyRootFilesystem: true
 ---
 # This job fails unless the report has succeeded in the last 26 hours. Alert on that, as with kube_job_failed.
 apiVersion: batch/v1

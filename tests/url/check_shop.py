@@ -27,6 +27,11 @@ MODULES = "flask, gunicorn, psycopg, pytest"
 ENVIRONMENT = {"PYTHONPATH": f"{SRCDIR}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
 
 
+def manifest_of(name: str) -> str:
+    [found] = [each for each in (SHOP / "kubernetes.yaml").read_text().split("---") if f"{{name: {name}}}\n" in each]
+    return found
+
+
 class Database(world.Process):
     def __init__(self) -> None:
         super().__init__()
@@ -92,8 +97,8 @@ class Host:
         return done.returncode, done.stdout
 
     def run_container(self, name: str) -> tuple[int, str]:
-        """Run the command that kubernetes.yaml gives the container."""
-        [words] = re.findall(rf"(?s)- name: {name}\n.*?command: \[(.*?)\]", (SHOP / "kubernetes.yaml").read_text())
+        """Run the command that kubernetes.yaml gives all containers with this name."""
+        [words] = set(re.findall(rf"(?s)- name: {name}\n.*?command: \[(.*?)\]", (SHOP / "kubernetes.yaml").read_text()))
         return self.run(*words.split(", "))
 
 
@@ -186,6 +191,12 @@ class Deployed(unittest.TestCase):
         self.assertEqual(self.first.run_container("report"), (0, ""))
         world.until("the end of the alert", lambda: self.first.run_container("alert")[0] == 0)
 
+    def test_the_first_deployment_needs_no_report_by_hand(self) -> None:
+        containers = re.findall(r"- name: (\w+)", manifest_of("shop-report-first"))
+        for report in ("orders without a label: 0\n", ""):
+            self.assertEqual([self.first.run_container(name) for name in containers], [(0, ""), (0, report)])
+        world.until("the end of the alert", lambda: self.second.run_container("alert")[0] == 0)
+
 
 class Source(unittest.TestCase):
     def test_its_own_tests_pass_without_servers(self) -> None:
@@ -193,10 +204,15 @@ class Source(unittest.TestCase):
         subprocess.run(argv, cwd=SHOP, env={**ENVIRONMENT, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}, check=True)
 
     def test_a_failed_alert_outlasts_the_next_check_but_not_two(self) -> None:
-        job = (SHOP / "kubernetes.yaml").read_text().partition("{name: shop-alert}")[2]
+        job = manifest_of("shop-alert")
         self.assertRegex(job, r'schedule: "\d+ \* \* \* \*"')
         [ttl_s] = re.findall(r"ttlSecondsAfterFinished: (\d+)", job)
         self.assertIn(int(ttl_s), range(3601, 7200))
+
+    def test_a_failed_report_expires_within_a_day(self) -> None:
+        for name in ("shop-report", "shop-report-first"):
+            [ttl_s] = re.findall(r"ttlSecondsAfterFinished: (\d+)", manifest_of(name))
+            self.assertLessEqual(int(ttl_s), 86400)
 
     def test_the_guide_quotes_it(self) -> None:
         page = Path(SRCDIR, "doc/application.md").read_text()
