@@ -16,6 +16,12 @@ export ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0
 export REDMUTEXD_CLEAN=1  # or the user daemon would drop these variables
 exec {DIRECTORY}/redmutexd "$@"
 """
+# These put a client on the same clock.
+CLIENT_VARIABLES = {
+    "LD_PRELOAD": f"{DIRECTORY}/test_clock_preload.so",
+    "REDMUTEXD_TEST_CLOCK": f"{DIRECTORY}/time",
+    "ASAN_OPTIONS": f"{os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0",
+}
 
 
 class DaemonClock:

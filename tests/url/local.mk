@@ -27,6 +27,7 @@ url_scripts = \
 	tests/url/check_once.py \
 	tests/url/check_once_per.py \
 	tests/url/check_outage.py \
+	tests/url/check_recipes.py \
 	tests/url/check_releases.py \
 	tests/url/check_sandboxes.py \
 	tests/url/check_shop.py \

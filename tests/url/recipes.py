@@ -1,0 +1,252 @@
+# SPDX-License-Identifier: MIT
+"""The recipes of README, the guides and examples/, quoted from where users find them. check_recipes.py runs them.
+
+Only the work is replaced. It has two steps: the first prints `working` and waits for its exit status on standard input,
+and the second prints `finished`.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import textwrap
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from url_case import PYTHON, world
+
+README = "README.md"
+JOBS = "doc/jobs.md"
+APPLICATION = "doc/application.md"
+SERVICE = "doc/service.md"
+UNITS = "examples/systemd/README.md"
+PAGES = (README, JOBS, APPLICATION, SERVICE, UNITS)
+SHOP = "examples/shop/kubernetes.yaml"
+CONTAINERS = "examples/containers"
+REDIS_SETTING = r"(?m)^url = (?!local:).*"
+
+SHELL_WORK = """#!/bin/sh
+echo working
+read -r status
+[ "$status" = 0 ] && echo finished
+"""
+PYTHON_WORK = """
+import os, types, redmutex
+has_begun = False
+
+def step(*_):
+    global has_begun
+    os.write(1, b"finished\\n" if has_begun else b"working\\n")
+    assert has_begun or os.read(0, 2) == b"0\\n"
+    has_begun = True
+
+async def async_steps():
+    os.write(1, b"working\\n")
+    has_input = asyncio.Event()
+    asyncio.get_running_loop().add_reader(0, has_input.set)
+    await has_input.wait()
+    assert os.read(0, 2) == b"0\\n"
+    os.write(1, b"finished\\n")
+
+def print(*words, file=None):
+    if file:
+        file.write(f"{words}\\n")
+"""
+NODE_WORK = """
+console.log("working");
+const { once } = await import("node:events");
+const [status] = await once(process.stdin, "data", { signal }).finally(() => process.stdin.destroy());
+if (Number(status) !== 0) throw new Error("failed");
+console.log("finished");
+"""
+
+quoted_lines: set[tuple[str, int]] = set()  # paths and line numbers
+
+
+def quote(path: str, pattern: str) -> str:
+    """Return the only match, or its group, and record its lines."""
+    text = Path(world.SRCDIR, path).read_text("utf-8")
+    matches = list(re.finditer(pattern, text, re.MULTILINE))
+    assert len(matches) == 1, f"{path} has {len(matches)} matches of {pattern!r}"
+    begin, end = matches[0].span(matches[0].lastindex or 0)
+    first = text.count("\n", 0, begin) + 1
+    quoted_lines.update((path, first + n) for n in range(len(text[begin:end].splitlines())))
+    return text[begin:end]
+
+
+def block(page: str, beginning: str) -> str:
+    return quote(page, rf"(?s)^```\w+\n({re.escape(beginning)}.*?)^```")
+
+
+def whole(path: str) -> str:
+    return quote(path, r"(?s).+")
+
+
+def substitute(text: str, pattern: str, replacement: str) -> str:
+    text, count = re.subn(pattern, replacement, text)
+    assert count > 0, f"{pattern!r} is not in {text!r}"
+    return text
+
+
+@dataclass(frozen=True)
+class Recipe:
+    daemon: str  # url, service or user
+    lock: str
+    script: str  # for sh(1)
+    ini: str = ""
+    setup: str = ""  # a script that runs once
+    dead_host_s: int = 60  # as README says under Limits
+    checks_between_steps: bool = False  # otherwise a loss interrupts the work
+    insists_on_url: bool = False  # otherwise, without REDMUTEX_URL, it uses the service
+    deadline_s: int = 0  # when its scheduler stops it
+    events: str = ""  # a script that handles $N_EVENTS events, each under its own lock
+
+    @property
+    def uses_redis(self) -> bool:
+        return self.daemon == "url" or re.search(REDIS_SETTING, self.ini) is not None
+
+
+def python(source: str) -> str:
+    return shlex.join([PYTHON, "-c", PYTHON_WORK + source])
+
+
+def first_program(page: str, lock: str) -> Recipe:
+    """The body of its `with` is one step, and so runs twice."""
+    source = substitute(block(page, "import redmutex"), r"print\(", "step(")
+    return Recipe("url", lock, python(substitute(source, r"((?:    .*\n)+)", r"\1\1")), checks_between_steps=True)
+
+
+def shop_handler(lock: str, beginning: str, last_step: str = "") -> Recipe:
+    """check_shop.py compares the guide's excerpt with the shop, and runs that with a real database."""
+    source = f"""
+{quote("examples/shop/shop.py", "^DAY_S = .*")}
+def handle(order, step):
+    event = dict(id=order, order=order)
+    orders = types.SimpleNamespace(claim=step, add_paid=step, save_label=print)
+    buy_label = step
+"""
+    source += textwrap.indent(block(APPLICATION, f"# examples/shop/shop.py\n{beginning}") + last_step, "    ")
+    events = python(f"{source}\nfor n in range(int(os.environ['N_EVENTS'])): handle(n, print)")
+    return Recipe("url", lock, python(f"{source}\nhandle(7, step)"), checks_between_steps=True, events=events)
+
+
+def crontab(page: str) -> str:
+    return quote(page, r"^0 3 \* \* \* +(.*)")
+
+
+def unit(name: str, key: str = "ExecStart") -> str:
+    line = quote(f"examples/systemd/{name}", rf"^{key}=((?:.*\\\n)*.*)")
+    return line.replace("\\\n", " ").replace("$$", "$").replace("/usr/local/bin/", "")
+
+
+def worker(name: str) -> str:
+    return quote(f"{CONTAINERS}/{name}", r"command: \[(redmutex, run, .*--), ").replace(",", "") + " work"
+
+
+def shop_job(name: str, key: str) -> str:
+    """Return a value from the manifest's object with this name."""
+    return quote(SHOP, rf"^metadata: {{name: {name}}}\n(?:[^-].*\n)*? +{key}").replace(",", "")
+
+
+def shop_report(name: str) -> Recipe:
+    script = shop_job(name, r"command: \[(redmutex, run, .*--), ") + " work"
+    return Recipe("url", "nightly", script, deadline_s=int(shop_job(name, r"activeDeadlineSeconds: (\d+)")))
+
+
+def user_job(lock: str, pattern: str, **more: Any) -> Recipe:
+    return Recipe("user", lock, quote(JOBS, pattern), **more)
+
+
+def save(path: str, text: str) -> str:
+    return f"printf %s {shlex.quote(text)} >{path} && chmod +x {path}"
+
+
+INSTALLED_INI = whole("etc/redmutexd.ini")
+TEN_HOSTS_INI = block(SERVICE, "[defaults]")
+UNITS_INI = block(UNITS, "[defaults]")
+CONFIG_MAP = textwrap.dedent(quote(f"{CONTAINERS}/kubernetes/config.yaml", r"(?s)redmutexd.ini: \|\n(.*)"))
+BACKUP = quote(SERVICE, "^redmutex run backup .*")
+GPU_SLOTS = quote(JOBS, "^redmutex --user slots .*")
+MAKEFILE = block(JOBS, "LOCK :=") + "run-tests:\n\twork\n"
+NODE_PROGRAM = substitute(block(APPLICATION, "import {"), r"console\.log.*", NODE_WORK)
+ASYNCIO_WORKER = substitute(whole("examples/python/asyncio_worker.py"), r"await steps\(.*", "await async_steps()")
+PREFORK_WORKER = substitute(whole("examples/python/prefork_worker.py"), r"workers\.map", "step() or workers.map")
+
+RECIPES = {
+    "readme_build": Recipe("user", "build", quote(README, r"^\$ (redmutex --user run .*)")),
+    "readme_python": first_program(README, "deploy"),
+    "readme_cron": Recipe("url", "nightly", crontab(README), insists_on_url=True),
+    "readme_ini": Recipe("service", "backup", BACKUP, block(README, "[mutex backup]")),
+    "jobs_build": user_job("build", "^redmutex --user run build .*"),
+    "jobs_makefile": Recipe("user", "build", "make test", setup=save("Makefile", MAKEFILE)),
+    "jobs_hook": Recipe("user", "build", "./pre-commit", setup=save("pre-commit", block(JOBS, "#!/bin/sh"))),
+    "jobs_agent": user_job("build", "^ +redmutex .*--keep.*"),
+    "jobs_one_gpu": user_job("gpu", ".*--children --slot-env.*", setup=GPU_SLOTS),
+    "jobs_two_gpus": user_job("gpu", ".*--take 2.*", setup=GPU_SLOTS),
+    "jobs_bwrap": user_job("build", r"^dir=.*\nbwrap .*\n.*", setup=quote(JOBS, "^redmutex --user start")),
+    "jobs_colleague": user_job("staging-db", r"^alice\$ (.*)", ini=block(JOBS, "[mutex *]")),
+    "application_python": first_program(APPLICATION, "order-42"),
+    "application_node": Recipe("url", "order-42", "node ship.mjs", setup=save("ship.mjs", NODE_PROGRAM)),
+    "application_label": shop_handler("order-7", "with"),
+    "application_webhook": shop_handler("event-7", "try:", last_step="step()"),
+    "application_cron": Recipe("url", "nightly", crontab(APPLICATION), insists_on_url=True),
+    "service_one_host": Recipe("service", "backup", BACKUP, INSTALLED_INI),
+    "service_gpu": Recipe("service", "gpu", "redmutex run gpu -- work", INSTALLED_INI + block(SERVICE, "[mutex gpu]")),
+    "service_ten_hosts": Recipe("service", "backup", quote(SERVICE, "^redmutex run -w .*"), TEN_HOSTS_INI),
+    "service_cron": Recipe("service", "nightly", crontab(SERVICE), TEN_HOSTS_INI),
+    "unit_leader": Recipe(
+        "service", "leader", unit("leader.service"), UNITS_INI, dead_host_s=int(quote(UNITS, r"(\d+) seconds below"))
+    ),
+    "unit_nightly": Recipe("service", "nightly", unit("nightly.service"), UNITS_INI),
+    "unit_nightly_url": Recipe(
+        "url",
+        "nightly",
+        f"env {unit('url.conf', 'Environment')} $(env | grep ^REDMUTEX_URL=) {unit('nightly.service')}",
+        insists_on_url=True,
+    ),
+    "compose_url": Recipe("url", "report", worker("compose.yaml")),
+    "compose_daemon": Recipe("service", "report", worker("compose.daemon.yaml"), whole(f"{CONTAINERS}/redmutexd.ini")),
+    "kubernetes_url": Recipe("url", "report", worker("kubernetes/url.yaml")),
+    "kubernetes_daemonset": Recipe("service", "report", worker("kubernetes/daemonset.yaml"), CONFIG_MAP),
+    "shop_report": shop_report("shop-report"),
+    "shop_first_report": shop_report("shop-report-first"),
+    "asyncio_worker": Recipe("url", "order-7", python(ASYNCIO_WORKER) + " 7"),
+    "prefork_worker": Recipe("url", "leader", python(PREFORK_WORKER), checks_between_steps=True),
+}
+
+# These run no work under a lock, and have tests of their own in check_recipes.py.
+ALERTS = (quote(APPLICATION, "^redmutex check .*"), shop_job("shop-alert", r"command: \[(.*)\]"))
+RESERVE = quote(JOBS, r"^.* acquire --detach .*")
+EXTEND = quote(JOBS, "^redmutex --user extend .*")
+RELEASE = quote(JOBS, "^redmutex --user release .*")
+REMOVE_DAEMON = block(JOBS, "redmutex --user stop")
+TRIAL = quote(SERVICE, r"^first\$ +(.* --) ") + " work"
+IS_SHARED = quote(SERVICE, r"^second\$ (.*)")
+CLEANUP_CONDITION = unit("cleanup.service", "ExecCondition")
+
+# Why the rest is in no row here. An entry is a page and a pattern for quote(), or a pattern of file names.
+EXEMPT: dict[str, list[str | tuple[str, str]]] = {
+    "check_c_recipes.py has its rows": [(README, "^#include <err"), (SERVICE, "^#include <err"), "examples/*.c"],
+    "check_minimal_client.py has the rows of the protocol": [(SERVICE, r"^\$ socat")],
+    "it needs the database of check_shop.py": [
+        (APPLICATION, "^# examples/shop/orders.py"),
+        (APPLICATION, "^flask --app"),
+        "examples/shop/orders.py",
+    ],
+    "it needs Docker, and has the same mount and command as jobs_bwrap": [(JOBS, "^docker run")],
+    "it needs systemd, as in tests/systemd": [(UNITS, "^Wants="), "examples/systemd/nightly.timer"],
+    "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
+    "it takes no lock": [(JOBS, "^redmutex --user log --since"), (JOBS, r"^\$ redmutex --user cancel")],
+    "it builds, installs or tests": [
+        (README, "^scripts/quickstart"),
+        (APPLICATION, "^scripts/package"),
+        (SERVICE, "^sudo systemd-sysusers"),
+        (SERVICE, "systemctl reload"),
+        (SERVICE, "^sudo apt"),
+        (SERVICE, "^sudo install"),
+        "examples/*/Containerfile*",
+        "examples/shop/*test*",
+    ],
+    "it configures another program": [(SERVICE, "^bind "), (UNITS, r"^\$nrconf"), f"{CONTAINERS}/compose.redis.yaml"],
+}
