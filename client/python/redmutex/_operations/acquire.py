@@ -189,11 +189,10 @@ async def interrupted_wait(channel: Channel, name: str, mine: Optional[Acquire] 
     """Describe the deadlock, if the caller has interrupted a call that would get the lock first and keep it."""
     outer = [
         request
-        for frame, requests in _open_requests.by_frame.copy().items()
-        for request in requests
+        for frame in running_frames()  # the thread's other requests belong to other greenlets
+        for request in _open_requests.by_frame.get(frame, ())
         if request is not mine and request.wanted.name == name
         if request.channel.address() == channel.address()
-        if frame in running_frames()  # greenlets may share a thread
     ]
     if not outer:
         return None
@@ -203,7 +202,7 @@ async def interrupted_wait(channel: Channel, name: str, mine: Optional[Acquire] 
     takes = [mine.wanted.take if mine else 1, *(request.wanted.take for request in outer)]
     if sum(take if isinstance(take, int) else slots for take in takes) <= slots:
         return None
-    return f"cannot wait for lock {name!r}: this code has interrupted the wait for it at {outer[-1].caller.line}"
+    return f"cannot wait for lock {name!r}: this code has interrupted the wait for it at {outer[0].caller.line}"
 
 
 async def describe_holder(channel: Channel, name: str, info: Optional[Reply]) -> Optional[str]:
