@@ -1,15 +1,18 @@
 #!/bin/sh
 # SPDX-License-Identifier: MIT
 # Runs the simulation for some million steps, without a broken promise. For more: SIM_SEEDS=1-100000.
+# Without TEST_ALL=1, it runs a tenth of the seeds.
 sim=${SIM:-tests/sim/sim}
-"$sim" --seeds "${SIM_SEEDS:-1-2000}" || exit
+divisor=10
+[ "${TEST_ALL:-}" != 1 ] || divisor=1
+"$sim" --seeds "${SIM_SEEDS:-1-$((2000 / divisor))}" || exit
 "$sim" --seeds 0-63 --fleet || exit
 "$sim" --seeds 0-63 --fleet --nodes 3 || exit
-"$sim" --seeds "${SIM_NODES_SEEDS:-1-300}" --nodes 3 || exit
-"$sim" --seeds "${SIM_NESTED_SEEDS:-1-400}" --nested || exit
-"$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --nested --nodes 3 || exit
-"$sim" --seeds "${SIM_SLOW_SEEDS:-1-300}" --slow || exit
-"$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --slow --nodes 3 || exit
-"$sim" --seeds "${SIM_SLOW_SEEDS:-1-100}" --once --slow || exit
-"$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --once --slow --nodes 3 || exit
-exec "$sim" --seeds "${SIM_NODES_SEEDS:-1-150}" --nodes 5
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-$((300 / divisor))}" --nodes 3 || exit
+"$sim" --seeds "${SIM_NESTED_SEEDS:-1-$((400 / divisor))}" --nested || exit
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --nested --nodes 3 || exit
+"$sim" --seeds "${SIM_SLOW_SEEDS:-1-$((300 / divisor))}" --slow || exit
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --slow --nodes 3 || exit
+"$sim" --seeds "${SIM_SLOW_SEEDS:-1-$((100 / divisor))}" --once --slow || exit
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --once --slow --nodes 3 || exit
+exec "$sim" --seeds "${SIM_NODES_SEEDS:-1-$((150 / divisor))}" --nodes 5
