@@ -389,7 +389,7 @@ distcheck()
 	tests=$(cd "$src" && {
 		find tests/tree tests/conf -name 'check_*.sh' -o -name 'check_*.py'
 		grep -rl '"srcdir"' tests --include='check_*.c' | sed 's/\.c$//'
-		echo tests/conformance/check_daemon.py tests/serve/check_containers.py
+		echo tests/client/check_symbols.sh tests/conformance/check_daemon.py tests/serve/check_containers.py
 	} | sort | tr '\n' ' ')
 	# As in scripts/test: what is ignored here would be in the tests too.
 	env --default-signal=HUP,INT,QUIT,PIPE,TERM \
