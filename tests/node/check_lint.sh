@@ -4,7 +4,7 @@
 # Runs ESLint on all of the Node.js client's code, and tsc --strict on its source and declarations.
 set -euo pipefail
 "${srcdir:=.}/tests/node/need_node.sh"
-[ -e node-linters/installed.json ] || { echo "ESLint and TypeScript are not installed; scripts/test needs npm for that"; exit 77; }
+[ -e node-linters/installed.json ] || { echo "ESLint and TypeScript are not installed; '.ci/run node' does that"; exit 77; }
 
 # Both tools look for node_modules beside the code, and the source tree may be read-only.
 work=$(mktemp -d)

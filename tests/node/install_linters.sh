@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 #
 # Installs ESLint and TypeScript for check_lint.sh into ./node-linters, in the versions of package-lock.json. Debian's
-# are too old for this code. Run it in a build directory; scripts/test does.
+# are too old for this code. Run it in a build directory; .ci/run does.
 set -euo pipefail
 package=$(dirname "$0")/../../client/node
 

@@ -35,7 +35,7 @@ remedy_for()
 {
 	case $1 in
 	*'earlier release'*) echo ".ci/run test" ;;
-	*TEST_ALL*) echo "TEST_ALL=1 scripts/test" ;;
+	*TEST_ALL* | *TypeScript*) echo "TEST_ALL=1 scripts/test" ;;
 	*'linked statically'*) echo "sudo CONFIGURE_ARGS=--enable-static-command scripts/test" ;;
 	*'not installed'* | *mkfs.btrfs* | *fakeroot*) echo "scripts/deps ci" ;;
 	*root* | *namespace* | *'does not work here'*) [ "$(id -u)" = 0 ] || echo "sudo scripts/test" ;;
