@@ -73,9 +73,9 @@ static void answer_slots(const char *host)
 {
 	struct store_op *op = world_expect(STORE_LOOK);
 	const struct store_slot found[] = {
-		{true, STORE_KIND_LOCK, 900, "host=here"},
+		{true, STORE_KIND_LOCK, 900, "host=here", 0},
 		{.taken = false},
-		{true, STORE_KIND_COOLDOWN, 300, host},
+		{true, STORE_KIND_COOLDOWN, 300, host, 0},
 	};
 
 	op->look.taken = 5;
