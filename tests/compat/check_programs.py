@@ -218,6 +218,11 @@ def case_of(program: Path, version: str, setup: Setup) -> Callable[[unittest.Tes
     return lambda test: check(test, program, version, setup)
 
 
+def is_selected(version: str) -> bool:
+    """These tests run alone, so scripts/test leaves most of them to CI."""
+    return world.TEST_ALL or version == releases.versions()[-1]
+
+
 def cases_of(directory: Path) -> type:
     """Return a class with a test for each program and setup."""
     version = directory.name.removeprefix("programs-")
@@ -229,7 +234,7 @@ def cases_of(directory: Path) -> type:
             is_excepted = any((f"{version}/{program.name}", word) in exceptions for word in (name, "all"))
             if is_excepted or not makes_a_difference(name, program):
                 continue
-            if releases.has(version) or name == "both_new":
+            if releases.has(version) or (name == "both_new" and is_selected(version)):
                 cases[f"test_{output.stem}_{name}"] = case_of(program, version, setup)
             else:  # one skipped test stands for all of these
                 cases["test_with_parts_of_the_release"] = lambda test: test.skipTest(releases.REASON)

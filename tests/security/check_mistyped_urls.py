@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -28,7 +27,7 @@ MISTAKES = ["?password=", "&password=", ";PASS=", ",sentinel_password=", "passwo
 
 
 def mistype(urls: list[str]) -> list[str]:
-    mistakes = MISTAKES if os.environ.get("TEST_ALL") else MISTAKES[:3]
+    mistakes = MISTAKES if world.TEST_ALL else MISTAKES[:3]
     return [f"{url}{mistake}{SECRET}" for url in urls for mistake in mistakes]
 
 

@@ -6,7 +6,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import itertools
-import os
 import select
 import signal
 import socket
@@ -129,7 +128,7 @@ class BusyServer(RelayCase):
         self.reconnect_40_daemons(self.plain(), 0.1)
 
     def test_tls_handshakes_may_take_15_s_in_all(self) -> None:
-        self.reconnect_40_daemons(self.tls(), 15 / 40, speed=1 if os.environ.get("TEST_ALL") else 5)
+        self.reconnect_40_daemons(self.tls(), 15 / 40, speed=1 if world.TEST_ALL else 5)
 
     def test_each_kind_of_store_may_take_several_timeouts(self) -> None:
         hosts = []

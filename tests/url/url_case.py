@@ -349,16 +349,18 @@ def url_only(because: str) -> Callable[[Rows], Rows]:
 def clients_of_row(tests: type, row: str, kind: str, clients: Sequence[str]) -> Sequence[str]:
     if any(kind in getattr(each, "excluded_daemons", ()) for each in (tests, getattr(tests, row))):
         return []
-    if kind == "url" or os.environ.get("TEST_ALL") == "1":
+    if world.TEST_ALL:
         return clients
-    return [clients[(zlib.crc32(row.encode()) + DAEMONS.index(kind)) % len(clients)]]
+    position = zlib.crc32(row.encode()) + DAEMONS.index(kind)
+    positions = (position, position - 1) if kind == "url" else (position,)
+    return [clients[each % len(clients)] for each in positions]
 
 
 def for_clients(clients: Sequence[str] = tuple(HOLDERS)) -> Callable[[type], None]:
     """Replace a class of tests by one for each client and each of DAEMONS, such as Exit_python_service.
 
     Each test is a row of the table, and runs with every daemon, unless not_with() or url_only() says why not.
-    Without TEST_ALL=1, a row runs with all clients of the URL daemon, and with one fixed client of each other daemon.
+    Without TEST_ALL=1, a row runs with two fixed clients of the URL daemon, and with one of each other daemon.
     """
 
     def define(tests: type) -> None:

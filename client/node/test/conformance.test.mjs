@@ -15,6 +15,6 @@ function assertPasses(program, ...args) {
 
 test("the client passes the transcripts", () => assertPasses("run", ...QUICK, "client", ADAPTER));
 
-test("the broker in memory passes the transcripts", () => assertPasses("run", "memory", BROKER));
+test("the broker in memory passes the transcripts", () => assertPasses("run", ...QUICK, "memory", BROKER));
 
 test("the broker in memory answers random requests as the daemon does", () => assertPasses("compare", BROKER));
