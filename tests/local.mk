@@ -54,10 +54,34 @@ exclusive_tests = \
 	tests/serve/check_limits
 # scripts/test starts these first, in this order. The last line of a test's log has its time.
 slow_tests = \
-	tests/client/check_run \
-	tests/client/check_hang \
+	tests/url/check_shop.py \
+	tests/url/check_log.py \
 	tests/store/check_sentinel \
-	tests/store/check_link
+	tests/url/check_goodbye.py \
+	tests/url/check_loss.py \
+	tests/url/check_simple.py \
+	client/node/test/conformance.test.mjs \
+	tests/client/check_run \
+	tests/store/check_link \
+	tests/client/check_waiting.py \
+	tests/python/check_transcripts.py \
+	tests/python/check_python.py \
+	tests/tree/check_completion.py \
+	tests/client/check_hang \
+	tests/url/check_scope.py \
+	tests/url/check_fleet.py \
+	tests/torture/check_jobs.py \
+	client/node/test/leases.test.mjs \
+	tests/url/check_start.py \
+	tests/url/check_outage.py \
+	tests/tree/check_includes.sh \
+	tests/machines/check_container_examples.py \
+	tests/url/check_once_per.py \
+	tests/sim/scripts/check_scripts \
+	tests/tree/check_install.sh \
+	tests/tree/check_examples.py \
+	tests/tree/check_pkg_config.sh \
+	tests/torture/check_torture.py
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
 
 EXTRA_DIST += \
