@@ -190,7 +190,8 @@ class OtherLibraries(SimpleCase):
         self.require_root()
         self.start_daemon(SHORT_LEASE)
         causes = {
-            self.start("node", "-e", self.IN_NODE): "before setuid",
+            # Some releases of Node.js refuse setuid() if io_uring may be in use.
+            self.start("env", "UV_USE_IO_URING=0", "node", "-e", self.IN_NODE): "before setuid",
             self.start(PYTHON, "-c", self.IN_PYTHON, "os.setuid(1000)"): "before setuid",
             self.start(PYTHON, "-c", self.IN_PYTHON, f"import logging; os.chroot('{TOOLS}')"): self.service.path,
         }
