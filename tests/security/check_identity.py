@@ -11,7 +11,7 @@ from pathlib import Path
 
 import own_machine
 import world
-from url_case import TOOLS, URL, Holder, environment, for_clients, url_only
+from url_case import TOOLS, URL, Holder, configured_sbindir, environment, for_clients, url_only
 from users_case import STRANGER, USER, UsersCase, as_user, make_directory, make_file
 
 DAEMON = f"{TOOLS}/bin/redmutexd"
@@ -31,11 +31,7 @@ class Installed(UsersCase):
 
     def setUp(self) -> None:
         super().setUp()
-        template = "prefix=@prefix@; exec_prefix=@exec_prefix@; echo @sbindir@"
-        script = subprocess.check_output(
-            [f"{world.BUILD}/config.status", "--file=-"], input=template, cwd="/mnt/case", text=True
-        )
-        self.sbindir = subprocess.check_output(["sh", "-c", script], text=True).strip()
+        self.sbindir = configured_sbindir()
         if not os.path.isdir(self.sbindir):
             self.skipTest("the directory for the daemon does not exist")
         own_machine.mount("-t", "tmpfs", "-o", "mode=755", "none", self.sbindir)

@@ -76,10 +76,19 @@ DAEMONS = ("url", "service", "sidecar", "user")
 Rows = TypeVar("Rows")  # a test, or a class of tests
 
 
+def configured_sbindir() -> str:
+    template = "prefix=@prefix@; exec_prefix=@exec_prefix@; echo @sbindir@"
+    script = subprocess.check_output([f"{world.BUILD}/config.status", "--file=-"], input=template, cwd=TOOLS, text=True)
+    return subprocess.check_output(["sh", "-c", script], text=True).strip()
+
+
 def install() -> None:
     os.makedirs(f"{TOOLS}/bin")
     for program in ("client/redmutex", "daemon/redmutexd"):
         shutil.copy(f"{world.BUILD}/{program}", f"{TOOLS}/bin")
+    # The C library prefers an installed daemon to the one in PATH.
+    if os.path.exists(installed := f"{configured_sbindir()}/redmutexd"):
+        own_machine.mount("--bind", f"{TOOLS}/bin/redmutexd", installed)
     for path in [f"{world.BUILD}/tests/url/holder", *glob.glob(f"{world.SRCDIR}/tests/url/holder.*")]:
         shutil.copy(path, TOOLS)
     shutil.copy(f"{world.SRCDIR}/tests/client/confine.py", TOOLS)
