@@ -4,6 +4,7 @@
 import os
 import shutil
 import signal
+import subprocess
 import struct
 from pathlib import Path
 
@@ -190,11 +191,14 @@ class OtherLibraries(SimpleCase):
         self.require_root()
         self.start_daemon(SHORT_LEASE)
         causes = {
-            # Some releases of Node.js refuse setuid() if io_uring may be in use.
-            self.start("env", "UV_USE_IO_URING=0", "node", "-e", self.IN_NODE): "before setuid",
             self.start(PYTHON, "-c", self.IN_PYTHON, "os.setuid(1000)"): "before setuid",
             self.start(PYTHON, "-c", self.IN_PYTHON, f"import logging; os.chroot('{TOOLS}')"): self.service.path,
         }
+        with self.subTest("Node.js"):
+            # Node.js refuses if its libuv may use io_uring, as on Debian 13.
+            if subprocess.run(["node", "-e", "process.setuid(1000)"], capture_output=True).returncode != 0:
+                self.skipTest("this Node.js refuses setuid()")
+            causes[self.start("node", "-e", self.IN_NODE)] = "before setuid"
         for holder in causes:
             holder.expect("ok")
         self.replace_daemon(RESTART)
