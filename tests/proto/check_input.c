@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/input.h"
+#include "common/suggest.h"
 #include "tests/support/suite.h"
 
 static const struct {
@@ -104,6 +105,27 @@ START_TEST(invisible_characters_are_escaped)
 	}
 END_TEST
 
+static const struct {
+	const char *typed, *meant;
+} typos[] = {
+	{"ilst", "list"},      {"LIST", "list"},
+	{"rel", "release"},    {"relaes", "release"},
+	{"statusx", "status"}, {"statss", "stats"},
+	{"l", NULL},	       {"", NULL},
+	{"unlock", NULL},      {"a-word-of-more-than-thirty-two-bytes", NULL},
+};
+
+START_TEST(the_nearest_word_is_suggested)
+	{
+		static const char *const words[] = {"list", "release", "stats", "status"};
+		struct suggestion suggestion = {.typed = typos[_i].typed};
+
+		for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+			suggestion_offer(&suggestion, words[i]);
+		ck_assert_pstr_eq(suggestion.best, typos[_i].meant);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("input");
@@ -114,6 +136,8 @@ int main(void)
 	tcase_add_loop_test(tcase, invisible_characters_are_escaped, 0,
 			    sizeof(seen) / sizeof(seen[0]));
 	tcase_add_test(tcase, a_note_is_cut_at_the_end_of_a_character);
+	tcase_add_loop_test(tcase, the_nearest_word_is_suggested, 0,
+			    sizeof(typos) / sizeof(typos[0]));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

@@ -7,6 +7,8 @@ proto_tests = \
 	tests/proto/check_reply \
 	tests/proto/check_request \
 	tests/proto/check_secrets \
+	tests/proto/check_trusted_file \
+	tests/proto/check_url_text \
 	tests/proto/check_user_socket
 check_PROGRAMS += $(proto_tests)
 TESTS += $(proto_tests)
@@ -26,6 +28,10 @@ tests_proto_check_reply_SOURCES = tests/proto/check_reply.c
 tests_proto_check_reply_LDADD = proto/libproto.a $(CHECK_LIBS)
 
 tests_proto_check_secrets_LDADD = common/libcommon.a $(CHECK_LIBS)
+
+tests_proto_check_trusted_file_LDADD = common/libcommon.a proto/libproto.a $(CHECK_LIBS)
+
+tests_proto_check_url_text_LDADD = common/libcommon.a $(CHECK_LIBS)
 
 tests_proto_check_user_socket_LDADD = common/libcommon.a proto/libproto.a $(CHECK_LIBS)
 
