@@ -207,7 +207,7 @@ bool cooldowns_add(struct cooldowns *cooldowns, uid_t uid, bool is_local, int64_
 
 	if (cooldowns->forgets_all)
 		return false;
-	if (is_local && uid == 0)
+	if (uid == 0)
 		return true; /* nothing depends on this count */
 	drop_ended(cooldowns);
 	user = user_find_or_add(cooldowns, uid);

@@ -6,7 +6,7 @@
  *
  * A user may have max_locks_per_user local cooldowns, and 50 times as many in Redis. The daemon
  * remembers the mutexes of max_locks_per_user of those in Redis, for LIST, and only counts the
- * others. That also applies to root, but root is never refused.
+ * others. Root has no limits, and LIST shows all of root's cooldowns.
  */
 #include <stdbool.h>
 #include <stddef.h>

@@ -31,7 +31,15 @@ class Marks(MarksCase):
         self.assertEqual([self.output("run", "--once", "1h", "b", "--", "echo", "ran") for _ in "12"], ["ran\n", ""])
 
     @not_with("url", "user", because="it is slow, and only the service has root among its users")
-    def test_mark_of_root_outlasts_the_memory_of_it(self) -> None:
+    def test_list_shows_all_marks_of_root(self) -> None:
+        self.require_root()
+        count = IDLE_MAX + 3 * MAX_LOCKS
+        self.leave_marks(self.connect(), count)
+        self.assertEqual(sum("done" in item for item in json.loads(self.output("list", "--json"))), count)
+
+    @not_with("url", "user", because="it is slow")
+    def test_forgotten_mark_still_counts(self) -> None:
+        self.drop_root()
         connection = self.connect()
         self.leave_marks(connection, IDLE_MAX + 3 * MAX_LOCKS)
         names = self.output("list", "--names").split()
