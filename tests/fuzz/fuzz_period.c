@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The value of --once-per. Whatever is accepted divides time without gaps or overlaps. */
+/* The value of --once-per. Each valid one divides time without gaps or overlaps. */
 #include "config.h"
 
 #include "fuzz.h"

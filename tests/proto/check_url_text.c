@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What clients do with a URL without parsing it. */
+/* The clients' helpers that treat a URL as plain text. */
 #include "config.h"
 
 #include <check.h>

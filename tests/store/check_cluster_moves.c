@@ -29,7 +29,7 @@ static void slot_begin_to_move(unsigned slot, int from, int to)
 
 static void slot_move_key(const char *name, int from, int to)
 {
-	/* The key may expire or be released meanwhile, which is no error. */
+	/* The key may expire or be released meanwhile, which is not an error. */
 	const char *answer = redis_server_ask(&nodes[from], "MIGRATE 127.0.0.1 %d %s 0 5000",
 					      nodes[to].port, name);
 

@@ -126,7 +126,7 @@ static char **take_command(const struct invocation *inv, char **shell_text)
 
 /* ---- the locks ---- */
 
-/* Warns once, when a wait begins. It is no error, since the holder may be about to build it. */
+/* Warns once, when a wait begins. Not an error, since the holder may be about to build it. */
 static void warn_if_missing(struct run *run)
 {
 	if (!run->program_checked && !run->options.quiet && !program_exists(run->argv[0]))

@@ -49,7 +49,7 @@ function nameDoneLock(name, error) {
 }
 
 /**
- * The caller would take the "already_done" of a lock inside the callback for that of its own lock.
+ * If a lock inside the callback throws "already_done", the caller would think that its own lock is done.
  * @param {string} name
  * @param {unknown} error What the callback has thrown.
  */

@@ -13,7 +13,7 @@ enum {
 	PROBES_PER_LEASE = 10,
 	/* The next step may take this many times as long as an earlier one. */
 	GROWTH = 4,
-	/* Silence for longer than this is no usual failover. */
+	/* A failover is usually over within this time. */
 	FAILOVER_MS = 30000,
 };
 

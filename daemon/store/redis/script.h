@@ -148,7 +148,7 @@ struct script_room {
 void script_room_deinit(struct script_room *room);
 
 /*
- * script_read - turn a reply that is no error into the answer to an op
+ * script_read - turn a reply that is not an error into the answer to an op
  *
  * Sets all fields of the answer but `settled`. Texts and arrays point into @reply and @room. The
  * numbers of contenders and receivers still include this daemon if it subscribes to the channel.

@@ -15,7 +15,7 @@ struct op_source {
 	const struct store_key *keys; /* of all slots */
 	int64_t now_us;
 
-	/* What the seed has chosen for all its commands: */
+	/* Chosen once for each seed: */
 	bool is_quorum;
 	unsigned slots_percent, shared_percent, queue_percent;
 
