@@ -155,7 +155,8 @@ def furnish():
     os.symlink(DAEMON, os.path.join(tmp, "bin", "redmutexd"))
     # What the examples run, and whose effects are not of interest here.
     executable(os.path.join(tmp, "bin", "systemctl"), "exit 0\n")
-    executable(os.path.join(tmp, "bin", "nightly-report"), "echo report\n")
+    for name in ("nightly-report", "report"):
+        executable(os.path.join(tmp, "bin", name), "echo report\n")
     executable(os.path.join(tmp, "work", "deploy.sh"), 'test -n "$REDMUTEX_FENCE"\n')
     executable(os.path.join(tmp, "work", "import.sh"), 'test -n "$REDMUTEX_SLOT"\n')
     for name in ("backup.sh", "deploy", "dump", "load", "report", "train"):
