@@ -15,7 +15,6 @@ import world
 import redmutex
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
-OLD = os.environ.get("REDMUTEX_0_3")
 NAMES = [
     "Build and test-refs/heads/main",
     "/var/lib/jenkins/workspace/app@2",
@@ -138,7 +137,7 @@ class Names(unittest.TestCase):
             peer.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
             self.assertIn('{mutex="Karten für *"}', peer.recv(1 << 20, socket.MSG_WAITALL).decode())
 
-    @unittest.skipUnless(OLD, releases.REASON)
+    @unittest.skipUnless(releases.has("0.3.0"), releases.REASON)
     def test_way_back_to_an_older_release_loses_no_lock(self) -> None:
         program = os.path.join(self.daemon.directory, "redmutexd")
         self.daemon.stop()
@@ -146,7 +145,7 @@ class Names(unittest.TestCase):
         self.daemon.before = ["sh", "-c", 'shift; exec "$0" "$@"', shutil.copy(world.DAEMON, program)]
         self.daemon.start()
         lock = self.hold("a b")
-        os.rename(shutil.copy(f"{OLD}/sbin/redmutexd", program + ".old"), program)
+        os.rename(shutil.copy(f"{releases.prefix('0.3.0')}/sbin/redmutexd", program + ".old"), program)
         self.daemon.signal(signal.SIGUSR2)
         self.daemon.until_it_logs("a mutex has no name")
         self.redmutex("release", "a b", lock)

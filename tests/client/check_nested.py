@@ -11,6 +11,7 @@ import tempfile
 import unittest
 
 import own_machine
+import releases
 import world
 
 BWRAP = "bwrap --ro-bind / / --dev /dev --bind $D $D --unshare-pid --proc /proc --die-with-parent"
@@ -281,10 +282,6 @@ class Service(Base):
         daemon.until_it_listens()
         self.environment["R"] = f"{own_machine.PROGRAMS}/client/redmutex -s {daemon.path}"
 
-    def release(self, version: str, program: str) -> str:
-        prefix = os.environ.get(f"REDMUTEX_{version}", "/nonexistent")
-        return shutil.which(program, path=f"{prefix}/bin:{prefix}/sbin") or self.skipTest("needs an earlier release")
-
     def test_nesting_has_to_be_requested(self) -> None:
         self.serve()
         self.check(
@@ -313,14 +310,14 @@ class Service(Base):
             )
 
     def test_an_old_daemon_runs_plain_commands_and_says_how_to_upgrade(self) -> None:
-        self.serve(self.release("0_4", "redmutexd"))
+        self.serve(f"{releases.prefix('0.4.0')}/sbin/redmutexd")
         self.check(
             "$R run --nested a echo plain; $R run a -- $R run --nested a true 2>&1",
             "plain\n.*too old for nested locks\nhint: upgrade .*\n",
         )
 
     def test_old_and_new_commands_nest_in_each_other(self) -> None:
-        old = self.release("0_4", "redmutex")
+        old = f"{releases.prefix('0.4.0')}/bin/redmutex"
         self.check(
             f"""
             $R run a -- {old} --user run a echo old inside new

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import socket
 import subprocess
@@ -15,6 +14,7 @@ from url_case import PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, wo
 
 from certificates import TlsRedis, make_certificate
 from mocks import Mock, Proxy
+import releases
 from versions import has_node
 
 PATIENT_URL = f"{URL}?command_timeout_ms=30000"
@@ -132,9 +132,7 @@ class Cluster(UrlCase):
         self.assertLess(statistic(self.node, "cmdstat_auth:calls="), 4)
 
     def test_waiters_of_0_7_0_are_woken(self) -> None:
-        old = os.environ.get("REDMUTEX_0_7")
-        if not old:
-            self.skipTest("needs an earlier release")
+        old = releases.prefix("0.7.0")
         for verb, name, *rest in (["wait", "a"], ["run", "b", "--", "true"]):
             token = self.lock(name)
             waiter = subprocess.Popen([f"{old}/bin/redmutex", verb, name, *rest], env=environment(self.URL))

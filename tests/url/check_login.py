@@ -10,6 +10,7 @@ import subprocess
 from url_case import HOLDERS, PASSWORD, PORT, PYTHON, TOOLS, URL, WAIT_MS, Holder, UrlCase, daemons, environment, world
 
 from mocks import NameServer, Proxy, configure_resolver
+import releases
 from versions import NO_NODE, has_node
 
 CLIENTS = [client for client in HOLDERS if client != "node" or has_node()]
@@ -98,9 +99,7 @@ class FirstLogin(UrlCase):
         world.until("the end of the daemon", lambda: not daemons())
 
     def test_starter_and_daemon_may_be_of_different_releases(self) -> None:
-        old = os.environ.get("REDMUTEX_0_6")
-        if not old:
-            self.skipTest("needs an earlier release")
+        old = releases.prefix("0.6.0")
         pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd")]
         if not os.path.samefile(f"{world.BUILD}/client/redmutex", world.DAEMON):  # the static file is its own daemon
             pairs.append((f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd"))
