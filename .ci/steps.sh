@@ -507,7 +507,9 @@ test_bundlers()
 
 test_images()
 {
-	deps_install 'buildah cmd buildah'
+	# Debian 13's buildah only recommends netavark, but fails without it.
+	deps_install 'buildah cmd buildah
+		netavark cmd /usr/lib/podman/netavark'
 	package_test images
 }
 
