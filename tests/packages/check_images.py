@@ -23,6 +23,8 @@ NODE_PROGRAM = 'import { lock } from "redmutex"; await lock("build", ({ name }) 
 NESTED_COMMANDS = ("redmutex", "run", "build", "--", "redmutex", "exists", "build")
 # A daemon that the command starts ends with it.
 IN_OWN_PID_NAMESPACE = ("unshare", "--pid", "--fork", "--kill-child", "--mount-proc")
+# By default, newer versions of buildah raise these limits, which root may not do on every machine.
+LIMITS = ("--ulimit=nproc=4096:4096", "--ulimit=nofile=4096:4096")
 
 world.limit(2000)
 
@@ -90,8 +92,8 @@ class Images(WithVendor):
 
     def build(self, *arguments: str | Path) -> str:
         """Return a container of the new image."""
-        self.buildah("bud", "--isolation=chroot", "--pull-never", "--tag=example", *arguments)
-        return self.buildah("from", "--pull-never", "example")
+        self.buildah("bud", "--isolation=chroot", "--pull-never", "--tag=example", *LIMITS, *arguments)
+        return self.buildah("from", "--pull-never", *LIMITS, "example")
 
     def run_in(self, container: str, *command: str) -> str:
         """Run the command as the image's user, with the URL of a new Redis."""
