@@ -246,8 +246,10 @@ class Url(SimpleCase):
         waiter.send(f"lock a {FOREVER}")
         world.until("the login", lambda: proxy.n_refused)
         # Outside poll(2), the waiter would take the jump for a daemon that hangs.
-        world.until("the wait", lambda: ") S " in Path(f"/proc/{waiter.process.pid}/stat").read_text())
-        with clock.open("r+b") as file:
+        task = Path(f"/proc/{waiter.process.pid}/task/{waiter.process.pid}")
+        world.until("the end of waitpid(2)", lambda: not (task / "children").read_text())
+        with self.paused(*own_machine.daemons()), clock.open("r+b") as file:  # so that no notice wakes the waiter
+            world.until("the wait", lambda: ") S " in (task / "stat").read_text())
             file.write(struct.pack("qq", 0, 30 * 10**9))
         self.assertRegex(world.until("the warning", waiter.errors), "still waiting for .*LOADING .* memory$")
         proxy.error = ""
