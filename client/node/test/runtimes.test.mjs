@@ -39,7 +39,7 @@ test("fake timers and clocks, which never advance, don't affect locks", async ()
         }
         Date.now = () => 0;
         Object.defineProperty(globalThis, "performance", { value: { now: () => 0 } });
-        process.hrtime.bigint = () => 0n;`;
+        process.hrtime = Object.assign(() => [0, 0], { bigint: () => 0n });`;
     await assertLocksWork(fake);
     await assertLocksWork("", fake);
 });
