@@ -170,4 +170,7 @@ class HostTimeout(Fleet):
         links[0].cut()
         for holder, waiter in pairs:
             waiter.granted()
-            self.assertRegex(holder.socket.recv(4096), rb"EVENT LOST job \S+ unavailable")
+            # The holder's daemon may still be waiting for a processor, but it must report the loss before it replies.
+            holder.say("PING")
+            events = "\n".join(iter(holder.read_line, "OK"))
+            self.assertRegex(events, r"EVENT LOST job \S+ unavailable")
