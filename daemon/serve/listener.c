@@ -323,6 +323,15 @@ static int take_lock_file(const char *socket_path)
 	return -error;
 }
 
+/*
+ * A client that waits for the daemon takes "permission denied" as final, so the socket file has its
+ * mode from the start. But while it has the wrong group, only its owner may connect.
+ */
+static mode_t initial_mode(const struct conf *conf)
+{
+	return conf->socket_group.is_known ? 0600 : conf->socket_mode;
+}
+
 /* Gives the socket file its configured group and mode, and listens. Return: as listener_bind() */
 static int socket_listen(int fd, const char *path, const struct conf *conf)
 {
@@ -349,7 +358,7 @@ int listener_bind(struct listener *listener, const struct conf *conf)
 
 	if (lock_fd < 0)
 		return lock_fd == -EWOULDBLOCK ? -EADDRINUSE : lock_fd;
-	fd = socket_path_bind(path);
+	fd = socket_path_bind(path, initial_mode(conf));
 	if (fd < 0) {
 		log_error("%s: cannot bind the socket: %s", path,
 			  fd == -EADDRINUSE ? "another process is listening on it" : strerror(-fd));

@@ -24,7 +24,7 @@ static bool socket_is_free(const struct sockaddr_un *address)
 	return is_free;
 }
 
-int socket_path_bind(const char *path)
+int socket_path_bind(const char *path, mode_t mode)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	struct stat status;
@@ -41,7 +41,7 @@ int socket_path_bind(const char *path)
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
-	mask = umask(0177); /* only this user may connect until the caller has set the mode */
+	mask = umask(~mode & 0777);
 	if ((unlink(path) < 0 && errno != ENOENT) ||
 	    bind(fd, (struct sockaddr *)&address, sizeof(address)) < 0)
 		error = errno;

@@ -2,15 +2,16 @@
 #ifndef REDMUTEXD_SERVE_SOCKET_PATH_H
 #define REDMUTEXD_SERVE_SOCKET_PATH_H
 #include <stdbool.h>
+#include <sys/types.h>
 
 /*
  * socket_path_bind - bind a socket to a path
+ * @mode: the file is created with it; a default ACL may restrict it further
  *
- * Replaces an old socket only if nobody listens there. Nobody but this user can connect to the new
- * one until the caller has set its mode and group. Return: a descriptor, or a negative errno.
+ * Replaces an old socket only if nobody listens there. Return: a descriptor, or a negative errno.
  * EADDRINUSE: somebody listens there. EEXIST: there is a file that is no socket.
  */
-int socket_path_bind(const char *path);
+int socket_path_bind(const char *path, mode_t mode);
 
 /* True if the socket is bound to a file, or was accepted on such a socket. */
 bool socket_has_path(int fd);

@@ -57,6 +57,7 @@ TESTS += $(fleet_tests)
 TESTS += tests/serve/check_reconnects.py
 TESTS += tests/serve/check_tls.py
 TESTS += tests/serve/check_full_disk.py
+TESTS += tests/serve/check_socket_creation.py
 
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_saved_fields_LDADD = $(daemon_libs) $(CHECK_LIBS)

@@ -301,7 +301,7 @@ static int address_listen(const char *text)
 /* Listens at a path. Metrics are no secret, so all local users may connect. */
 static int path_listen(const char *path)
 {
-	int fd = socket_path_bind(path), error;
+	int fd = socket_path_bind(path, 0666), error;
 
 	if (fd < 0)
 		return fd;

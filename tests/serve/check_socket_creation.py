@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: MIT
+"""What clients meet between the creation of the daemon's socket and its first accept(2)."""
+
+import os
+import shutil
+import signal
+import subprocess
+import unittest
+
+import world
+from connection import Connection
+
+SECTIONS = "[mutex *]\nurl = local:\n"
+UID = 20001
+GID = 20002
+OTHER_GID = 20003
+
+
+def setUpModule() -> None:
+    if os.getuid() != 0:
+        raise unittest.SkipTest("only root can connect as other users")
+    if not shutil.which("strace") or subprocess.run(["strace", "-o", "/dev/null", "true"]).returncode != 0:
+        raise unittest.SkipTest("strace does not work here")
+
+
+def ping_as(gid: int, path: str) -> str:
+    groups = os.getgroups()
+    os.setgroups([])
+    os.setegid(gid)
+    try:
+        with Connection(path, UID) as peer:
+            return peer.ask("PING")
+    finally:
+        os.setegid(0)
+        os.setgroups(groups)
+
+
+class SocketCreation(unittest.TestCase):
+    def start_until_bound(self, settings: str) -> world.Daemon:
+        """Return a daemon that has stopped right after bind(2). SIGCONT lets it continue."""
+        daemon = world.Daemon(SECTIONS, settings, start=False)
+        self.addCleanup(daemon.end)
+        os.chmod(daemon.directory, 0o755)
+        strace = ["strace", "-D", "-o", "/dev/null", "-e", "inject=bind:signal=STOP:when=1"]
+        daemon.process = world.spawn([*strace, world.DAEMON, "-c", daemon.ini], daemon.log)
+        daemon.until_ready("the socket", lambda: os.path.exists(daemon.path))
+        return daemon
+
+    def test_a_permitted_user_is_not_denied_meanwhile(self) -> None:
+        daemon = self.start_until_bound("")
+        self.assertRaises(ConnectionRefusedError, ping_as, 0, daemon.path)
+        self.assertRaises(PermissionError, ping_as, OTHER_GID, daemon.path)
+        daemon.signal(signal.SIGCONT)
+        daemon.until_it_listens()
+        self.assertEqual(ping_as(0, daemon.path), "OK")
+
+    def test_the_daemons_own_group_never_has_access_in_place_of_socket_group(self) -> None:
+        daemon = self.start_until_bound(f"socket_group = {GID}")
+        self.assertRaises(PermissionError, ping_as, 0, daemon.path)
+        daemon.signal(signal.SIGCONT)
+        daemon.until_it_listens()
+        self.assertRaises(PermissionError, ping_as, 0, daemon.path)
+        self.assertEqual(ping_as(GID, daemon.path), "OK")
