@@ -212,6 +212,17 @@ static int try_patiently(struct connection *conn, struct redmutex_connect_option
 	return try_until(conn, options, conn->wanted_us, &is_pending);
 }
 
+/*
+ * True if the error may only mean that the daemon has not started yet. With socket_group, a daemon
+ * denies access for a moment after it has created its socket, so the first denial is not final.
+ */
+static bool may_be_starting(int error, int previous_error)
+{
+	if (error == REDMUTEX_EDENIED)
+		return previous_error != REDMUTEX_EDENIED;
+	return error == REDMUTEX_ECONNECT;
+}
+
 /* @timeout_ms: for the library's blocking calls; 0: its default */
 static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 {
@@ -222,14 +233,15 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 		.restart_wait_ms = RESTART_WAIT_MS,
 	};
 	const int64_t give_up_us = after_ms(conn->start_wait_ms);
-	int error, cause;
+	int error, cause, previous_error = 0;
 
 	for (;;) {
 		options.connect_timeout_ms = conn->url != NULL ? ms_until(give_up_us) : 0;
 		error = try_patiently(conn, options);
 		cause = errno;
-		if (error != REDMUTEX_ECONNECT || redmutex_now_us() >= give_up_us)
+		if (!may_be_starting(error, previous_error) || redmutex_now_us() >= give_up_us)
 			break;
+		previous_error = error;
 		poll(NULL, 0, poll_timeout(least(give_up_us, after_ms(START_POLL_MS))));
 	}
 	if (error < 0)

@@ -61,3 +61,23 @@ class SocketCreation(unittest.TestCase):
         daemon.until_it_listens()
         self.assertRaises(PermissionError, ping_as, 0, daemon.path)
         self.assertEqual(ping_as(GID, daemon.path), "OK")
+
+
+class WaitingPing(unittest.TestCase):
+    def ping_with_denials(self, attempts: str) -> int:
+        """Return the exit status of `ping --wait`. attempts: those that are denied, in strace's syntax."""
+        with world.Daemon(SECTIONS) as daemon:
+            strace = ["strace", "-e", "trace=connect", "-e", f"inject=connect:error=EACCES:when={attempts}"]
+            ping = [f"{world.BUILD}/client/redmutex", "-s", daemon.path, "ping", "--wait", "1h"]
+            environment = {"PATH": os.defpath, "ASAN_OPTIONS": "detect_leaks=0"}  # that check needs ptrace(2)
+            done = subprocess.run(
+                [*strace, *ping], env=environment, capture_output=True, text=True, timeout=world.WAIT_S
+            )
+            self.assertRegex(done.stderr, f"{daemon.path}.*INJECTED")
+            return done.returncode
+
+    def test_one_denial_does_not_end_the_wait(self) -> None:
+        self.assertEqual(self.ping_with_denials("1"), 0)
+
+    def test_a_lasting_denial_ends_the_wait_early(self) -> None:
+        self.assertEqual(self.ping_with_denials("1+"), 77)
