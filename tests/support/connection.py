@@ -22,6 +22,9 @@ class Connection:
         os.seteuid(own_uid if uid is None else uid)
         try:
             self.socket.connect(path)
+        except OSError:
+            self.socket.close()
+            raise
         finally:
             os.seteuid(own_uid)
 
