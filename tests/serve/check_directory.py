@@ -19,12 +19,8 @@ def setUpModule() -> None:
 
 class Directory(unittest.TestCase):
     def answer_for_member(self, path: str) -> str:
-        os.setegid(GID)
-        try:
-            with Connection(path, UID) as peer:
-                return peer.ask("EXISTS staff")
-        finally:
-            os.setegid(0)
+        with Connection.as_member(path, UID, GID) as peer:
+            return peer.ask("EXISTS staff")
 
     def test_large_group_becomes_known_without_a_reload(self) -> None:
         sections = "[mutex staff]\nurl = local:\nallow_groups = late\n"

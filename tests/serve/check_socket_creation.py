@@ -24,15 +24,8 @@ def setUpModule() -> None:
 
 
 def ping_as(gid: int, path: str) -> str:
-    groups = os.getgroups()
-    os.setgroups([])
-    os.setegid(gid)
-    try:
-        with Connection(path, UID) as peer:
-            return peer.ask("PING")
-    finally:
-        os.setegid(0)
-        os.setgroups(groups)
+    with Connection.as_member(path, UID, gid) as peer:
+        return peer.ask("PING")
 
 
 class SocketCreation(unittest.TestCase):

@@ -28,6 +28,18 @@ class Connection:
         finally:
             os.seteuid(own_uid)
 
+    @classmethod
+    def as_member(cls, path: str, uid: int, gid: int) -> "Connection":
+        """Connect as a user who is in that group only, which needs root."""
+        own_gid, own_groups = os.getegid(), os.getgroups()
+        os.setgroups([])
+        os.setegid(gid)
+        try:
+            return cls(path, uid)
+        finally:
+            os.setegid(own_gid)
+            os.setgroups(own_groups)
+
     def __enter__(self) -> "Connection":
         return self
 
