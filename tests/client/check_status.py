@@ -91,6 +91,17 @@ class Status(Case):
         self.assertEqual((status["config"], status["held"], status["waiting"], status["kept"]), (daemon.ini, 1, 0, 1))
         self.assertIn("volatile-lru", status["warnings"][0])
 
+    def test_warnings_keep_their_order_if_the_store_connects_late(self) -> None:
+        redis = self.start_redis("--maxmemory", "64mb", "--maxmemory-policy", "volatile-lru")
+        assert redis.process
+        with world.paused(redis.process.pid):
+            self.start_daemon(f"[mutex *]\nurl = {redis.url}\ncommand_timeout_ms = 60000\nconnect_timeout_ms = 60000\n")
+            early = self.start("status", "--json")
+            world.until("the test of the store", lambda: self.json("stats")['redmutexd_requests_total{verb="INFO"}'])
+        warnings = json.loads(early.communicate(timeout=world.WAIT_S)[0])["warnings"]
+        self.assertEqual(len(warnings), 2, warnings)
+        self.assertEqual(warnings, self.json("status")["warnings"])
+
     def test_a_server_that_hangs_is_failing(self) -> None:
         redis = self.start_redis()
         self.start_daemon(f"[mutex *]\nurl = {redis.url}\ncommand_timeout_ms = 200\n")

@@ -242,6 +242,19 @@ static bool is_remote(const struct section_status *section)
 	return section->url != NULL && section->key != NULL;
 }
 
+/* A store's warnings change when it connects. The old list stays if the daemon does not reply. */
+static void refresh_warnings(struct status *status, struct connection *conn)
+{
+	struct string_set current = {NULL, 0};
+
+	if (redmutex_status(conn->rm, on_warning, &current) < 0) {
+		set_deinit(&current);
+		return;
+	}
+	set_deinit(&status->warnings);
+	status->warnings = current;
+}
+
 /*
  * Sends INFO for each section in Redis, since only a command shows that a store works for a key. A
  * pattern serves as a name that it covers.
@@ -273,9 +286,8 @@ static void ask_stores(struct status *status, struct connection *conn)
 	/* A daemon for a URL may be new. By reading the history, it learns if it could write it. */
 	if (conn->url != NULL && has_asked && status->sections[0].state == STATE_CONNECTED)
 		redmutex_log(conn->rm, NULL, stop_reading, NULL);
-	/* A store that has only just connected may have new warnings. */
 	if (has_asked)
-		redmutex_status(conn->rm, on_warning, &status->warnings);
+		refresh_warnings(status, conn);
 }
 
 /* ---- text ---- */
