@@ -11,18 +11,16 @@
 #include "client/lib/error.h"
 #include "client/lib/input.h"
 #include "client/lib/lease.h"
+#include "client/lib/login.h"
 #include "client/lib/system.h"
 #include "client/lib/watch.h"
-
-static int64_t ms_until(int64_t end_us)
-{
-	return rm_max(end_us - redmutex_now_us(), 0) / 1000;
-}
 
 /* Return: the rest of a lease in ms; 0: the lock is not held any more, or this is not known. */
 static int64_t left_of(const struct rm_lease *lease)
 {
-	return lease == NULL || lease->releasing || lease->guessed ? 0 : ms_until(lease->until_us);
+	if (lease == NULL || lease->releasing || lease->guessed)
+		return 0;
+	return rm_ms_until(lease->until_us);
 }
 
 /* If the daemon hangs, a check waits for it only once, and not for each lock. */
@@ -110,7 +108,7 @@ static int check(struct redmutex *rm, const char *token, bool is_after_work, int
 	left = left_of(lease);
 	/* The daemon did not say when the lease began, but it was not before the request. */
 	if (lease != NULL && lease->guessed && !lease->releasing)
-		left = ms_until(lease->certain_us);
+		left = rm_ms_until(lease->certain_us);
 	if (left == 0 && lease != NULL && !lease->releasing)
 		rm_lease_expire(rm, lease);
 	lease = rm_lease_find(rm, token);
