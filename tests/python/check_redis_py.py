@@ -119,7 +119,7 @@ class Examples(unittest.TestCase):
 
     def test_a_dependency_of_fastapi_serves_more_requests_than_it_has_threads(self) -> None:
         with world.Redis() as redis:
-            printed = run_recipe("locked", FASTAPI_REQUESTS, redis.url, world.python_with("fastapi, httpx"))
+            printed = run_recipe("locked", FASTAPI_REQUESTS, redis.url, world.python_with("fastapi", "httpx"))
         self.assertEqual(printed, ["100"])
 
     def test_the_check_of_the_key_finds_a_hidden_prefix(self) -> None:

@@ -23,7 +23,7 @@ from postgres import POSTGRES, Database
 from world import SRCDIR, WAIT_S
 
 SHOP = Path(SRCDIR, "examples", "shop")
-MODULES = "flask, gunicorn, psycopg, pytest"
+MODULES = ("flask", "gunicorn", "psycopg", "pytest")
 ENVIRONMENT = {"PYTHONPATH": f"{SRCDIR}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
 
 
@@ -94,7 +94,7 @@ class Host:
 class Deployed(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        cls.python = world.python_with(MODULES)
+        cls.python = world.python_with(*MODULES)
         cls.database = Database()
         cls.addClassCleanup(cls.database.end)
 
@@ -195,7 +195,7 @@ class Deployed(unittest.TestCase):
 
 class Source(unittest.TestCase):
     def test_shops_own_tests_pass_without_servers(self) -> None:
-        argv = [world.python_with(MODULES), "-m", "pytest", "-p", "no:cacheprovider"]
+        argv = [world.python_with(*MODULES), "-m", "pytest", "-p", "no:cacheprovider"]
         subprocess.run(argv, cwd=SHOP, env={**ENVIRONMENT, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}, check=True)
 
     def test_a_failed_alert_outlasts_the_next_check_but_not_two(self) -> None:

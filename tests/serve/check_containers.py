@@ -27,7 +27,7 @@ def possible():
 
 def setUpModule() -> None:
     if not possible():
-        raise unittest.SkipTest("no namespaces can be made here")
+        raise unittest.SkipTest("cannot create namespaces")
 
 
 class Containers(unittest.TestCase):

@@ -2,7 +2,6 @@
 """What clients meet between the creation of the daemon's socket and its first accept(2)."""
 
 import os
-import shutil
 import signal
 import subprocess
 import unittest
@@ -19,8 +18,7 @@ OTHER_GID = 20003
 def setUpModule() -> None:
     if os.getuid() != 0:
         raise unittest.SkipTest("only root can connect as other users")
-    if not shutil.which("strace") or subprocess.run(["strace", "-o", "/dev/null", "true"]).returncode != 0:
-        raise unittest.SkipTest("strace does not work here")
+    world.need_sandbox(["strace", "-o", "/dev/null"])
 
 
 def ping_as(gid: int, path: str) -> str:

@@ -125,12 +125,13 @@ def paused(*pids: int) -> Iterator[None]:
         signal_all(running, signal.SIGCONT)
 
 
-def python_with(module):
-    """Return a Python interpreter that can import the module, or skip the test."""
+def python_with(*modules: str) -> str:
+    """Return a Python interpreter that can import all the modules, or skip the test."""
+    program = f"import {', '.join(modules)}"
     for python in (sys.executable, "/usr/bin/python3"):
-        if shutil.which(python) and subprocess.call([python, "-c", f"import {module}"], stderr=subprocess.DEVNULL) == 0:
+        if shutil.which(python) and subprocess.call([python, "-c", program], stderr=subprocess.DEVNULL) == 0:
             return python
-    raise unittest.SkipTest(f"{module} is not installed")
+    raise unittest.SkipTest(f"{' or '.join(modules)} is not installed")
 
 
 def need_sandbox(argv: list[str], **options: object) -> None:
