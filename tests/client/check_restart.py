@@ -273,7 +273,7 @@ class Service(ServiceCase):
         holder.process.send_signal(signal.SIGSTOP)
         guard = int(subprocess.check_output(["pgrep", "-P", str(front)]))
         os.kill(guard, signal.SIGKILL)
-        until("the end of the guard", lambda: not os.path.exists(f"/proc/{guard}/exe"))
+        until("the end of the guard", lambda: own_machine.has_exited(guard))
         self.assertFalse(self.is_free("local-a"))
         holder.process.send_signal(signal.SIGCONT)
         until("the release", lambda: self.is_free("local-a"))
@@ -437,9 +437,9 @@ class Sandboxes(Case):
         own_machine.remove("/tmp/redmutexd-*", f"{own_machine.HOMES}/*/.*")
 
     def end_sandbox(self, holder):
-        inside = set(daemons())
+        inside = daemons()
         holder.end()
-        until("the end of the daemon", lambda: not inside & set(daemons()))
+        until("the end of the daemon", lambda: all(map(own_machine.has_exited, inside)))
 
     def script(self, name, before=()):
         """Return: a shell that holds the lock by its pid."""

@@ -155,9 +155,11 @@ def daemons():
     return found
 
 
-def has_exited(pid):
-    """A dying process loses /proc/PID/exe before it closes its sockets, and becomes a zombie after that."""
-    return world.state_of(pid) in "ZX"
+def has_exited(pid: int) -> bool:
+    """A process looks like a zombie once its first thread has ended, but only its last thread closes its sockets."""
+    if world.state_of(pid) not in "ZX":
+        return False
+    return len(glob.glob(f"/proc/{pid}/task/*")) <= 1
 
 
 def end_daemons(number=signal.SIGKILL):

@@ -8,6 +8,7 @@
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <hiredis/hiredis.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -145,7 +146,7 @@ static void server_exec(const struct redis_server *server, pid_t parent)
 	_exit(127);
 }
 
-/* The process state in /proc/PID/stat: 'T': stopped, 'Z': ended; 0: there is no process. */
+/* The process state in /proc/PID/stat: 'T': stopped, 'Z': a zombie; 0: there is no process. */
 static char server_state(const struct redis_server *server)
 {
 	char path[32], state = 0;
@@ -161,11 +162,28 @@ static char server_state(const struct redis_server *server)
 	return state;
 }
 
+static size_t server_count_threads(const struct redis_server *server)
+{
+	char pattern[32];
+	glob_t threads;
+	size_t n;
+
+	snprintf(pattern, sizeof(pattern), "/proc/%d/task/*", (int)server->pid);
+	if (glob(pattern, GLOB_NOSORT, NULL, &threads) != 0)
+		return 0;
+	n = threads.gl_pathc;
+	globfree(&threads);
+	return n;
+}
+
+/* A zombie keeps its port until its other threads have ended too. */
 static bool server_has_ended(const struct redis_server *server)
 {
 	const char state = server_state(server);
 
-	return state == 0 || state == 'Z';
+	if (state == 'Z')
+		return server_count_threads(server) <= 1;
+	return state == 0;
 }
 
 /* Return: whether the process has ended */

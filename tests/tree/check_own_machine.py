@@ -8,6 +8,7 @@ import unittest
 from pathlib import Path
 
 import own_machine
+import world
 
 SUPPORT = Path(__file__).resolve().parents[1] / "support"
 CLEAN_UP = """
@@ -33,6 +34,11 @@ own_machine.enter()
 os.write(0, b"?")
 assert os.read(0, 1) == b"!"
 print(pwd.getpwuid(0).pw_dir)
+"""
+END_FIRST_THREAD = """
+import ctypes, signal, threading
+threading.Thread(target=signal.pause).start()
+ctypes.CDLL(None).pthread_exit(None)
 """
 
 
@@ -66,6 +72,15 @@ class Helpers(unittest.TestCase):
         self.addCleanup(own_machine.replace_in_etc, "passwd", Path("/etc/passwd").read_text("utf-8"))
         done = self.run_in_clone("/tmp/clone", ADD_USER, OWN_MACHINE_UID=os.environ["OWN_MACHINE_UID"])
         self.assertEqual(done.stdout, f"{own_machine.HOMES}/me\n", done.stderr)
+
+    def test_process_has_exited_only_with_its_last_thread(self) -> None:
+        process = subprocess.Popen([sys.executable, "-c", END_FIRST_THREAD])
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        world.until("the end of the first thread", lambda: world.state_of(process.pid) == "Z")
+        self.assertFalse(own_machine.has_exited(process.pid))
+        process.kill()
+        world.until("the exit", lambda: own_machine.has_exited(process.pid))
 
     def test_helpers_refuse_to_work_outside(self) -> None:
         calls = [
