@@ -189,7 +189,7 @@ class Restarts(OnceCase):
             self.assertEqual(self.command("--user", *ONCE, "a", "echo", "ran", url=None, before=user).stdout, output)
             (pid,) = own_machine.daemons()
             os.kill(pid, signal.SIGKILL)
-            world.until("the daemon's end", lambda: not own_machine.daemons())
+            world.until("the daemon's end", lambda: own_machine.has_exited(pid))
 
     def test_a_local_lock(self) -> None:
         daemon = host("local:")

@@ -65,8 +65,7 @@ class Stores(OncePerCase):
         self.drop_root()
         user = [*self.as_user, "env", "-u", "HOME", "-u", "REDMUTEX_URL", "REDMUTEX_SOCKET=user"]
         self.assert_runs(self.job(URL, before=user))
-        world.signal_all(own_machine.daemons(), signal.SIGKILL)
-        world.until("the daemon's end", lambda: not own_machine.daemons())
+        own_machine.end_daemons()
         self.assert_skips(self.job(URL, before=user))
 
 
