@@ -99,11 +99,17 @@ class RecipeCase(UrlCase):
             self.shell(self.recipe.setup)
 
     def kill_host(self, job: Holder) -> None:
-        """Nothing gets the chance to release a lock."""
-        pids = [*own_machine.daemons(), *processes_of(job)]
-        world.signal_all(pids, signal.SIGSTOP)
-        world.signal_all(pids, signal.SIGKILL)
-        world.until("the end of the host", lambda: all(map(own_machine.has_exited, pids)))
+        """Nothing gets the chance to release a lock.
+
+        A stopped guard wakes up when its parent dies, and would replace a dead daemon. So the daemons die last.
+        """
+        daemons = own_machine.daemons()
+        others = [pid for pid in processes_of(job) if pid not in daemons]
+        with world.paused(*daemons):
+            world.signal_all(others, signal.SIGSTOP)
+            world.signal_all(others, signal.SIGKILL)
+            world.until("the end of the job", lambda: all(map(own_machine.has_exited, others)))
+            own_machine.end_daemons()
 
     def age_redis(self, seconds: int) -> None:
         for key in self.redis.ask("KEYS", "*"):
