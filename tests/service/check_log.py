@@ -18,6 +18,7 @@ import releases
 
 READER = f"{URL}/0"  # the same locks through another daemon
 SHORT = f"{URL}?host_timeout_seconds=1"
+PATIENT = f"{URL}?command_timeout_ms=60000"
 JOBS = "{red_mutex_lock:\x1f}:jobs"
 LOCKS = "{red_mutex_lock:\x1f}:locks"
 # The rule in redmutexd(8) of 0.6.0.
@@ -325,6 +326,10 @@ class Blocks(LogCase):
 
 
 class Size(LogCase):
+    def client_environment(self, url: str | None = URL, **variables: str) -> dict[str, str]:
+        """These tests send hundreds of requests at once, and the timeout of the last one covers them all."""
+        return super().client_environment(PATIENT if url == URL else url, **variables)
+
     def test_ordinary_lock_costs_no_command(self) -> None:
         client = self.connect()
         self.redis.ask("CONFIG", "RESETSTAT")
