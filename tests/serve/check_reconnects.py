@@ -112,7 +112,8 @@ class RelayCase(unittest.TestCase):
     def lock_on_all(self, hosts: list[Connection], prefix: str = "job") -> None:
         for number, host in enumerate(hosts):
             host.say(f"@lock ACQUIRE {prefix}-{number} wait=50000")
-        self.assertEqual([host.hear().split()[1] for host in hosts], ["OK"] * len(hosts))
+        for host in hosts:
+            self.assertRegex(host.hear(), "^@lock OK")
 
 
 class BusyServer(RelayCase):
