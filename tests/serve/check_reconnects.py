@@ -32,11 +32,15 @@ class Relay(Mock):
         self.is_dead = False  # the connections that arrive meanwhile stay silent for ever
         self.clients: list[socket.socket] = []
         super().__init__(socket.create_server(("127.0.0.1", 0), backlog=4096), self.admit)
+        self.socket.setblocking(False)
         self.port = self.socket.getsockname()[1]
         self.address = f"127.0.0.1:{self.port}"
 
     def admit(self) -> None:
-        client = self.socket.accept()[0]
+        try:
+            client = self.socket.accept()[0]
+        except BlockingIOError:
+            return  # restart() has taken it
         time.sleep(self.handshake_s)
         if not self.is_dead:
             threading.Thread(target=self.forward, args=[client.dup()], daemon=True).start()
@@ -56,6 +60,13 @@ class Relay(Mock):
         for client in clients:
             with client, contextlib.suppress(OSError):
                 client.shutdown(socket.SHUT_RDWR)
+
+    def restart(self) -> None:
+        """Also drop the connections that are still queued, as a server does when it exits."""
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                self.socket.accept()[0].close()
+        self.cut()
 
     def end(self) -> None:
         super().end()
@@ -122,7 +133,7 @@ class BusyServer(RelayCase):
         hosts = [self.host(url, 1000 // speed) for _ in range(40)]
         self.lock_on_all(hosts, "before")
         self.relay.handshake_s = handshake_s / speed
-        self.relay.cut()
+        self.relay.restart()
         self.lock_on_all(hosts, "after")
 
     def test_40_daemons_get_in_at_100_ms_each(self) -> None:
