@@ -42,9 +42,10 @@ class Relay(Mock):
         except BlockingIOError:
             return  # restart() has taken it
         time.sleep(self.handshake_s)
-        if not self.is_dead:
-            threading.Thread(target=self.forward, args=[client.dup()], daemon=True).start()
-        self.clients.append(client)
+        forwarded = None if self.is_dead else client.dup()
+        self.clients.append(client)  # before its first reply, so that cut() finds it
+        if forwarded:
+            threading.Thread(target=self.forward, args=[forwarded], daemon=True).start()
 
     def forward(self, client: socket.socket) -> None:
         with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server_port)) as server:
