@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -207,8 +208,43 @@ static bool await_daemon(struct rm_search *search, bool block)
 
 /* ---- starting ---- */
 
+/* Moves a socket to a name that no search tries. Return: false if that is refused. */
+static bool hide_socket(int fd, const struct sockaddr_un *address, struct sockaddr_un *hidden)
+{
+	struct stat st;
+
+	if (fstat(fd, &st) < 0)
+		return false;
+	*hidden = (struct sockaddr_un){.sun_family = AF_UNIX};
+	snprintf(hidden->sun_path, sizeof(hidden->sun_path), "%.94s.new-%x", address->sun_path,
+		 (unsigned)st.st_ino);
+	return rename(address->sun_path, hidden->sun_path) == 0;
+}
+
+static bool listen_and_ask(struct rm_search *search, int fd, const struct sockaddr_un *address)
+{
+	return listen(fd, LISTEN_BACKLOG) == 0 && ask(search, address);
+}
+
+/*
+ * The first request configures the daemon, so other searches must not find the socket until ours is
+ * queued. It is bound to its final name all the same, since the daemon gets that from
+ * getsockname(2). Return: false with errno set.
+ */
+static bool ask_first(struct rm_search *search, int fd, const struct sockaddr_un *address)
+{
+	struct sockaddr_un hidden;
+
+	if (!hide_socket(fd, address, &hidden)) /* a sandbox may forbid rename(2) */
+		return listen_and_ask(search, fd, address);
+	if (!listen_and_ask(search, fd, &hidden))
+		return false;
+	search->asked = *address;
+	return rename(hidden.sun_path, address->sun_path) == 0;
+}
+
 /* Creates a control socket, whose first request is ours. Return: the socket; -1 with errno set. */
-static int listen_and_ask(struct rm_search *search, const struct sockaddr_un *address)
+static int create_control(struct rm_search *search, const struct sockaddr_un *address)
 {
 	int fd = control_socket();
 
@@ -216,7 +252,7 @@ static int listen_and_ask(struct rm_search *search, const struct sockaddr_un *ad
 		return -1;
 	unlink(address->sun_path); /* left by a daemon that was killed */
 	if (bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 &&
-	    listen(fd, LISTEN_BACKLOG) == 0 && ask(search, address))
+	    ask_first(search, fd, address))
 		return fd;
 	rm_close_fd(&fd);
 	return -1;
@@ -260,7 +296,7 @@ static void start(struct rm_search *search)
 	search->next = search->first_free + 1;
 	search->first_free = -1;
 	if (!ask(search, &address) && is_free(search, &address)) {
-		listen_fd = listen_and_ask(search, &address);
+		listen_fd = create_control(search, &address);
 		if (listen_fd < 0)
 			fail(search, URL_DAEMON_FAILED, "cannot create the socket %s: %s",
 			     address.sun_path, strerror(errno));

@@ -7,5 +7,6 @@ TESTS += \
 	tests/url/check_names.py \
 	tests/url/check_on_call.py \
 	tests/url/check_releases.py \
+	tests/url/check_rivals.py \
 	tests/url/check_tools.py \
 	tests/url/check_urls.py
