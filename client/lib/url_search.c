@@ -258,6 +258,15 @@ static int create_control(struct rm_search *search, const struct sockaddr_un *ad
 	return -1;
 }
 
+/*
+ * A starter that has given up on the directory's lock replaces a socket that does not listen yet.
+ * Our request has then gone to that starter's daemon.
+ */
+static bool was_replaced(int listen_fd)
+{
+	return poll(&(struct pollfd){.fd = listen_fd, .events = POLLIN}, 1, 0) == 0;
+}
+
 /* Runs the daemon, and waits until it has detached. */
 static void run_daemon(struct rm_search *search, int listen_fd)
 {
@@ -302,10 +311,11 @@ static void start(struct rm_search *search)
 			     address.sun_path, strerror(errno));
 	}
 	url_directory_unlock(lock_fd);
-	if (listen_fd >= 0) {
+	if (listen_fd < 0)
+		return;
+	if (!was_replaced(listen_fd))
 		run_daemon(search, listen_fd);
-		close(listen_fd);
-	}
+	close(listen_fd);
 }
 
 /* ---- the search ---- */

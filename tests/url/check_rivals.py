@@ -38,6 +38,12 @@ class Rivals(UrlCase):
     def test_other_url_after_listen(self) -> None:
         self.assert_both_lock("listen", OTHER_URL)
 
+    def test_same_url_after_bind(self) -> None:
+        self.assert_both_lock("bind", URL)
+
+    def test_other_url_after_bind(self) -> None:
+        self.assert_both_lock("bind", OTHER_URL)
+
     def test_daemon_starts_if_its_socket_cannot_be_hidden(self) -> None:
         self.holder(client="c", before=self.injecting("/^rename:error=EACCES")).lock("a")
         self.assertIn("INJECTED", self.trace.read_text())
