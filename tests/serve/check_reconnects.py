@@ -9,6 +9,7 @@ import itertools
 import select
 import signal
 import socket
+import subprocess
 import threading
 import time
 import unittest
@@ -116,10 +117,17 @@ class RelayCase(unittest.TestCase):
 
     def host(self, url: str, connect_timeout_ms: int, command_timeout_ms: int = 30000) -> Connection:
         timeouts = f"connect_timeout_ms = {connect_timeout_ms}\ncommand_timeout_ms = {command_timeout_ms}"
-        daemon = world.Daemon(f"[mutex *]\nurl = {url}\npool_size = 1\n{timeouts}\n")
-        client = Connection(daemon.path, skips_events=True)
+        self.daemon = world.Daemon(f"[mutex *]\nurl = {url}\npool_size = 1\n{timeouts}\n")
+        client = Connection(self.daemon.path, skips_events=True)
         self.addCleanup(client.close)
         return client
+
+    def await_connections(self, what: str, n_total: int) -> None:
+        try:
+            world.until(what, lambda: len(self.relay.clients) >= n_total)
+        except AssertionError as error:
+            processes = subprocess.getoutput("ps -eo stat,args")
+            self.fail(f"{error}, only {len(self.relay.clients)} connections\n{processes}\n{self.daemon.log_text()}")
 
     def lock_on_all(self, hosts: list[Connection], prefix: str = "job") -> None:
         for number, host in enumerate(hosts):
@@ -171,7 +179,7 @@ class BusyServer(RelayCase):
         host.say("@waiter ACQUIRE job wait=forever")
         before = world.until("the subscription", subscriber)
         self.redis.signal(signal.SIGSTOP)
-        world.until("nine probes", lambda: len(self.relay.clients) >= 12)
+        self.await_connections("nine probes", 12)
         self.redis.signal(signal.SIGCONT)
         self.lock_on_all([host])
         self.assertEqual(subscriber(), before)
@@ -185,7 +193,7 @@ class DeadConnection(RelayCase):
                 self.lock_on_all([host], "before")
                 self.relay.is_dead = True
                 self.relay.cut()
-                world.until("five probes", lambda: len(self.relay.clients) > 5)
+                self.await_connections("five probes", 6)
                 self.relay.is_dead = False
                 self.lock_on_all([host], "after")
 
@@ -195,7 +203,7 @@ class DeadConnection(RelayCase):
             url = getattr(self, kind)()
             self.relay.is_dead = True
             hosts.append(self.host(url, 100))
-            world.until("a probe", lambda: len(self.relay.clients) > 2)
+            self.await_connections("a probe", 3)
             self.relay.is_dead = False
         self.lock_on_all(hosts)
 
@@ -203,6 +211,6 @@ class DeadConnection(RelayCase):
         url = self.plain()
         self.relay.is_dead = True
         self.assertRegex(self.host(url, 100).ask("ACQUIRE job wait=0"), "^ERR .*no reply within 100 ms")
-        world.until("two probes", lambda: len(self.relay.clients) > 2)
+        self.await_connections("two probes", 3)
         errors = [client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for client in self.relay.clients[:2]]
         self.assertEqual(errors, [0, errno.ECONNRESET])
