@@ -23,6 +23,16 @@ from mocks import Mock
 ports = itertools.count(7000)  # the test has a network namespace of its own
 
 
+def first_readable(*sockets: socket.socket) -> socket.socket:
+    """A wave can take more than the 1024 descriptors that select(2) accepts."""
+    by_fd = {each.fileno(): each for each in sockets}
+    poller = select.poll()
+    for fd in by_fd:
+        poller.register(fd, select.POLLIN)
+    fd, _ = poller.poll()[0]
+    return by_fd[fd]
+
+
 class Relay(Mock):
     """Admits one connection after the other. Each takes `handshake_s`, even if it has been closed meanwhile."""
 
@@ -50,7 +60,7 @@ class Relay(Mock):
 
     def forward(self, client: socket.socket) -> None:
         with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server_port)) as server:
-            while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
+            while data := (source := first_readable(client, server)).recv(1 << 20):
                 if source is client:
                     server.sendall(data)
                 else:
