@@ -18,8 +18,10 @@ QUICK_SYNC = ("--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "
 
 
 def add_replica(master: Any, port: int = PORT) -> None:
+    """Redis 8 syncs over a second connection. That begins as a normal client, so CLIENT KILL would drop the replica."""
+    master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
     start_server(port + 100, "--replicaof", "127.0.0.1", str(port))
-    world.until("the replica", lambda: b"connected_slaves:1" in master.ask("INFO", "replication"))
+    world.until("the replica", lambda: b"state=online" in master.ask("INFO", "replication"))
 
 
 class RiskCase(UrlCase):
