@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/store.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -268,32 +269,56 @@ static void await_refusal(struct client *client, const char *name)
 	AWAIT(5000, !can_share(client, name), nap_ms(20), "%s can still be shared", name);
 }
 
-START_TEST(exclusive_waiter_gets_its_turn_among_sharers_on_all_daemons)
+/* Expects a grant, and releases it after checking that @rival gets none meanwhile. */
+static void hold_alone(struct client *client, const char *pattern, struct client *rival)
 {
-	char *locks[N_DAEMONS], *lock;
+	const char *token = strstr(expect(client, pattern), "OK ") + strlen("OK ");
+
+	expect_silence(rival, 50);
+	say(client, "RELEASE one-shared %.*s", (int)strcspn(token, " "), token);
+	expect(client, "OK");
+}
+
+/* Return: false if the writer has missed its turn, which Redis ends by its own clock. */
+static bool writer_precedes_later_reader(void)
+{
+	struct client *writer = clients[0], *reader = clients[2];
+	char *locks[N_DAEMONS];
+	long long released_ms;
 
 	for (int i = 0; i < N_DAEMONS; i++)
 		locks[i] = acquire(clients[i], "one-shared mode=shared wait=10000");
-	say(clients[0], "ACQUIRE one-shared");
-	expect(clients[0], "ERR already_locked *");
-	say(clients[0], "@x ACQUIRE one-shared wait=forever");
+	say(writer, "ACQUIRE one-shared");
+	expect(writer, "ERR already_locked *");
+	say(writer, "@x ACQUIRE one-shared wait=forever");
 	/* Those who come now stand behind it, on whatever host, within a second. */
 	for (int i = 1; i < N_DAEMONS; i++)
 		await_refusal(clients[i], "one-shared");
-	say(clients[2], "@s ACQUIRE one-shared mode=shared wait=forever");
+	say(reader, "@s ACQUIRE one-shared mode=shared wait=forever");
+	released_ms = now_ms();
 	for (int i = 0; i < N_DAEMONS; i++) {
 		say(clients[i], "@r RELEASE one-shared %s", locks[i]);
 		free(locks[i]);
 	}
-	expect(clients[1], "@r OK");
-	expect(clients[0], "@r OK");
-	lock = strdup(expect(clients[0], "@x OK *") + strlen("@x OK "));
-	expect(clients[2], "@r OK");
-	expect_silence(clients[2], 50);
-	say(clients[0], "RELEASE one-shared %.*s", (int)strcspn(lock, " "), lock);
-	expect(clients[0], "OK");
-	free(lock);
-	expect(clients[2], "@s OK *");
+	for (int i = 0; i < N_DAEMONS; i++)
+		expect(clients[i], "@r OK");
+	if (await_any(now_ms() + HARNESS_WAIT_MS) == 0) {
+		hold_alone(writer, "@x OK *", reader);
+		hold_alone(reader, "@s OK *", writer);
+		return true;
+	}
+	ck_assert_msg(now_ms() - released_ms >= STORE_TURN_MS, "the writer has had no turn");
+	hold_alone(reader, "@s OK *", writer);
+	hold_alone(writer, "@x OK *", reader);
+	return false;
+}
+
+START_TEST(exclusive_waiter_gets_its_turn_among_sharers_on_all_daemons)
+{
+	enum { ROUNDS_MAX = 3 };
+
+	for (int round = 1; !writer_precedes_later_reader(); round++)
+		ck_assert_msg(round < ROUNDS_MAX, "the writer misses every turn");
 }
 END_TEST
 
