@@ -18,8 +18,8 @@
  * - A host is silent: its turn expires, and the host that is first now checks the key. So does the
  *   daemon that gave the turn (the turn watch), since that host may be silent, too.
  * - The holder has died: the first host checks the key when the lease ends, the others less often.
- * - Clients wait behind a local holder: the daemon is not in the queue. With `announce`, it lists
- *   them for other hosts.
+ * - Clients wait behind a local holder: the daemon enters the queue only with the release. With
+ *   `announce`, it lists them for other hosts meanwhile.
  * - The queue is lost: a daemon that enters an empty queue publishes that, and the other waiting
  *   daemons enter again.
  *

@@ -84,12 +84,15 @@ class Hosts(unittest.TestCase):
         ready[0].granted()
         return ready[0]
 
-    def count_broadcasts(self, monitor: Client) -> int:
-        """The messages to all hosts that a MONITOR has seen since the last call."""
+    def monitored(self, monitor: Client) -> list[str]:
+        """The commands that a MONITOR has seen since the last call."""
         self.redis.ask("ECHO", "counted")
         lines = iter(monitor.hear, None)
-        seen = itertools.takewhile(lambda line: not line.endswith('"counted"'), lines)
-        return sum('"PUBLISH" "{job}:free" ' in line for line in seen)
+        return list(itertools.takewhile(lambda line: not line.endswith('"counted"'), lines))
+
+    def count_broadcasts(self, monitor: Client) -> int:
+        """The messages to all hosts that a MONITOR has seen since the last call."""
+        return sum('"PUBLISH" "{job}:free" ' in line for line in self.monitored(monitor))
 
     def assert_order(self, line_up: Callable[[], tuple[Client, list[Client]]]) -> None:
         """The waiters get the lock in their order.
@@ -198,6 +201,25 @@ class Modes(Hosts):
             reader.release()
         for _ in range(2):
             self.next_granted([writer, late_reader]).release()
+
+    def test_writers_host_enters_when_it_releases_its_share(self) -> None:
+        """Its next command could come after the last reader's release, which gives the turn to the first host."""
+        here, there = self.hosts(2)
+        reader = self.holder(here, "mode=shared")
+        last_reader = self.holder(there, "mode=shared")
+        writer = self.client(here)
+        writer.say("ACQUIRE job wait=600000")
+        until("the subscription", lambda: self.redis.ask("PUBSUB", "NUMSUB", "{job}:free")[1])
+        until("the writer's wish", lambda: self.redis.ask("EXISTS", "{job}:wish"))
+        reader.ask("PING")  # now the daemon has read that it is subscribed
+        monitor = self.client(self.redis)
+        monitor.ask("MONITOR")
+        reader.release()
+        from_release = itertools.dropwhile(lambda line: '"ZREM" "{job}:shared"' not in line, self.monitored(monitor))
+        in_same_script = itertools.takewhile(lambda line: " lua] " in line, from_release)
+        self.assertIn(f'"ZADD" "{QUEUE}"', "\n".join(in_same_script))
+        last_reader.release()
+        writer.granted()
 
     def test_older_local_waiter_goes_first_beyond_the_handoff_limit(self) -> None:
         here, there = self.hosts(2, "handoff_limit = 1")

@@ -762,6 +762,10 @@ static void release_shared(struct sim_server *server, struct server_call *call, 
 		if (!call->quiet)
 			call->contenders = contenders(server, call);
 		set_shared_expiry(key);
+		if (call->queuing.enter && server_ms(server) < key->writer_until_ms) {
+			hosts_open(server, call);
+			hosts_enter(server, call);
+		}
 		return;
 	}
 	server_remove(server, call->key, REMOVED_RELEASED, server->world->now_us);

@@ -34,7 +34,16 @@ if last_expiry_ms > now_ms then
   redis.call('ZREM', members_key, value)
   remove_expired(members_key, now_ms)
   expire_shared_lock(lock_key, members_key, last_expiry_ms - now_ms)
-  return channel and redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT
+  local n_subscribers = channel and redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT
+  local must_wait = waited_us and type(redis.pcall('GET', wish_key)) == 'string'
+  if not must_wait then return n_subscribers end
+
+  -- The last member may leave before this daemon's next attempt, and give a later host the turn.
+  --include enter_queue
+  --include queue
+  local queue = open_queue(channel, queue_flags, queue_key, daemon_id, waited_us, details)
+  enter_queue(queue)
+  return with_queue(queue, n_subscribers)
 end
 
 --include pass_on
