@@ -33,6 +33,13 @@ def first_readable(*sockets: socket.socket) -> socket.socket:
     return by_fd[fd]
 
 
+def has_input(sock: socket.socket) -> bool:
+    try:
+        return bool(sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT))
+    except OSError:
+        return False
+
+
 class Relay(Mock):
     """Admits one connection after the other. Each takes `handshake_s`, even if it has been closed meanwhile."""
 
@@ -42,6 +49,7 @@ class Relay(Mock):
         self.reply_s = 0.0
         self.is_dead = False  # the connections that arrive meanwhile stay silent for ever
         self.clients: list[socket.socket] = []
+        self.servers: list[socket.socket] = []
         super().__init__(socket.create_server(("127.0.0.1", 0), backlog=4096), self.admit)
         self.socket.setblocking(False)
         self.port = self.socket.getsockname()[1]
@@ -60,12 +68,17 @@ class Relay(Mock):
 
     def forward(self, client: socket.socket) -> None:
         with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server_port)) as server:
-            while data := (source := first_readable(client, server)).recv(1 << 20):
+            older = self.servers.copy()
+            self.servers.append(server)
+            while data := (source := first_readable(client, server)).recv(1 << 20, socket.MSG_PEEK):
                 if source is client:
                     server.sendall(data)
                 else:
                     time.sleep(self.reply_s)
+                    # A daemon takes a connection for dead if a newer one is answered first.
+                    world.until("the older replies", lambda: not any(map(has_input, older)))
                     client.sendall(data)
+                source.recv(len(data))
 
     def cut(self) -> None:
         clients, self.clients = self.clients, []
