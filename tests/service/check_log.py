@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
 import time
@@ -385,6 +387,16 @@ class Size(LogCase):
         self.assertEqual(self.command("log", "--since", "1h", "-n", "3", "frequent-0").stderr, "")
         self.assertEqual(self.command("log", "--since", "1h", "other").stderr, "")
 
+    def without_ties(self, output: str) -> list[dict[str, Any]]:
+        """Omit the jobs with the same end, and the same last 16 bits of their ids. 0.7.0 skips one between pages."""
+        names_by_order = collections.defaultdict(set)
+        for line in self.redis.ask("ZRANGE", JOBS, 0, -1):
+            if match := re.match(r"(\w+) ITEM (\S+) .*start=(\d+).* held=(\d+)", line.decode()):
+                lock_id, name, start_ms, held_ms = match.groups()
+                names_by_order[int(start_ms) + int(held_ms), lock_id[-4:]].add(name)
+        tied = {name for names in names_by_order.values() if len(names) > 1 for name in names}
+        return [entry for entry in json.loads(output) if entry["name"] not in tied]
+
     def test_0_7_0_reads_and_writes_the_same_history(self) -> None:
         path = f"{releases.prefix('0.7.0')}/bin"
         old = self.connect(PATH=path)
@@ -393,7 +405,8 @@ class Size(LogCase):
         for batch, client in enumerate([old] * 5 + [new, old] * 3):
             self.fill(client, f"job-{batch}", "job=yes", n_names=110)
             done = self.command("log", "--json", "--since", "1h")
-            self.assertEqual(json.loads(done.stdout), json.loads(self.command("log", "--json", PATH=path).stdout))
+            old_output = self.command("log", "--json", PATH=path).stdout
+            self.assertEqual(self.without_ties(done.stdout), self.without_ties(old_output))
             self.assertEqual(done.stdout.count(f'"job-{batch}-'), 110)
             if batch >= 4:
                 self.assertIn("may be missing", done.stderr)
