@@ -12,6 +12,8 @@ import nodeTest from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Client } from "../index.js";
+import { HeldLock } from "../lib/lock.js";
+import { markDelivered } from "../lib/losses.js";
 
 export const PACKAGE = fileURLToPath(new URL("..", import.meta.url));
 export const TOP = path.resolve(PACKAGE, "../..");
@@ -55,6 +57,14 @@ let cleanups = [];
 /** Fails the running test if it makes no progress. */
 let timer;
 
+/** The locks that the running test has lost. If it ignores a loss, the warning would come during a later test. */
+const lostLocks = [];
+const { lose } = HeldLock.prototype;
+HeldLock.prototype.lose = function (reason) {
+    lostLocks.push(this.handle);
+    lose.call(this, reason);
+};
+
 /** Restarts the timeout, for a test that has many steps. */
 export const noteProgress = () => timer?.refresh();
 
@@ -71,6 +81,9 @@ export function test(name, body) {
                 await cleanup();
             }
             cleanups = [];
+            for (const { signal } of lostLocks.splice(0)) {
+                markDelivered(signal.reason);
+            }
         }
     });
 }
