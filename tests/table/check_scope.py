@@ -177,6 +177,13 @@ class Daemon(UrlCase):
         self.command("run", "--children", "a", "--", "true", before=CONTAINER)
         self.assertFalse(self.is_held("a"))
 
+    def test_run_sends_no_sighup_to_a_group_from_another_pid_namespace(self) -> None:
+        """The kernel sends it if a group with a stopped member loses its last parent in the session."""
+        script = """sleep 600 & kill -STOP $!; until grep -q stopped /proc/$!/status; do :; done
+            "$@"; grep -q stopped /proc/$!/status"""
+        job = "trap '' HUP; sleep 600 >/dev/null 2>&1 &"
+        self.command("run", "a", "-c", job, before=["setsid", *CONTAINER, "sh", "-c", script, "-"])
+
     def test_job_does_not_wait_for_the_daemon_that_it_has_started(self) -> None:
         service = world.Daemon("[mutex *]\nurl = local:\n")
         done = self.command("-s", service.path, "run", "--children", "job", "-c", "redmutex acquire --detach a")

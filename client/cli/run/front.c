@@ -159,7 +159,9 @@ static int start_guard(struct run *run)
 		/* Under gVisor, an inherited signalfd reports the signals of its creator. */
 		guard_main(run, sockets[0], signals_open());
 		connection_say_goodbye(run->conn);
-		setpgid(0, run->group); /* spares that group a SIGHUP: see witness_stop() */
+		/* Returning to the front's group spares it a SIGHUP: see witness_stop(). */
+		if (run->group != 0)
+			setpgid(0, run->group);
 		_exit(EXIT_DONE);
 	}
 	close(sockets[0]);
