@@ -57,9 +57,20 @@ static bool is_interrupted(const struct redmutex *rm, const struct rm_call *call
 	       (rm->interrupted && (call->unsent || rm_call_waits(call)));
 }
 
+static bool is_daemon_gone(int error)
+{
+	return error == REDMUTEX_ECLOSED || error == REDMUTEX_ESHUTTING_DOWN;
+}
+
+static int note_interrupt(struct redmutex *rm)
+{
+	return rm_error_note(rm, REDMUTEX_ECANCELLED, "the wait was interrupted");
+}
+
 int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, int64_t until_us)
 {
 	const int64_t began_us = redmutex_now_us();
+	const bool waits_for_mutex = rm_call_waits(call);
 	bool hurried = false;
 
 	call->ask.wait = wait;
@@ -70,7 +81,7 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 
 		if (is_interrupted(rm, call)) {
 			rm_call_abandon(rm, call);
-			return rm_error_note(rm, REDMUTEX_ECANCELLED, "the wait was interrupted");
+			return note_interrupt(rm);
 		}
 		/* The program is about to end: shorten the wait. If the daemon hangs, it carries
 		 * out the request when it continues. */
@@ -102,6 +113,9 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 			sleep_wait(rm, wait, due_us);
 		}
 	}
+	/* At a shutdown, the daemon may end before this thread has seen the interrupt. */
+	if (rm->interrupted && waits_for_mutex && is_daemon_gone(wait->result.error))
+		return note_interrupt(rm);
 	return wait->result.error < 0 ? rm_error_note(rm, wait->result.error, "%s", wait->text) : 0;
 }
 

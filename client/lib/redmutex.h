@@ -655,9 +655,9 @@ REDMUTEX_EXPORT int64_t redmutex_lifelines(redmutex_t *rm, int fds[2]);
  * returns REDMUTEX_ECANCELLED without a lock. Asynchronous requests need redmutex_cancel().
  *
  * Other calls still work, so you can release your locks, but they no longer wait long. If the
- * connection is lost, they return REDMUTEX_ECANCELLED. If the daemon hangs, the first returns
- * REDMUTEX_ETIMEDOUT after a second and later ones do so immediately; the daemon releases the locks
- * when it recovers.
+ * connection is lost, they return REDMUTEX_ECANCELLED or REDMUTEX_ECLOSED. If the daemon hangs, the
+ * first returns REDMUTEX_ETIMEDOUT after a second and later ones do so immediately; the daemon
+ * releases the locks when it recovers.
  *
  * Safe to call from a signal handler, provided that you ignore the signal before calling
  * redmutex_close(). Since: 0.3

@@ -337,6 +337,38 @@ START_TEST(interrupt_ends_the_wait_for_an_absent_daemon)
 }
 END_TEST
 
+static void interrupt_on_result(redmutex_t *connection, const struct redmutex_result *result,
+				void *arg)
+{
+	(void)result;
+	(void)arg;
+	redmutex_interrupt(connection);
+}
+
+/* The callback interrupts just when the waiting thread learns that the daemon has ended. */
+START_TEST(interrupt_takes_precedence_over_the_end_of_the_daemon)
+{
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+	struct client *holder = client_connect(daemon_);
+	pthread_t thread;
+	int error;
+
+	redmutex_close(rm);
+	connect_with(0);
+	free(acquire(holder, "m"));
+	options.wait_ms = REDMUTEX_FOREVER;
+	error = redmutex_acquire_async(rm, "m", &options, interrupt_on_result, NULL, NULL);
+	ck_assert_int_eq(error, 0);
+	pthread_create(&thread, NULL, wait_for_m, &error);
+	await_waiters("m", 2);
+	daemon_kill(daemon_);
+	pthread_join(thread, NULL);
+	ck_assert_int_eq(error, REDMUTEX_ECANCELLED);
+	client_close(holder);
+	daemon_start(daemon_);
+}
+END_TEST
+
 START_TEST(interrupt_ends_the_wait_for_a_free_mutex)
 {
 	struct sigaction action = {.sa_handler = on_sigterm, .sa_flags = SA_RESTART};
@@ -590,6 +622,7 @@ int main(void)
 	tcase_add_test(threads, wait_continues_through_any_kind_of_restart);
 	tcase_add_test(threads, a_signal_handler_ends_every_wait_and_locks_can_be_released);
 	tcase_add_test(threads, interrupt_ends_the_wait_for_an_absent_daemon);
+	tcase_add_test(threads, interrupt_takes_precedence_over_the_end_of_the_daemon);
 	tcase_add_test(threads, interrupt_ends_the_wait_for_a_free_mutex);
 	tcase_add_test(threads, a_child_that_handles_a_signal_does_not_interrupt_its_parent);
 	tcase_add_test(threads, services_survive_upgrades_restarts_and_crashes);
