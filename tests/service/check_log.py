@@ -21,6 +21,7 @@ import releases
 READER = f"{URL}/0"  # the same locks through another daemon
 SHORT = f"{URL}?host_timeout_seconds=1"
 PATIENT = f"{URL}?command_timeout_ms=60000"
+LONG_TIMEOUT = "command_timeout_ms = 60000"  # a new daemon has to connect within it, too
 JOBS = "{red_mutex_lock:\x1f}:jobs"
 LOCKS = "{red_mutex_lock:\x1f}:locks"
 # The rule in redmutexd(8) of 0.6.0.
@@ -253,13 +254,13 @@ class Unused(LogCase):
 
     def test_service_of_0_7_0_still_skips_the_cooldown(self) -> None:
         old = ["sh", "-c", f'exec {releases.prefix("0.7.0")}/sbin/redmutexd "$@"']
-        service = world.Daemon(f"[mutex *]\nurl = {URL}\n", before=old)
+        service = world.Daemon(f"[mutex *]\nurl = {URL}\n{LONG_TIMEOUT}", before=old)
         self.command("-s", service.path, "run", "-n", "--hold", "1m", "a,b", "--", "true", status=1)
         self.assertFalse(self.is_held("a"))
         self.assertIn(" released ", self.command("-s", service.path, "log", "--since", "1h").stdout)
 
     def test_local_history_omits_it_after_a_restart_too(self) -> None:
-        daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n")
+        daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n{LONG_TIMEOUT}")
         self.command("-s", daemon.path, "run", "-n", "-E", "0", "a,b", "--", "true")
         daemon.stop()
         daemon.start()
