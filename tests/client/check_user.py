@@ -427,7 +427,7 @@ class Jobs(User):
         os.makedirs("/tmp/rmx")
         Path("/tmp/rmx/ini").write_text(ini, "utf-8")
         other = self.popen(REDMUTEXD, "-c", "/tmp/rmx/ini")
-        until("the other daemon", lambda: os.path.exists("/tmp/rmx/sock"))
+        until("the other daemon", lambda: world.accepts("/tmp/rmx/sock"))
         inner = f"{REDMUTEX} --user run step -- true; exec sleep 601"
         outer = self.popen(REDMUTEX, "-s", "/tmp/rmx/sock", "run", "build", "--", "sh", "-c", inner)
         until("the daemon", lambda: len(daemons()) == 2)
