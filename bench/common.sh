@@ -15,14 +15,20 @@ cleanup()
 trap cleanup EXIT
 trap 'exit 130' INT TERM
 
-# wait_for SOCKET: until it is there
+# is_listening SOCKET: its file appears earlier, at bind(2). The flag is the kernel's __SO_ACCEPTCON.
+is_listening()
+{
+	grep -q " 00010000 .* $1\$" /proc/net/unix
+}
+
+# wait_for SOCKET: until it accepts connections
 wait_for()
 {
 	for _ in {1..5000}; do
-		[ ! -S "$1" ] || return 0
+		! is_listening "$1" || return 0
 		sleep 0.002
 	done
-	die "$1 is not there: $(cat "$work"/*.log)"
+	die "nothing listens on $1: $(cat "$work"/*.log)"
 }
 
 # start_redis SOCKET [WRAPPER...]: its pid is $redis_pid
@@ -33,7 +39,6 @@ start_redis()
 	redis_pid=$!
 	pids+=("$redis_pid")
 	wait_for "$1"
-	until redis-cli -s "$1" ping >/dev/null 2>&1; do sleep 0.002; done # it binds before it listens
 }
 
 # start_tcp_redis SOCKET: it also listens on $redis_port of 127.0.0.1
