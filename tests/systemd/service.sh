@@ -186,7 +186,15 @@ mkdir -p "$root/etc/systemd/user"
 printf '[Service]\nExecStart=%s ping\n' "$redmutex" >"$root/etc/systemd/user/ask.service"
 inside systemd-run --quiet --unit=alice --uid=alice --property=Delegate=yes --setenv=XDG_RUNTIME_DIR=/run/alice \
 	/lib/systemd/systemd --user
-await "her service manager runs" inside test -S /run/alice/systemd/private
+her_systemctl()
+{
+	inside setpriv --reuid=alice --regid=alice --init-groups env XDG_RUNTIME_DIR=/run/alice systemctl --user "$@"
+}
+her_manager_answers()
+{
+	her_systemctl is-active --quiet basic.target 2>/dev/null
+}
+await "her service manager answers" her_manager_answers
 inside usermod --append --groups redmutex,adm alice
 [[ $(as_alice --clear-groups "$redmutex" ping) == *"log in again"* ]] || fail "no advice to log in again"
 has_advice_for_units()
@@ -194,8 +202,7 @@ has_advice_for_units()
 	inside journalctl --no-pager -b -o cat "_UID=$(inside id -u alice)" |
 		grep -F "systemctl restart user@" >/dev/null
 }
-inside setpriv --reuid=alice --regid=alice --init-groups env XDG_RUNTIME_DIR=/run/alice \
-	systemctl --user start ask.service
+her_systemctl start ask.service
 await "advice for units of her own" has_advice_for_units
 inside systemctl stop alice.service
 [[ $(as_alice --groups=redmutex "$redmutex" run secret -- /bin/true) == *"before you joined"* ]] ||
