@@ -23,33 +23,76 @@ from mocks import Mock
 ports = itertools.count(7000)  # the test has a network namespace of its own
 
 
-def first_readable(*sockets: socket.socket) -> socket.socket:
-    """A wave can take more than the 1024 descriptors that select(2) accepts."""
-    by_fd = {each.fileno(): each for each in sockets}
-    poller = select.poll()
-    for fd in by_fd:
-        poller.register(fd, select.POLLIN)
-    fd, _ = poller.poll()[0]
-    return by_fd[fd]
+def pass_on(source: socket.socket, target: socket.socket) -> None:
+    data = source.recv(1 << 16)
+    if not data:
+        raise EOFError
+    target.sendall(data)
 
 
-def has_input(sock: socket.socket) -> bool:
-    try:
-        return bool(sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT))
-    except OSError:
-        return False
+class Forwarder:
+    """Passes data between clients and a server, in one thread.
+
+    It serves the oldest connection first, because a daemon takes a connection for dead if a newer one overtakes it.
+    """
+
+    def __init__(self, server_port: int) -> None:
+        self.server_port = server_port
+        self.reply_s = 0.0
+        self.pairs: list[tuple[socket.socket, socket.socket]] = []
+        self.poller = select.epoll()
+        self.mutex = threading.Lock()
+        self.is_ending = False
+        self.thread = threading.Thread(target=self.serve, daemon=True)
+        self.thread.start()
+
+    def add(self, client: socket.socket) -> None:
+        pair = (client, socket.create_connection(("127.0.0.1", self.server_port)))
+        with self.mutex:
+            self.pairs.append(pair)
+            for sock in pair:
+                self.poller.register(sock, select.EPOLLIN)
+
+    def serve(self) -> None:
+        while not self.is_ending:
+            readable = {fd for fd, _ in self.poller.poll(0.05)}
+            with self.mutex:
+                self.pairs = [pair for pair in self.pairs if self.forward(*pair, readable)]
+
+    def forward(self, client: socket.socket, server: socket.socket, readable: set[int]) -> bool:
+        """Return whether the connection is still open."""
+        try:
+            if server.fileno() in readable:
+                time.sleep(self.reply_s)
+                pass_on(server, client)
+            if client.fileno() in readable:
+                pass_on(client, server)
+        except (EOFError, OSError):
+            self.close(client, server)
+            return False
+        return True
+
+    def close(self, *sockets: socket.socket) -> None:
+        for sock in sockets:
+            self.poller.unregister(sock)
+            sock.close()
+
+    def end(self) -> None:
+        self.is_ending = True
+        self.thread.join()
+        for pair in self.pairs:
+            self.close(*pair)
+        self.poller.close()
 
 
 class Relay(Mock):
     """Admits one connection after the other. Each takes `handshake_s`, even if it has been closed meanwhile."""
 
     def __init__(self, port: int) -> None:
-        self.server_port = port
+        self.forwarder = Forwarder(port)
         self.handshake_s = 0.0
-        self.reply_s = 0.0
         self.is_dead = False  # the connections that arrive meanwhile stay silent for ever
         self.clients: list[socket.socket] = []
-        self.servers: list[socket.socket] = []
         super().__init__(socket.create_server(("127.0.0.1", 0), backlog=4096), self.admit)
         self.socket.setblocking(False)
         self.port = self.socket.getsockname()[1]
@@ -64,21 +107,7 @@ class Relay(Mock):
         forwarded = None if self.is_dead else client.dup()
         self.clients.append(client)  # before its first reply, so that cut() finds it
         if forwarded:
-            threading.Thread(target=self.forward, args=[forwarded], daemon=True).start()
-
-    def forward(self, client: socket.socket) -> None:
-        with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server_port)) as server:
-            older = self.servers.copy()
-            self.servers.append(server)
-            while data := (source := first_readable(client, server)).recv(1 << 20, socket.MSG_PEEK):
-                if source is client:
-                    server.sendall(data)
-                else:
-                    time.sleep(self.reply_s)
-                    # A daemon takes a connection for dead if a newer one is answered first.
-                    world.until("the older replies", lambda: not any(map(has_input, older)))
-                    client.sendall(data)
-                source.recv(len(data))
+            self.forwarder.add(forwarded)
 
     def cut(self) -> None:
         clients, self.clients = self.clients, []
@@ -95,6 +124,7 @@ class Relay(Mock):
 
     def end(self) -> None:
         super().end()
+        self.forwarder.end()
         self.cut()
 
 
@@ -184,13 +214,13 @@ class BusyServer(RelayCase):
 
     def test_no_command_is_sent_while_it_would_time_out(self) -> None:
         url = self.plain()
-        self.relay.reply_s = 0.4
+        self.relay.forwarder.reply_s = 0.4
         self.redis.ask("CONFIG", "RESETSTAT")
         host = self.host(url, 30000, command_timeout_ms=300)
         host.say("ACQUIRE job wait=forever")
         world.until("a PING", lambda: b"cmdstat_ping" in self.redis.ask("INFO", "commandstats"))
         self.assertEqual((len(self.relay.clients), self.redis.ask("DBSIZE")), (1, 0))
-        self.relay.reply_s = 0
+        self.relay.forwarder.reply_s = 0
         self.assertRegex(host.hear(), "^OK")
 
     def test_subscription_outlasts_a_server_that_answers_nobody(self) -> None:
