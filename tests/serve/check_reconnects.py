@@ -190,11 +190,10 @@ class RelayCase(unittest.TestCase):
 
 
 class BusyServer(RelayCase):
-    def reconnect_40_daemons(self, url: str, handshake_s: float, speed: int = 1) -> None:
-        """All times are divided by `speed`."""
-        hosts = [self.host(url, 1000 // speed) for _ in range(40)]
+    def reconnect_40_daemons(self, url: str, handshake_s: float) -> None:
+        hosts = [self.host(url, 1000) for _ in range(40)]
         self.lock_on_all(hosts, "before")
-        self.relay.handshake_s = handshake_s / speed
+        self.relay.handshake_s = handshake_s
         self.relay.restart()
         self.lock_on_all(hosts, "after")
 
@@ -202,7 +201,7 @@ class BusyServer(RelayCase):
         self.reconnect_40_daemons(self.plain(), 0.1)
 
     def test_tls_handshakes_may_take_15_s_in_all(self) -> None:
-        self.reconnect_40_daemons(self.tls(), 15 / 40, speed=1 if world.TEST_ALL else 5)
+        self.reconnect_40_daemons(self.tls(), 15 / 40)
 
     def test_each_kind_of_store_may_take_several_timeouts(self) -> None:
         hosts = []
