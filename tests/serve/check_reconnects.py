@@ -184,7 +184,7 @@ class RelayCase(unittest.TestCase):
 
     def lock_on_all(self, hosts: list[Connection], prefix: str = "job") -> None:
         for number, host in enumerate(hosts):
-            host.say(f"@lock ACQUIRE {prefix}-{number} wait=forever")
+            host.say(f"@lock ACQUIRE {prefix}-{number} wait=50000")
         for host in hosts:
             self.assertRegex(host.hear(), "^@lock OK")
 
