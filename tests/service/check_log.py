@@ -546,7 +546,7 @@ class Service(LogCase):
         super().setUp()
         self.daemon = world.Daemon(
             f"[defaults]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\nshared_history = yes\n"
-            "command_timeout_ms = 60000\n[mutex *]\n[mutex closed]\nallow_users = 0\n"
+            f"{LONG_TIMEOUT}\n[mutex *]\n[mutex closed]\nallow_users = 0\n"
             "[mutex own]\nkey = own\n[mutex off]\nshared_history = no\n"
             "[mutex off-shared-*]\n[mutex off-*]\nshared_history = no\n",
             "socket_mode = 0666",
