@@ -12,6 +12,7 @@ import terminal
 from terminal import SRCDIR, Terminal
 
 FILES = os.path.join(SRCDIR, "client", "completion")
+LIST_CHOICES = "\x0f"  # Ctrl-O, as bound by start_zsh()
 # Typed text, and what the shell has to offer for its last word.
 CASES = (
     ("redmutex inf", {"info"}),
@@ -67,7 +68,7 @@ def start_zsh(sourced=False):
     zsh.resize(60, 160)
     init = "autoload -Uz compinit; compinit -D -u"
     setup = f"{init}; source <(redmutex completion zsh)" if sourced else f"fpath=({FILES} $fpath); {init}"
-    zsh.type(f"{setup}; echo lo''aded\n")
+    zsh.type(f"{setup}; bindkey '^O' list-choices; echo lo''aded\n")
     zsh.see(r"\nloaded")
     return zsh
 
@@ -140,7 +141,8 @@ def check_processes(zsh):
     if shutil.which("fish"):
         assert str(os.getpid()) in ask_fish("redmutex acquire --pid ")
     if zsh:
-        zsh.type("redmutex acquire --pid \t\t")
+        # A tab would insert the digits that all pids begin with, and the next tab might then find only one.
+        zsh.type(f"redmutex acquire --pid {LIST_CHOICES}")
         zsh.see(f"{zsh.pid} ")
         zsh.type("\x15")
 
