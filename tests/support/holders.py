@@ -34,7 +34,7 @@ class Holder:
     """A program that takes locks. A test talks to it in lines, and its standard error is kept."""
 
     def __init__(self, argv: Sequence[str], variables: dict[str, str], **options: Any) -> None:
-        self.log = tempfile.TemporaryFile("a+", dir=LOGS)
+        self.log = tempfile.TemporaryFile(dir=LOGS)
         self.after_exit: Callable[[], None] = lambda: None
         pipe = subprocess.PIPE
         self.process: Any = subprocess.Popen(
@@ -73,8 +73,9 @@ class Holder:
         self.expect("ok")
 
     def errors(self) -> str:
-        self.log.seek(0)
-        return self.log.read()
+        # The process shares the file's offset. After a seek, it would overwrite its own messages.
+        fd = self.log.fileno()
+        return os.pread(fd, os.fstat(fd).st_size, 0).decode()
 
     def exit(self) -> None:
         self.process.stdin.close()
