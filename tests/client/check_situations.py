@@ -426,7 +426,7 @@ class Situations(unittest.TestCase):
             with self.subTest("other cells"):
                 self.skipTest(f"{len(cells) - len(playable)} cells need root, Redis or flock(1)")
         world.limit(300 + len(playable))
-        with tempfile.TemporaryFile("a+") as failures:
+        with tempfile.TemporaryFile("w+") as failures:
             n_failed = play_all(playable, failures)
             failures.seek(0)
             self.assertEqual(n_failed, 0, failures.read())
