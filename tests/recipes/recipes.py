@@ -223,7 +223,7 @@ RECIPES = {
     "service_one_host": Recipe("service", "backup", BACKUP, INSTALLED_INI),
     "service_gpu": Recipe("service", "gpu", "redmutex run gpu -- work", INSTALLED_INI + block(SERVICE, "[mutex gpu]")),
     "service_ten_hosts": Recipe("service", "backup", quote(SERVICE, "^redmutex run -w .*"), TEN_HOSTS_INI),
-    "service_cron": Recipe("service", "nightly", crontab(SERVICE), TEN_HOSTS_INI),
+    "service_cron": Recipe("service", "nightly", substitute(crontab(APPLICATION), r"--url \S+", ""), TEN_HOSTS_INI),
     "unit_leader": Recipe(
         "service", "leader", unit("leader.service"), UNITS_INI, dead_host_s=int(quote(UNITS, r"(\d+) seconds below"))
     ),
@@ -247,7 +247,6 @@ RECIPES = {
         "service", "service/import", command(COMING_FROM, "^redmutex run service/.*", r"\./.*"), CONSUL_INI
     ),
     "from_etcd": Recipe("service", "deploy", command(COMING_FROM, "^redmutex run --renew .*", r"\./.*"), CONSUL_INI),
-    "from_shedlock_cron": Recipe("service", "nightly", crontab(COMING_FROM), TEN_HOSTS_INI),
     "from_elixir": Recipe(
         "service",
         "my_mutex",

@@ -43,7 +43,7 @@ add_crontab()
 
 timers=()
 for host in a b; do
-	add_crontab "deploy-$host" doc/service.md
+	add_crontab "deploy-$host" doc/application.md '/^LOCKS=/d; s|--url [^ ]*||'
 	add_crontab "guide-$host" doc/application.md
 	add_crontab "readme-$host" README.md
 	# Debian's cron passes TZ to the job, but keeps to the zone of the system.
