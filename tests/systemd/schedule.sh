@@ -27,7 +27,7 @@ cat >"$root/usr/sbin/sendmail" <<'END'
 cat >"/var/tmp/runs/$(id -un).mail"
 END
 chmod 755 "$root/usr/bin/nightly-report" "$root/usr/sbin/sendmail"
-ln -s nightly-report "$root/usr/bin/report"
+ln -s nightly-report "$root/usr/bin/dump"
 mkdir -m 777 "$root/var/tmp/runs"
 
 # add_crontab USER PAGE [EDIT]: the page's crontab, after a command of sed. It records the exit status. The user's name
@@ -37,8 +37,9 @@ add_crontab()
 	inside useradd --groups redmutex --create-home "$1"
 	# shellcheck disable=SC2016
 	sed -n '/^```cron/,/^```/{/^```/!p}' "$tests/../$2" |
-		sed "s|cache.example.org:6379|127.0.0.1:6391|; s|//cache |//127.0.0.1:6392 |; s| nightly -- | ${1%-*} -- |" |
-		sed "${3:-}" | sed '$s|$|; echo $? >/var/tmp/runs/$LOGNAME.status|' | inside crontab -u "$1" -
+		sed "s|cache.example.org:6379|127.0.0.1:6391|; s|//cache |//127.0.0.1:6392 |; s| nightly -c | ${1%-*} -c |" |
+		sed "s|/srv|/home/$1|; ${3:-}" |
+		sed '$s|$|; echo $? >/var/tmp/runs/$LOGNAME.status|' | inside crontab -u "$1" -
 }
 
 timers=()

@@ -159,8 +159,7 @@ def furnish():
     os.symlink(DAEMON, os.path.join(tmp, "bin", "redmutexd"))
     # What the examples run, and whose effects are not of interest here.
     executable(os.path.join(tmp, "bin", "systemctl"), "exit 0\n")
-    for name in ("nightly-report", "report"):
-        executable(os.path.join(tmp, "bin", name), "echo report\n")
+    executable(os.path.join(tmp, "bin", "report"), "echo report\n")
     executable(os.path.join(tmp, "work", "deploy.sh"), 'test -n "$REDMUTEX_FENCE"\n')
     executable(os.path.join(tmp, "work", "import.sh"), 'test -n "$REDMUTEX_SLOT"\n')
     for name in ("backup.sh", "deploy", "dump", "load", "report", "train"):
@@ -201,9 +200,9 @@ def run_cron(example, _machine):
     *settings, line = example.text.rstrip("\n").split("\n")
     assert all(re.fullmatch(r"\w+=\S+", setting) for setting in settings), settings
     fields, command = re.fullmatch(r"((?:\S+ +){5})(.*)", line).groups()
-    schedule = re.search(r"--once-per '(.*)'", command)
+    schedule = re.search(r"--once-per '(.*?)'", command)
     assert not schedule or schedule.group(1).split() == fields.split(), "the line has two schedules"
-    command = put_in_place(command)
+    command = put_in_place(command).replace("/srv", tmp).replace("dump > db.sql", "report")
     env = {**os.environ, **dict(put_in_place(setting).split("=", 1) for setting in settings)}
     env.update(PATH=os.environ["PATH"], TZ=zone_at_3())
     if "--url" in command:
