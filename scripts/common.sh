@@ -366,5 +366,5 @@ not_in_tarball()
 
 jobs_here()
 {
-	nproc 2>/dev/null || echo 2
+	"$top/scripts/jobs"
 }

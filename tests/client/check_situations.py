@@ -42,7 +42,7 @@ from situations import (
 from world import until
 
 Names = Tuple[str, str, str]
-AT_ONCE = 8 * len(os.sched_getaffinity(0))  # most cells wait more than they work
+AT_ONCE = 8 * int(subprocess.check_output([f"{world.SRCDIR}/scripts/jobs"]))  # most cells wait more than they work
 LEASES = {"the lease ends": "--no-renew", "the store dies": "--renew", "the daemon hangs": "--renew"}
 
 # Arguments: the name; the pipe whose end lets it finish, "soon" or "later"; whether it catches SIGTERM.

@@ -64,6 +64,7 @@ class Runners(unittest.TestCase):
         for name in (
             "pyproject.toml",
             "scripts/common.sh",
+            "scripts/jobs",
             "scripts/repeat",
             "tests/conftest.py",
             "tests/run",

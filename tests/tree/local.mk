@@ -8,6 +8,7 @@ tree_tests = \
 	tests/tree/check_imports.py \
 	tests/tree/check_includes.sh \
 	tests/tree/check_install.sh \
+	tests/tree/check_jobs.py \
 	tests/tree/check_manuals.sh \
 	tests/tree/check_monitoring.py \
 	tests/tree/check_own_machine.py \
