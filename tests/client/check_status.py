@@ -13,6 +13,7 @@ from typing import Any
 import releases
 import terminal
 import world
+from timeouts import default_timeouts
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
 ALICE = 4001
@@ -193,6 +194,7 @@ class Locks(Case):
             self.assertNotIn("hunter2", said)
         self.assertIn("WRONGPASS", self.says("check", "a", status=2))
 
+    @default_timeouts
     def test_a_held_lock_has_a_failure_while_it_cannot_be_renewed(self) -> None:
         redis = self.start_redis()
         self.start_daemon(f"[mutex *]\nurl = {redis.url}\nexpiration_in_seconds = 600\n")

@@ -22,6 +22,7 @@ from daemon_clock import CLIENT_VARIABLES, DaemonClock
 from pages import examples_of
 from recipe_case import DAY_S, HOUR_S, RecipeCase, processes_of
 from recipes import INSTALLED_INI, RECIPES, TEN_HOSTS_INI, UNITS_INI, Recipe
+from timeouts import default_timeouts
 
 CRITICAL = 2
 TAKES_LOCK = r"redmutex\b.* (run|acquire)\b"
@@ -108,6 +109,7 @@ class BadDays(RecipeCase):
         self.finish(self.working())
 
     @row("readme_python", "service_cron", unless="it needs no Redis, or has --quiet")
+    @default_timeouts
     def redis_is_away_at_the_start(self) -> None:
         clock = DaemonClock(self)
         client_times_login = self.recipe.daemon == "url" and "--once-per" in self.recipe.script

@@ -20,6 +20,7 @@ from pathlib import Path
 import own_machine
 import world
 from postgres import POSTGRES, Database
+from timeouts import default_timeouts
 from world import SRCDIR, WAIT_S
 
 SHOP = Path(SRCDIR, "examples", "shop")
@@ -171,6 +172,7 @@ class Deployed(unittest.TestCase):
         for result in ("recorded", "duplicate"):
             self.assertEqual(self.first.post(path, form), (200, {"result": result}))
 
+    @default_timeouts
     def test_an_outage_asks_for_a_retry_in_old_and_new_processes(self) -> None:
         self.migrate()
         self.assertEqual(self.first.post("/orders/7/label")[0], 404)

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import world
 from connection import Connection
 from url_case import PORT, UrlCase, environment
+from timeouts import default_timeouts
 
 SECRET = "hunter2"
 SERVER = f"127.0.0.1:{PORT}"
@@ -31,6 +32,7 @@ def mistype(urls: list[str]) -> list[str]:
     return [f"{url}{mistake}{SECRET}" for url in urls for mistake in mistakes]
 
 
+@default_timeouts
 class MistypedUrls(UrlCase):
     def check_output(self, *argv: str, url: str | None = None) -> int:
         done = subprocess.run(argv, env=environment(url), capture_output=True, text=True, check=False)

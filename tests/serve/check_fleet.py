@@ -10,6 +10,7 @@ import unittest
 import network
 import world
 from check_host_queue import Client
+from timeouts import default_timeouts
 
 
 class Fleet(unittest.TestCase):
@@ -26,6 +27,7 @@ class Fleet(unittest.TestCase):
 
 
 class Distance(Fleet):
+    @default_timeouts
     def test_a_host_400_ms_away_works_with_default_timeouts(self) -> None:
         urls = [network.start_store(kind).url for kind in network.STORES]
         [link] = network.Network([400]).links
@@ -35,6 +37,7 @@ class Distance(Fleet):
         for client in clients:
             client.granted()
 
+    @default_timeouts
     def test_lease_too_short_for_a_distant_quorum_blocks_nobody_else(self) -> None:
         url = network.start_store("quorum").url
         host = self.host(network.Network([60]).links[0], url)
@@ -108,6 +111,7 @@ class Quorum(Fleet):
         self.serve_all()
         self.assertIsNot(self.line_up(), advisor)
 
+    @default_timeouts
     def test_locking_continues_while_the_server_with_the_queue_hangs(self) -> None:
         self.line_up().signal(signal.SIGSTOP)
         self.serve_all()
@@ -160,6 +164,7 @@ class HostTimeout(Fleet):
             with self.subTest(settings):
                 self.assertAlmostEqual(self.key_ttl_s(options, settings), ttl_s, delta=10)
 
+    @default_timeouts
     def test_isolated_host_loses_its_lock_before_another_gets_it(self) -> None:
         urls = [network.start_store(kind).url for kind in network.STORES]
         links = network.Network([0, 0]).links

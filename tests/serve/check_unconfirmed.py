@@ -12,6 +12,7 @@ from typing import Optional
 import world
 from connection import Connection
 from mocks import Mock
+from timeouts import default_timeouts
 
 NO_REPLICA = b":0\r\n"  # the reply to WAIT
 
@@ -61,6 +62,7 @@ class StallingRelay(Mock):
 
 
 @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
+@default_timeouts
 class Unconfirmed(unittest.TestCase):
     def setUp(self) -> None:
         self.addCleanup(world.clean_up)

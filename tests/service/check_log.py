@@ -17,6 +17,7 @@ from url_case import CONTAINER, PORT, PYTHON, URL, UrlCase, daemons, environment
 from versions import need_channel_rules, version_of
 from connection import Connection
 import releases
+from timeouts import default_timeouts
 
 READER = f"{URL}/0"  # the same locks through another daemon
 SHORT = f"{URL}?host_timeout_seconds=1"
@@ -106,6 +107,7 @@ class Jobs(LogCase):
         self.command("run", "outer", "-c", script, before=container("cron"))
         self.assertEqual([entry["result"] for entry in self.log()], ["released"] * 31)
 
+    @default_timeouts
     def test_entry_is_complete_if_redis_is_away_when_the_job_ends(self) -> None:
         job = self.start_job("a")
         self.redis.ask("CLIENT", "PAUSE", 1500)
@@ -485,6 +487,7 @@ class Stores(LogCase):
         for name in "abc":
             self.check_works("redis://127.0.0.1:7002", name)
 
+    @default_timeouts
     def test_quorum_with_changing_majorities(self) -> None:
         third = [self.server(port) for port in (7002, 7003)][1]
         url = " ".join(f"redis://127.0.0.1:{port}" for port in (PORT, 7002, 7003))
@@ -502,6 +505,7 @@ class Stores(LogCase):
         self.assertIn("cannot write the shared history", self.command("log", url=ACL_URL, before=CONTAINER).stderr)
         self.assertIn("cannot write the shared history", self.command("status", url=ACL_URL, before=CONTAINER).stdout)
 
+    @default_timeouts
     def test_log_fails_in_an_outage_and_can_be_cancelled(self) -> None:
         client = self.connect()
         self.redis.signal(signal.SIGSTOP)
@@ -610,6 +614,7 @@ class Service(LogCase):
         holder.release()
         self.until_results("a", "released")
 
+    @default_timeouts
     def test_open_request_prevents_neither_an_upgrade_nor_a_stop(self) -> None:
         client = Client(self.daemon.path)
         self.names("--all-hosts")

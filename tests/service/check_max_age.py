@@ -10,6 +10,7 @@ from pathlib import Path
 from url_case import CONTAINER, PORT, URL, key_of, world
 from check_log import ACL, ACL_URL, READER, Client, LogCase
 import releases
+from timeouts import default_timeouts
 
 SUCCESSES = "{red_mutex_lock:\x1f}:successes"
 OK = 0
@@ -136,6 +137,7 @@ class Shared(LogCase):
         world.until("the success", lambda: self.redis.ask("EXISTS", SUCCESSES))
         self.assertLess(float(self.redis.ask("ZSCORE", SUCCESSES, "a")), back_ms)
 
+    @default_timeouts
     def test_quorum_with_changing_majorities(self) -> None:
         third = [self.server(port) for port in (7002, 7003)][1]
         url = " ".join(f"redis://127.0.0.1:{port}" for port in (PORT, 7002, 7003))

@@ -10,7 +10,7 @@ import signal
 from typing import Any
 from unittest import mock
 
-from once_case import ONCE, WORK, OnceCase, crash, host, old_program, upgrade
+from once_case import ONCE, WORK, OnceCase, crash, host, old_program, section, upgrade
 from url_case import AS_ANY_USER, CONTAINER, URL, Holder, environment, key_of, world
 from connection import Connection
 import own_machine
@@ -307,8 +307,7 @@ class Refusals(OnceCase):
         self.running(host())
         daemon = host()
         waiter = self.waiting(daemon)
-        with open(daemon.ini, "a", encoding="utf-8") as ini:
-            ini.write("slots = 2\n")
+        daemon.configure(section(settings="slots = 2"))
         daemon.signal(signal.SIGHUP)
         self.assert_exits(waiter, 70)
 

@@ -15,6 +15,7 @@ from once_case import crash, old_program, upgrade
 from once_per_case import DAY, HOUR, OncePerCase
 from url_case import AS_ANY_USER, CONTAINER, PASSWORD, PORT, URL, Holder, world
 import own_machine
+from timeouts import default_timeouts
 
 OTHER_SUCCESS = "by a success that does not count for"
 
@@ -314,6 +315,7 @@ class Outages(OncePerCase):
         world.until("the wait", lambda: "sleeping" in (task / "status").read_text())
         return job
 
+    @default_timeouts
     def test_the_first_login_waits_and_says_so(self) -> None:
         self.redis.kill()
         job = self.logging_in()
@@ -341,6 +343,7 @@ class Outages(OncePerCase):
         for waiter in waiters:
             self.assert_fails(waiter, 0, "")
 
+    @default_timeouts
     def test_redis_is_away_until_the_period_ends(self) -> None:
         self.redis.kill()
         jobs = [self.logging_in(), self.waiting(self.host())]
@@ -350,6 +353,7 @@ class Outages(OncePerCase):
         self.assertIn("the period ended while waiting for redis://", jobs[0].errors())
         self.assertNotIn("connect_timeout_ms", jobs[0].errors())
 
+    @default_timeouts
     def test_the_end_of_the_period_keeps_a_hint_about_the_cause(self) -> None:
         with world.paused(self.redis.process.pid):
             job = self.logging_in()

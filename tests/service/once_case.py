@@ -17,8 +17,12 @@ ONCE = ("run", "--once", "1h")
 WORK = ("sh", "-c", 'trap "exit 0" TERM HUP INT QUIT; echo started; read status; echo ending; exit "$status"')
 
 
+def section(url: str = URL, settings: str = "") -> str:
+    return f"[mutex *]\nurl = {url}\nkey = {key_of('{name}')}\n{settings}\n"
+
+
 def host(url: str = URL, settings: str = "", before: Sequence[str] = ()) -> Any:
-    return world.Daemon(f"[mutex *]\nurl = {url}\nkey = {key_of('{name}')}\n{settings}\n", before=before)
+    return world.Daemon(section(url, settings), before=before)
 
 
 def old_program(release: str) -> Path:

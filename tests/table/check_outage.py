@@ -22,6 +22,7 @@ from url_case import (
 from connection import Connection
 from daemon_clock import DaemonClock
 from terminal import Terminal
+from timeouts import default_timeouts
 from versions import has_node
 
 # No step of the clock may time out a command that is in flight.
@@ -166,6 +167,7 @@ class Rule(OutageCase):
             self.assertEqual(self.count_warnings(client, 45), 1)
 
 
+@default_timeouts
 class IdleDaemon(OutageCase):
     """A URL daemon that stays beyond its idle time treats the next client as a new daemon would."""
 

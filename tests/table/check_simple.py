@@ -12,6 +12,7 @@ from url_case import OTHER_HOST, PYTHON, TOOLS, URL, Holder, for_clients, key_of
 from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, UPGRADE, BadDayCase
 from shared_clock import SharedClock
 from mocks import Proxy
+from timeouts import default_timeouts
 
 PROGRAM = f"{TOOLS}/simple_holder"
 FOREVER = -1
@@ -232,6 +233,7 @@ class Url(SimpleCase):
             self.assert_lost(holder, "expired")
         self.assertIn("may stay", holder.errors())
 
+    @default_timeouts
     def test_long_first_login_is_not_silent(self) -> None:
         clock = SharedClock(self.redis.directory)
         proxy = Proxy(self.redis, "LOADING Redis is loading the dataset in memory")

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 
 from url_case import CONTAINER, PASSWORD, PORT, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, url_only, world
+from timeouts import default_timeouts
 from versions import has_node, need_channel_rules
 
 TLS_PORT = 7002
@@ -137,6 +138,7 @@ class Scheduling(UrlCase):
         self.assertEqual([os.sched_getscheduler(pid) for pid in daemons()], [os.SCHED_OTHER])
 
 
+@default_timeouts
 class NoServer(UrlCase):
     def test_first_call_of_each_client_gives_up(self) -> None:
         clients = ["command", "c", "c_loop", "python", "aio", *(["node"] if has_node() else [])]

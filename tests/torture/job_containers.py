@@ -24,6 +24,7 @@ from typing import Any
 import url_case
 from job_judge import Violation
 from url_case import CONTAINER, HOLDERS, INITS, PORT, URL, Holder, environment, key_of, world
+from timeouts import use_default_timeouts
 
 CUT_LEASE_MS = 5000
 HOLD_MS = 600_000
@@ -161,6 +162,7 @@ def check_once(jobs: list[OnceJob]) -> None:
 
 class ContainerTorture:
     def __init__(self, arguments: argparse.Namespace) -> None:
+        use_default_timeouts()  # some faults are meant to outlast them
         self.arguments = arguments
         self.chance = random.Random(f"containers {arguments.seed}")
         self.store = Store()

@@ -31,6 +31,7 @@ LONGEST_S = 3
 CONFIGURATION = """
 [defaults]
 url = {url}
+connect_timeout_ms = 1000
 command_timeout_ms = 500
 expiration_in_seconds = {expiration_s}
 wait_replicas = {wait_replicas}

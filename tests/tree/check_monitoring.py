@@ -20,6 +20,7 @@ import urllib.parse
 import urllib.request
 
 import redmutex
+from timeouts import default_timeouts
 from world import SRCDIR, Daemon, Process, Redis, free_port, spawn, until
 
 PROMETHEUS = os.environ.get("PROMETHEUS") or shutil.which("prometheus")
@@ -166,6 +167,7 @@ class Monitoring(unittest.TestCase):
     def test_rules_are_valid(self):
         promtool("check", "rules", ALERTS)
 
+    @default_timeouts
     def test_queries_have_results_and_alerts_fire(self):
         listen = f"127.0.0.1:{free_port()}"
         redis = Redis()

@@ -15,6 +15,7 @@ from url_case import PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, wo
 from certificates import TlsRedis, make_certificate
 from mocks import Mock, Proxy
 import releases
+from timeouts import default_timeouts
 from versions import has_node
 
 PATIENT_URL = f"{URL}?command_timeout_ms=30000"
@@ -56,6 +57,7 @@ class Budgets(UrlCase):
         self.assertIn(sum(ttl_s > 300 for ttl_s in ttls_s), range(100, 130))
         self.assertIn(sum(20 < ttl_s <= 300 for ttl_s in ttls_s), range(100, 150))
 
+    @default_timeouts
     def test_server_without_free_connections_is_named_as_the_cause(self) -> None:
         self.holder().lock("a")
         self.redis.ask("CONFIG", "SET", "maxclients", 1)

@@ -8,6 +8,7 @@ from typing import Any
 from url_case import PORT, URL, WAIT_MS, UrlCase, key_of, world
 
 from mocks import NameServer, Proxy, configure_resolver
+from timeouts import default_timeouts
 
 PATIENT = f"command_timeout_ms={WAIT_MS // 4}"
 NODE = ("--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1", "--repl-diskless-sync-delay", "0")
@@ -48,6 +49,7 @@ class Failover(UrlCase):
             self.assertEqual(self.command("run", "-n", *options, "a", "--", *exists, url=url).stdout, "1\n")
         world.until("the end of all old links", lambda: b"redmutexd" not in self.redis.ask("CLIENT", "LIST"))
 
+    @default_timeouts
     def test_holder_with_one_connection_survives_a_hung_old_master(self) -> None:
         self.redis.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
         holder = self.holder(f"redis://primary.test:{PORT}", client="c")

@@ -11,6 +11,7 @@ from url_case import HOLDERS, PASSWORD, PORT, PYTHON, TOOLS, URL, WAIT_MS, Holde
 
 from mocks import NameServer, Proxy, configure_resolver
 import releases
+from timeouts import default_timeouts
 from versions import NO_NODE, has_node
 
 CLIENTS = [client for client in HOLDERS if client != "node" or has_node()]
@@ -47,6 +48,7 @@ class CaughtFailure(UrlCase):
         self.assert_warns_once("node", "-e", FORGIVING_NODE)
 
 
+@default_timeouts
 class FirstLogin(UrlCase):
     """A call without a wait serves as the clock: it fails after the usual time."""
 

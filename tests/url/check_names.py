@@ -8,6 +8,7 @@ from pathlib import Path
 from url_case import PORT, UrlCase, world
 
 from mocks import NameServer, Proxy, configure_resolver
+from timeouts import default_timeouts
 
 HERE = ["127.0.0.1"]
 LONG_NAME = ".".join(["x" * 60] * 4)
@@ -40,10 +41,12 @@ class Failures(UrlCase):
         self.redis.ask("REPLICAOF", *HERE, PORT + 1)
         self.assertIn("replica", self.failure(f"redis://cache.test:{PORT}"))
 
+    @default_timeouts
     def test_silent_port_may_need_tls(self) -> None:
         with socket.create_server((*HERE, PORT + 1)):
             self.assertRegex(self.failure(f"redis://127.0.0.1:{PORT + 1}"), "\nhint: .*rediss://")
 
+    @default_timeouts
     def test_port_without_tls_needs_the_plain_scheme(self) -> None:
         if "#define HAVE_TLS" not in Path(world.BUILD, "config.h").read_text("utf-8"):
             self.skipTest("this build has no TLS")

@@ -8,6 +8,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from url_case import CONTAINER, PASSWORD, URL, WAIT_MS, UrlCase, environment, key_of, world
+from timeouts import default_timeouts
 from versions import need_channel_rules
 
 
@@ -74,6 +75,7 @@ class LogFile(UrlCase):
 
 
 class Monitoring(UrlCase):
+    @default_timeouts
     def test_outage_is_critical_for_check_with_or_without_a_daemon(self) -> None:
         self.command("check", "a")
         self.command("check", "a", url=f"{URL}?mistake=1", status=3)

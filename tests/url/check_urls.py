@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 from url_case import PASSWORD, PORT, URL, UrlCase, daemons, environment, key_of, own_machine, world
+from timeouts import default_timeouts
 from versions import has_node
 
 SERVER = f"redis://app@127.0.0.1:{PORT}"
@@ -27,6 +28,7 @@ class Parameters(UrlCase):
         self.holder(url).lock("api")
         self.assertTrue(self.is_held("api"), "its key is the usual one")
 
+    @default_timeouts
     def test_mistakes_are_named(self) -> None:
         for url, word in (
             ("local:", "--user"),
@@ -54,6 +56,7 @@ class Parameters(UrlCase):
                 self.assertIn(word, errors)
                 self.assertNotIn(PASSWORD, errors)
 
+    @default_timeouts
     def test_hint_has_the_nearest_name(self) -> None:
         for url, hint in (
             (f"{URL}?host_timeout=30", "'host_timeout_seconds'"),
@@ -68,9 +71,11 @@ class Parameters(UrlCase):
             self.assertIn(hint, errors.partition("\nhint: ")[2])
             self.assertNotIn(PASSWORD, errors)
 
+    @default_timeouts
     def test_fragment_of_a_password_gets_no_suggestion(self) -> None:
         self.assertNotIn("slot", self.command("ping", url=f"{SERVER}?password=a&slot=b", status=64).stderr)
 
+    @default_timeouts
     def test_urls_as_other_tools_write_them(self) -> None:
         key = "key={name}"
         for number, url in enumerate(
@@ -87,6 +92,7 @@ class Parameters(UrlCase):
                 self.assertEqual(self.command("acquire", "--detach", str(number), url=url).stderr, "")
                 self.assertEqual(self.redis.ask("EXISTS", number), 1)
 
+    @default_timeouts
     def test_second_question_mark_is_a_warning_with_the_corrected_url(self) -> None:
         for url, meant in (
             (f"{URL}?family=0?key={{name}}", f"redis://app:***@127.0.0.1:{PORT}?family=0&key={{name}}\n"),
@@ -207,6 +213,7 @@ class Passwords(UrlCase):
 
 
 class Options(UrlCase):
+    @default_timeouts
     def test_user_and_socket_come_before_the_variable_which_the_job_inherits(self) -> None:
         for option in (["--user"], ["--u"], ["-s", world.Daemon("[mutex *]\nurl = local:\n").path]):
             self.assertEqual(self.command(*option, "run", "a", "-c", "echo $REDMUTEX_URL").stdout, f"{URL}\n")
