@@ -41,6 +41,11 @@ class Flaky(unittest.TestCase):
     def test_passes(self): pass
     def test_passes_once(self): os.mkdir("once")
 """
+NO_NAMESPACES = """
+import own_machine
+own_machine.why_unavailable = lambda: "no tool"
+def setUpModule(): os._exit(1)
+"""
 # Stands for scripts/test, which would build the tree.
 SCRIPT = """#!/bin/sh
 tests/run $CHECK_TESTS >log 2>&1 && exit
@@ -68,6 +73,7 @@ class Runners(unittest.TestCase):
             "scripts/repeat",
             "tests/conftest.py",
             "tests/run",
+            "tests/support/driver",
             *support,
         ):
             shutil.copy(Path(world.SRCDIR, name), self.top / name)
@@ -84,6 +90,20 @@ class Runners(unittest.TestCase):
     def pytest(self, source: str, *arguments: str, status: int) -> dict[str, str]:
         output = self.run_with(source, world.python_with("pytest"), "-m", "pytest", "-v", *arguments, status=status)
         return dict(re.findall(rf"^{SAMPLE}::\w+::test_(\w+) ([A-Z]+)", output, re.MULTILINE))
+
+    def drive(self, source: str, *variables: str) -> list[str]:
+        """Return the results that the driver of `make check` records."""
+        options = ["--test-name", SAMPLE, "--log-file", "log", "--trs-file", "trs"]
+        self.run_with(source, "env", *variables, "tests/support/driver", *options, "--", SAMPLE, status=0)
+        return re.findall(r"^:test-result: (\w+)", (self.top / "trs").read_text("utf-8"), re.MULTILINE)
+
+    def test_each_test_of_a_skipped_file_is_counted(self) -> None:
+        self.assertEqual(self.drive(FLAKY + NO_NAMESPACES), ["SKIP"] * 2)
+        self.assertEqual(self.drive(f"{FLAKY}\ndef setUpModule(): raise unittest.SkipTest('no tool')"), ["SKIP"] * 2)
+
+    def test_each_test_of_a_skipped_class_is_counted(self) -> None:
+        skipped = "class Skipped(Flaky):\n    def setUpClass(): raise unittest.SkipTest('no tool')"
+        self.assertEqual(self.drive(FLAKY + skipped), ["PASS", "PASS", "SKIP", "SKIP"])
 
     def test_exit_statuses(self) -> None:
         for name, status in {"passes": 0, "fails": 1, "skips": 77, "subtests": 1, "first": 1, "mistyped": 1}.items():
