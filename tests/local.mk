@@ -18,6 +18,7 @@ include tests/python/local.mk
 include tests/node/local.mk
 include tests/packages/local.mk
 include tests/table/local.mk
+include tests/basics/local.mk
 include tests/url/local.mk
 include tests/service/local.mk
 include tests/recipes/local.mk
