@@ -58,3 +58,35 @@ show_skips()
 		printf '\n%s%s\n' "$heading" "${reasons_for[$heading]}"
 	done
 }
+
+# failed_tests LOG: prints their names, from the formats of unittest, Check and TAP
+failed_tests()
+{
+	LC_ALL=C sed -nE \
+		-e 's/^(FAIL|ERROR): (test[^ ]*) \([^.)]*\.([^.)]*).*/\3.\2/p' \
+		-e 's/^ERROR: (setUp|tearDown)Class \([^.)]*\.([^.)]*).*/\2/p' \
+		-e 's/^[^ :]+:[0-9]+:[FE]:[^:]*:([A-Za-z0-9_]+):[0-9]+:.*/\1/p' \
+		-e 's/^not ok [0-9]+ - //p' "$1" | awk '!/^unchecked_setup$/ && !seen[$0]++'
+}
+
+# show_failures COMMAND LOG...: prints the logs of the failed programs, and then a command for each failed test
+show_failures()
+{
+	local log result program tests test commands=()
+
+	for log in "${@:2}"; do
+		read -r result program _ < <(tail -n 1 "$log")
+		[ "$result" = FAIL ] || continue
+		printf '\n---- %s: FAIL\n' "$program"
+		cat "$log"
+		mapfile -t tests < <(failed_tests "$log")
+		[ ${#tests[@]} -gt 0 ] || commands+=("$1 $program")
+		for test in "${tests[@]}"; do
+			[[ $test =~ ^[A-Za-z0-9_.]+$ ]] || test=${test@Q}
+			commands+=("$1 $program $test")
+		done
+	done
+	[ ${#commands[@]} -gt 0 ] || return 0
+	printf '\nFailed tests, each with the command that repeats it:\n'
+	printf '  %s\n' "${commands[@]}"
+}

@@ -47,14 +47,14 @@ own_machine.why_unavailable = lambda: "no tool"
 def setUpModule(): os._exit(1)
 """
 # Stands for scripts/test, which would build the tree.
-SCRIPT = """#!/bin/sh
-tests/run $CHECK_TESTS >log 2>&1 && exit
-echo "---- $CHECK_TESTS.log: FAIL"
-cat log
-echo "---- tests/check_c.log: FAIL"
-echo "../tests/check_c.c:7:F:group:in_c:0: Assertion failed"
-echo "---- a.test.log: FAIL"
-echo "not ok 3 - in Node.js"
+SCRIPT = """#!/bin/bash
+. tests/support/summary.sh
+drive() { tests/support/driver --test-name "$2" --log-file "$1.log" --trs-file "$1.trs" -- "${@:3}"; }
+drive python "$CHECK_TESTS" "$CHECK_TESTS" | grep PASS && exit
+drive c tests/check_c sh -c 'echo "../tests/check_c.c:7:F:group:in_c:0: Assertion failed"; exit 1'
+drive node a.test.mjs sh -c 'echo "not ok 3 - in Node.js"; exit 1'
+drive shell tests/check_shell.sh sh -c 'printf "no line feed"; exit 1'
+show_failures "$0" ./*.log
 exit 1
 """
 
@@ -74,6 +74,7 @@ class Runners(unittest.TestCase):
             "tests/conftest.py",
             "tests/run",
             "tests/support/driver",
+            "tests/support/summary.sh",
             *support,
         ):
             shutil.copy(Path(world.SRCDIR, name), self.top / name)
@@ -105,6 +106,9 @@ class Runners(unittest.TestCase):
         skipped = "class Skipped(Flaky):\n    def setUpClass(): raise unittest.SkipTest('no tool')"
         self.assertEqual(self.drive(FLAKY + skipped), ["PASS", "PASS", "SKIP", "SKIP"])
 
+    def test_the_driver_runs_a_single_test(self) -> None:
+        self.assertEqual(self.drive(OUTCOMES, "TEST_ONLY=Mixed.test_fails"), ["FAIL"])
+
     def test_exit_statuses(self) -> None:
         for name, status in {"passes": 0, "fails": 1, "skips": 77, "subtests": 1, "first": 1, "mistyped": 1}.items():
             with self.subTest(name):
@@ -131,7 +135,12 @@ class Runners(unittest.TestCase):
         (self.top / "scripts/test").write_text(SCRIPT, "utf-8")
         (self.top / "scripts/test").chmod(0o755)
         output = self.run_with(FLAKY, "scripts/repeat", "-n", "3", "-l", "1", SAMPLE, status=1)
-        for test in (f"{SAMPLE} test_passes_once", "tests/check_c in_c", "a.test in Node.js"):
-            self.assertIn(f" 2 {test}", output)
-        self.assertNotIn("test_passes ", output)
+        for test in (
+            f"{SAMPLE} Flaky.test_passes_once",
+            "tests/check_c in_c",
+            "a.test.mjs 'in Node.js'",
+            "tests/check_shell.sh",
+        ):
+            self.assertIn(f" 2 {test}\n", output)
+        self.assertNotIn("test_passes\n", output)
         self.assertEqual(sorted(log.name for log in self.top.glob("build/repeat.*/*")), ["2.log", "3.log"])
