@@ -25,7 +25,7 @@ c_files()
 # run_tests VARIABLE=VALUE... [WRAPPER...]
 run_tests()
 {
-	(cd "$src" && env "$@" .ci/in-empty-tmp scripts/test --verbose)
+	(cd "$src" && env "$@" .ci/in-empty-tmp scripts/test --all --verbose)
 }
 
 gcc_settings=(CC=gcc CFLAGS="-O2 -g1" CONFIGURE_ARGS="--enable-werror --disable-static" BUILD_DIR="$ci/gcc")
@@ -565,7 +565,7 @@ test_publishing()
 	package_test publishing
 }
 
-# scripts/test covers only each pair of conditions.
+# scripts/test --all covers only each pair of conditions.
 situations()
 {
 	cd "$ci/gcc"

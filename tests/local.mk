@@ -57,42 +57,91 @@ exclusive_tests = \
 	tests/compat/check_programs.py \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits
-# scripts/test starts these first, in this order. The last line of a test's log has its time.
-slow_tests = \
-	tests/recipes/check_shop.py \
-	tests/service/check_log.py \
-	tests/store/check_sentinel \
-	tests/table/check_goodbye.py \
-	tests/service/check_loss.py \
-	tests/table/check_simple.py \
-	tests/packages/check_program.py \
-	client/node/test/conformance.test.mjs \
-	tests/client/check_run \
-	tests/store/check_link \
-	tests/client/check_waiting.py \
-	tests/python/check_transcripts.py \
-	tests/python/check_python.py \
-	tests/tree/check_completion.py \
-	tests/client/check_hang \
-	tests/table/check_scope.py \
-	tests/url/check_fleet.py \
-	tests/torture/check_jobs.py \
-	client/node/test/leases.test.mjs \
-	tests/table/check_start.py \
-	tests/table/check_outage.py \
-	tests/tree/check_includes.sh \
-	tests/machines/check_container_examples.py \
-	tests/service/check_once_per.py \
-	tests/sim/scripts/check_scripts \
-	tests/tree/check_install.sh \
-	tests/tree/check_examples.py \
-	tests/tree/check_pkg_config.sh \
-	tests/recipes/check_recipes.py \
-	tests/sim/seeds.sh \
-	tests/sim/mistakes.sh \
-	tests/client/check_terminal.py \
-	tests/torture/check_torture.py
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
+
+# scripts/test leaves these out, and `scripts/test --all` starts with them: checks of the source tree, packages, earlier
+# releases, floods and long tables. They are patterns of make. The last line of a test's log has its time.
+extended_tests = \
+	client/node/test/conformance.test.mjs \
+	client/node/test/leases.test.mjs \
+	client/node/test/runtimes.test.mjs \
+	client/node/test/url.test.mjs \
+	client/node/test/user.test.mjs \
+	tests/client/check_all_hosts.py \
+	tests/client/check_calendar.py \
+	tests/client/check_detached.py \
+	tests/client/check_hang \
+	tests/client/check_large_tree.py \
+	tests/client/check_list_cost.py \
+	tests/client/check_old_% \
+	tests/client/check_restart.py \
+	tests/client/check_situations.py \
+	tests/client/check_stopped_jobs.py \
+	tests/client/check_user.py \
+	tests/client/check_user_releases.py \
+	tests/client/check_waiting.py \
+	tests/compat/% \
+	tests/conformance/check_pairs.py \
+	tests/machines/% \
+	tests/packages/% \
+	tests/python/check_install.sh \
+	tests/python/check_reentry.py \
+	tests/python/check_resume.py \
+	tests/python/check_transcripts.py \
+	tests/python/check_user_daemon.py \
+	tests/python/check_user_search.py \
+	tests/recipes/% \
+	tests/serve/check_fleet.py \
+	tests/serve/check_full_disk.py \
+	tests/serve/check_greedy_user \
+	tests/serve/check_limits \
+	tests/serve/check_reconnects.py \
+	tests/serve/check_shared \
+	tests/serve/check_upgrade_changes \
+	tests/serve/check_upgrade_load \
+	tests/service/check_log.py \
+	tests/service/check_loss.py \
+	tests/service/check_max_age.py \
+	tests/service/check_once.py \
+	tests/service/check_once_per.py \
+	tests/service/check_risks.py \
+	tests/service/check_schedule.py \
+	tests/sim/mistakes.sh \
+	tests/sim/scripts/check_scripts \
+	tests/sim/seeds.sh \
+	tests/store/check_fences \
+	tests/store/check_redlock.sh \
+	tests/store/check_tls \
+	tests/table/check_across.py \
+	tests/table/check_after_work.py \
+	tests/table/check_backlog.py \
+	tests/table/check_data.py \
+	tests/table/check_goodbye.py \
+	tests/table/check_limits.py \
+	tests/table/check_marks.py \
+	tests/table/check_outage.py \
+	tests/table/check_sandboxes.py \
+	tests/table/check_scope.py \
+	tests/table/check_simple.py \
+	tests/table/check_spelling.py \
+	tests/table/check_start.py \
+	tests/table/check_warnings.py \
+	tests/torture/check_jobs.py \
+	tests/torture/check_restarts.py \
+	tests/tree/% \
+	tests/url/check_fleet.py \
+	tests/url/check_login.py \
+	tests/url/check_releases.py \
+	tests/url/check_rivals.py \
+	tests/url/check_tools.py
+
+# scripts/test builds only the selected programs, and the check_PROGRAMS that these variables name for them.
+tests_client_check_service_runs = tests/client/event_service tests/client/order_pool
+tests_client_check_user_config_py_runs = examples/order tests/client/order_pool
+tests_client_check_user_py_runs = examples/order
+tests_fuzz_run_sh_runs = $(fuzz_targets)
+tests_sim_mistakes_sh_runs = tests/mistakes/machine tests/mistakes/sim
+tests_sim_seeds_sh_runs = tests/sim/sim
 
 EXTRA_DIST += \
 	$(srcdir)/tests/*/*.h \

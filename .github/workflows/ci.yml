@@ -59,7 +59,7 @@ jobs:
       - uses: actions/checkout@v4
       # Ubuntu's AppArmor would deny user namespaces to the ordinary users that tests play.
       - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - run: scripts/test
+      - run: scripts/test --all
         env:
           CONFIGURE_ARGS: --enable-werror
       - uses: actions/upload-artifact@v4
