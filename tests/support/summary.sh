@@ -30,33 +30,43 @@ show_progress()
 	printf %s "$erase"
 }
 
-# remedy_for REASON: prints the command that lets these tests run, if there is one
+# remedy_for REASON: prints what these tests need, and how to get it. Prints nothing if there is no remedy.
 remedy_for()
 {
 	case $1 in
-	*'earlier release'*) echo ".ci/run test" ;;
-	*TEST_ALL* | *TypeScript*) echo "TEST_ALL=1 scripts/test" ;;
-	*'linked statically'*) echo "sudo CONFIGURE_ARGS=--enable-static-command scripts/test" ;;
-	*'not installed'* | *mkfs.btrfs* | *fakeroot*) echo "scripts/deps ci" ;;
-	*root* | *namespace* | *'does not work here'*) [ "$(id -u)" = 0 ] || echo "sudo scripts/test" ;;
+	*'earlier release'*) echo "an earlier release: run '.ci/run test'" ;;
+	*TEST_ALL* | *TypeScript*) echo "--all: run 'scripts/test --all'" ;;
+	*'linked statically'*) echo "a static command: set CONFIGURE_ARGS=--enable-static-command, as root" ;;
+	*'not installed'*) echo "optional tools: run 'scripts/deps ci'" ;;
+	*root* | *namespace* | *'does not work here'* | *'cannot mount'* | *'cannot run unshare'*)
+		if [ "$(id -u)" != 0 ]; then
+			echo "root or namespaces: run 'sudo scripts/test'"
+		elif ! unshare --mount true 2>/dev/null; then
+			echo "namespaces: start the container with --privileged"
+		elif [[ $1 == *mkfs.btrfs* || $1 == *fakeroot* ]]; then
+			remedy_for "not installed"
+		fi
+		;;
 	esac
 }
 
-# Reads lines such as "SKIP: PROGRAM: TEST: REASON", and lists the reasons below their remedies.
+# Reads lines such as "SKIP: PROGRAM: TEST: REASON", and prints one line for each remedy.
 show_skips()
 {
-	local count reason remedy heading
-	local -A reasons_for=()
+	local count reason remedy line
+	local -A count_of=()
 
 	while read -r count reason; do
 		remedy=$(remedy_for "$reason")
-		heading="Skipped, because this machine cannot run them:"
-		[ -z "$remedy" ] || heading="Skipped; to enable them, run '$remedy':"
-		reasons_for[$heading]+=$(printf '\n%5d  %s' "$count" "$reason")
-	done < <(sed -nE 's/^SKIP: [^:]*: ([^:(]*: )?//p' | sort | uniq -c | sort -rn)
-	for heading in "${!reasons_for[@]}"; do
-		printf '\n%s%s\n' "$heading" "${reasons_for[$heading]}"
-	done
+		line="on this machine: $reason"
+		[ -z "$remedy" ] || line="without $remedy"
+		count_of[$line]=$((${count_of[$line]:-0} + count))
+	done < <(sed -nE 's/^SKIP: [^:]*: ([^:(]*: )?//p' | sort | uniq -c)
+	[ ${#count_of[@]} -gt 0 ] || return 0
+	echo
+	for line in "${!count_of[@]}"; do
+		echo "${count_of[$line]} skipped $line"
+	done | sort -rn
 }
 
 # failed_tests LOG: prints their names, from the formats of unittest, Check and TAP

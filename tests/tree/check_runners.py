@@ -109,6 +109,14 @@ class Runners(unittest.TestCase):
     def test_the_driver_runs_a_single_test(self) -> None:
         self.assertEqual(self.drive(OUTCOMES, "TEST_ONLY=Mixed.test_fails"), ["FAIL"])
 
+    def test_skips_with_one_remedy_share_a_line(self) -> None:
+        skips = ["SKIP: p: a: zsh is not installed", "SKIP: p: b: fish is not installed", "SKIP: p: c: no moon"]
+        script = '. tests/support/summary.sh; printf "%s\\n" "$@" | show_skips'
+        self.assertEqual(
+            self.run_with("", "bash", "-c", script, "-", *skips, status=0).strip().splitlines(),
+            ["2 skipped without optional tools: run 'scripts/deps ci'", "1 skipped on this machine: no moon"],
+        )
+
     def test_exit_statuses(self) -> None:
         for name, status in {"passes": 0, "fails": 1, "skips": 77, "subtests": 1, "first": 1, "mistyped": 1}.items():
             with self.subTest(name):
