@@ -43,6 +43,17 @@ gcc_tests()
 	run_tests "${gcc_settings[@]}"
 }
 
+# In a new build directory, so that it fails if scripts/test builds too little. The variable makes nproc report the
+# processors of a large host.
+first_run()
+{
+	unshare --mount true || skip "this needs root"
+	unset TEST_ALL "${!REDMUTEX_@}"
+	cd "$src"
+	BUILD_DIR=$ci/first OMP_NUM_THREADS=32 .ci/in-empty-tmp .ci/in-container sh -c 'scripts/quickstart && scripts/test'
+	grep '^OK$' "$ci/first/tests/basics/check_basics.py.log" # without a skip
+}
+
 # sanitized_tests PATTERN: those whose names match
 sanitized_tests()
 {

@@ -113,6 +113,7 @@ if __name__ == "__main__":
         "faccessat2": lambda: forbid(439),
         "prctl": lambda: forbid(number_on(x86_64=157, aarch64=167)),
         "setsid": lambda: forbid(number_on(x86_64=112, aarch64=157)),
+        "unshare": lambda: forbid(number_on(x86_64=272, aarch64=97)),
     }
     KINDS[sys.argv[1]]()
     os.execvp(sys.argv[2], sys.argv[2:])
