@@ -15,6 +15,7 @@ client_tests = \
 	tests/client/check_old_0_7 \
 	tests/client/check_old_0_8 \
 	tests/client/check_old_0_9 \
+	tests/client/check_old_1_0 \
 	tests/client/check_run \
 	tests/client/check_run_signals \
 	tests/client/check_service \
@@ -85,6 +86,11 @@ tests_client_check_old_0_9_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.9.0/redmutex.h"'
 tests_client_check_old_0_9_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_9_LINK = $(libtool_link)
+tests_client_check_old_1_0_SOURCES = tests/client/check_old.c
+tests_client_check_old_1_0_CPPFLAGS = $(AM_CPPFLAGS) \
+	-DOLD_HEADER='"tests/data/redmutex-1.0.0/redmutex.h"'
+tests_client_check_old_1_0_LDADD = client/libredmutex.la $(client_world_libs)
+tests_client_check_old_1_0_LINK = $(libtool_link)
 tests_client_check_service_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_service_LINK = $(libtool_link)
 tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/cleanup.h"
 #include "core/task.h"
 #include "core/upgrade/saved_fields.h"
 #include "core_upgrade.h"
@@ -285,8 +286,10 @@ static void check_saved(const char *path)
 {
 	size_t len;
 	char *data = read_file(path, &len), why[160] = "";
+	const bool is_local_mark = strstr(path, "mark-ahead.txt") != NULL;
 	const struct lock *lock;
 
+	world_store.in_process = is_local_mark;
 	/* A job that waits for a second slot would get "deadlock" from a mutex that has only one.
 	 */
 	if (strstr(data, " enclosing_low="))
@@ -310,6 +313,7 @@ static void check_saved(const char *path)
 	ck_assert_msg((lock != NULL) == (count(data, "\nlock ") > 0), "%s", path);
 	if (lock)
 		ck_assert_msg(strstr(data, lock->token), "%s", path);
+	ck_assert_msg(cleanup_has_cooldown(world_mutex()) == is_local_mark, "%s", path);
 	table_deliver(table);
 	upgrade_end();
 	free(data);
@@ -321,7 +325,7 @@ START_TEST(records_of_older_releases_are_loaded)
 		const char *release;
 		size_t n_files; /* at least */
 	} releases[] = {{"0.1.0", 19}, {"0.2.0", 25}, {"0.3.0", 22}, {"0.4.0", 22}, {"0.5.0", 21},
-			{"0.6.0", 24}, {"0.7.0", 24}, {"0.8.0", 27}, {"0.9.0", 27}};
+			{"0.6.0", 24}, {"0.7.0", 24}, {"0.8.0", 27}, {"0.9.0", 27}, {"1.0.0", 29}};
 	const char *srcdir = getenv("srcdir");
 	char pattern[512];
 	glob_t found;
@@ -362,7 +366,7 @@ static Suite *suite(void)
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("releases");
-	tcase_add_loop_test(tcase, records_of_older_releases_are_loaded, 0, 9);
+	tcase_add_loop_test(tcase, records_of_older_releases_are_loaded, 0, 10);
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("trust");
