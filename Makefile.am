@@ -69,6 +69,7 @@ nobase_dist_doc_DATA = \
 	etc/redmutexd-alerts.yml \
 	etc/redmutexd-dashboard.json \
 	etc/redmutexd.ini \
+	examples/backup.c \
 	examples/containers/Containerfile \
 	examples/containers/Containerfile.dockerignore \
 	examples/containers/Containerfile.node \

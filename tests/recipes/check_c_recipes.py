@@ -12,32 +12,35 @@ from url_case import OTHER_HOST, TOOLS, URL, Holder, key_of, own_machine, world
 import installed
 from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, BadDayCase
 
-PAGES = ("README.md", "doc/service.md", "doc/man/libredmutex.3.md", "client/lib/redmutex.h")
+MANUAL = "doc/man/libredmutex.3.md"
 EXAMPLES = sorted(Path(world.SRCDIR, "examples").glob("*.c"))
 # Each program locks its own name, prints a line, and works until the end of its input.
-NAMES = ["deploy", *(example.stem for example in EXAMPLES)]
+NAMES = ["deploy", "report", *(example.stem for example in EXAMPLES)]
+WAITING = "backup: waiting for another backup\n"
 WORK = 'puts("working"); fflush(stdout); getchar();'
 EXIT_LOST = 76
 
 
-def first_program(page: str) -> str:
+def programs_of(page: str) -> list[str]:
     text = re.sub(r"(?m)^ \*\t?", "", Path(world.SRCDIR, page).read_text("utf-8"))
-    return str(re.findall(r"(?ms)^#include.*?^}\n", text)[0].expandtabs(4))
+    return re.findall(r"(?ms)^#include.*?^int main.*?^}\n", text.expandtabs(4))
 
 
 def setUpModule() -> None:
     os.umask(0o022)
     library = installed.Library(f"{TOOLS}/root")
-    sources = [first_program(PAGES[0]), *(example.read_text("utf-8") for example in EXAMPLES)]
+    sources = [*programs_of(MANUAL), *(example.read_text("utf-8") for example in EXAMPLES)]
     for name, source in zip(NAMES, sources):
         Path(TOOLS, f"{name}.c").write_text("#include <stdio.h>\n" + re.sub("// Do the work.*", WORK, source), "utf-8")
         library.build(f"{TOOLS}/{name}.c", f"{TOOLS}/{name}")
 
 
 class Pages(unittest.TestCase):
-    def test_all_begin_with_the_same_program(self) -> None:
-        for page in PAGES[1:]:
-            self.assertEqual(first_program(page), first_program(PAGES[0]), page)
+    def test_other_pages_show_the_programs_that_are_tested(self) -> None:
+        simple, _ = programs_of(MANUAL)
+        self.assertEqual(programs_of("README.md"), [simple])
+        self.assertEqual(programs_of("client/lib/redmutex.h"), [simple])
+        self.assertEqual(programs_of("doc/service.md"), programs_of("examples/backup.c"))
 
 
 class Recipes(BadDayCase):
@@ -54,7 +57,7 @@ class Recipes(BadDayCase):
             program.process.stdin.close()
         for program in programs:
             self.assertEqual(program.process.wait(world.WAIT_S), status, program.errors())
-            self.assertRegex(program.errors(), errors)
+            self.assertRegex(program.errors().removeprefix(WAITING), errors)
 
     def assert_no_work(self, programs: list[Holder], errors: str) -> None:
         for program in programs:
@@ -76,6 +79,7 @@ class Recipes(BadDayCase):
             self.assert_held_for(LEASE_S, "deploy")
         self.assertEqual(self.tokens(), tokens)
         self.assertEqual(select.select([program.process.stdout for program in second], [], [], 0)[0], [])
+        self.assertEqual([program.errors() for program in first + second if program.errors()], [WAITING])
         self.finish(first)
         self.finish(self.at_work(second))
         self.assertEqual(self.tokens(), [None] * len(NAMES))
@@ -112,6 +116,12 @@ class Recipes(BadDayCase):
         with self.outage():
             self.finish(programs, errors="127.0.0.1")
         world.until("the releases", lambda: not any(map(self.is_held, NAMES)))
+
+    def test_outage_that_outlasts_the_lease_is_a_loss(self) -> None:
+        programs = self.at_work(self.start_all(SHORT_LEASE))
+        with self.outage():
+            world.until("the losses", lambda: self.command("log").stdout.count(" lost ") == len(NAMES))
+            self.finish(programs, EXIT_LOST, "the lock was lost")
 
     def test_next_run_follows_a_killed_one(self) -> None:
         for program in self.at_work(self.start_all(f"{URL}?host_timeout_seconds=600")):

@@ -299,7 +299,8 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "check_c_recipes.py has its rows": [
         (README, "^#include <err"),
         (SERVICE, "^#include <err"),
-        (LIBRARY_MAN, "^#include <err"),
+        (LIBRARY_MAN, "^ +redmutex_simple_t "),
+        (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
     ],
     "check_minimal_client.py has the rows of the protocol": [(SERVICE, r"^\$ socat"), (PROTOCOL_MAN, "^> ACQUIRE")],
@@ -337,6 +338,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (README, "^scripts/quickstart"),
         (APPLICATION, "^scripts/package"),
         (SERVICE, "^sudo systemd-sysusers"),
+        (SERVICE, "^cc "),
         (SERVICE, "systemctl reload"),
         (SERVICE, "^sudo apt"),
         (SERVICE, "^sudo install"),
