@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "proto/name.h"
 #include "proto/proto.h"
 
@@ -25,7 +26,7 @@ static const struct unit {
 /* Return: the microseconds of a unit; 0: there is no such unit. */
 static int64_t unit_of(const char *text, size_t len)
 {
-	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
 		if (strlen(units[i].word) == len && memcmp(units[i].word, text, len) == 0)
 			return units[i].us;
 	}
@@ -184,9 +185,8 @@ struct character character_at(const char *at)
 	if (c.len == 0)
 		return (struct character){
 			.len = 1, .number = -1, .is_odd = true, .is_hidden = true};
-	c.is_hidden = is_in(c.number, hidden, sizeof(hidden) / sizeof(*hidden));
-	c.is_odd = c.is_hidden ||
-		   is_in(c.number, lookalikes, sizeof(lookalikes) / sizeof(*lookalikes));
+	c.is_hidden = is_in(c.number, hidden, ARRAY_SIZE(hidden));
+	c.is_odd = c.is_hidden || is_in(c.number, lookalikes, ARRAY_SIZE(lookalikes));
 	return c;
 }
 

@@ -11,6 +11,8 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
+
 bool text_is_url(const char *text)
 {
 	return strstr(text, "://") != NULL;
@@ -44,7 +46,7 @@ static size_t path_parameter_at(const char *text)
 
 	if (*text != '?' && *text != '&')
 		return 0;
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		if (strncasecmp(text + 1, names[i], strlen(names[i])) == 0)
 			return 1 + strlen(names[i]);
 	return 0;

@@ -14,10 +14,11 @@
 
 #include "common/getent.h"
 #include "common/user_socket.h"
+#include "proto/basics.h"
 
 /* The state directory and its parents, below the home. */
 static const char *const state_steps[] = {"/.local", "/.local/state", "/.local/state/redmutexd"};
-enum { N_STATE_STEPS = sizeof(state_steps) / sizeof(*state_steps) };
+enum { N_STATE_STEPS = ARRAY_SIZE(state_steps) };
 
 /* ---- directories ---- */
 

@@ -16,6 +16,7 @@
 #include "client/cli/message.h"
 #include "client/cli/text.h"
 #include "client/lib/redmutex.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 static bool has_url;
@@ -85,7 +86,7 @@ static bool expects_service(const char *path, int cause)
 	};
 	bool is_enabled = false;
 
-	for (size_t i = 0; i < COUNT(enabled_units); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(enabled_units); i++)
 		is_enabled |= access(enabled_units[i], F_OK) == 0;
 	return cause == ECONNREFUSED || (is_enabled && strcmp(path, REDMUTEX_DEFAULT_SOCKET) == 0);
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/cli/job.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 /* A renewed lock in the daemon's memory has a nominal lease, of which at least this is left. */
@@ -188,7 +189,7 @@ struct text store_trouble(const struct redmutex_info *info)
 	/* Daemons before 0.6.0 send neither the store's URL nor the reason of a failure. */
 	const struct text store = printable(info->url[0] != '\0' ? info->url : "store");
 
-	for (size_t i = 0; i < COUNT(refusals) && info->locked != REDMUTEX_LOCKED_UNKNOWN; i++)
+	for (size_t i = 0; i < ARRAY_SIZE(refusals) && info->locked != REDMUTEX_LOCKED_UNKNOWN; i++)
 		if (strcmp(info->store, refusals[i][0]) == 0)
 			return text_of("%s %s", store.s, refusals[i][1]);
 	if (strstr(info->failure, PROTO_TEXT_NO_LOCK) != NULL)

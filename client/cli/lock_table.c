@@ -4,6 +4,8 @@
 
 #include "client/cli/lock_table.h"
 
+#include "proto/basics.h"
+
 static const struct table_column columns[] = {
 	{"NAME", COLUMN_NAME},	    {"STATE", 0},	   {"WAITING", 0},
 	{"USER", COLUMN_MINOR},	    {"PID", COLUMN_MINOR}, {"TIME", 0},
@@ -12,7 +14,7 @@ static const struct table_column columns[] = {
 
 bool lock_batch_is_full(const struct lock_batch *batch, const struct redmutex_info *item)
 {
-	return batch->n == COUNT(batch->entries) && item->slot <= 0;
+	return batch->n == ARRAY_SIZE(batch->entries) && item->slot <= 0;
 }
 
 void lock_batch_add(struct lock_batch *batch, const struct redmutex_info *item)
@@ -40,7 +42,8 @@ bool lock_is_idle(const struct redmutex_info *lock)
 
 struct text_table lock_table_init(int width)
 {
-	return (struct text_table){.columns = columns, .n_columns = COUNT(columns), .width = width};
+	return (struct text_table){
+		.columns = columns, .n_columns = ARRAY_SIZE(columns), .width = width};
 }
 
 static const char *colour_of(const struct redmutex_info *lock)

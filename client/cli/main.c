@@ -13,6 +13,7 @@
 #include "client/cli/message.h"
 #include "client/cli/signals.h"
 #include "common/suggest.h"
+#include "proto/basics.h"
 
 /* All subcommands, in the order of --help. */
 static const struct {
@@ -65,7 +66,7 @@ static void print_overview(FILE *to)
 	fputs("Run commands under named, fair locks, on one machine or across many.\n\n"
 	      "Usage: redmutex [--user | --url URL | -s SOCKET] COMMAND [OPTIONS]\n",
 	      to);
-	for (size_t i = 0; i < COUNT(rows); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		if (rows[i].heading != NULL)
 			fprintf(to, "\n%s:\n", rows[i].heading);
 		fprintf(to, "  %-10s  %s\n", rows[i].subcommand->name, rows[i].subcommand->summary);
@@ -91,7 +92,7 @@ static const struct subcommand *find_subcommand(const char *name)
 		return &list_subcommand;
 	if (strcmp(name, url_socket_subcommand.name) == 0) /* for programs, so not in --help */
 		return &url_socket_subcommand;
-	for (size_t i = 0; i < COUNT(rows); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		if (strcmp(name, rows[i].subcommand->name) == 0)
 			return rows[i].subcommand;
 	return NULL;
@@ -103,9 +104,9 @@ NORETURN static void refuse_subcommand(const struct invocation *inv, const char 
 
 	if (strcmp(name, "daemon") == 0)
 		usage_error(inv, "the daemon is a separate program" HINT "see 'redmutexd --help'");
-	for (size_t i = 0; i < COUNT(rows); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		suggestion_offer(&suggestion, rows[i].subcommand->name);
-	for (size_t i = 0; i < COUNT(synonyms); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(synonyms); i++)
 		if (strcmp(name, synonyms[i].word) == 0 &&
 		    find_subcommand(synonyms[i].subcommand) != NULL)
 			suggestion.best = synonyms[i].subcommand;
@@ -191,7 +192,7 @@ static void parse_global_options(struct invocation *inv)
 	struct text error;
 	int first;
 
-	options_add(&inv->options, specs, COUNT(specs));
+	options_add(&inv->options, specs, ARRAY_SIZE(specs));
 	first = options_parse(&inv->options, inv->n_args, inv->args, true, &error);
 	if (first < 0)
 		usage_error(inv, "%s", error.s);

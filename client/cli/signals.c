@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
+#include "proto/basics.h"
 
 static const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU};
 
@@ -68,7 +69,7 @@ void signals_init(void)
 
 	if (getpid() != 1)
 		return;
-	for (size_t i = 0; i < COUNT(endings); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(endings); i++)
 		if (!is_ignored(endings[i]))
 			signal(endings[i], exit_by_signal);
 }
@@ -80,14 +81,14 @@ int signals_next(void)
 	int signo;
 
 	sigfillset(&others);
-	for (size_t i = 0; i < COUNT(stops); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(stops); i++)
 		if (!is_ignored(stops[i]))
 			sigdelset(&others, stops[i]);
 	while ((signo = sigtimedwait(&others, NULL, &at_once)) > 0)
 		if (!is_ignored(signo))
 			return signo;
 	sigpending(&pending);
-	for (size_t i = 0; i < COUNT(stops); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(stops); i++)
 		if (sigismember(&pending, stops[i]) == 1)
 			return -stops[i];
 	return 0;
@@ -108,7 +109,7 @@ sigset_t signals_stop_set(void)
 	sigset_t set;
 
 	sigemptyset(&set);
-	for (size_t i = 0; i < COUNT(stops); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(stops); i++)
 		sigaddset(&set, stops[i]);
 	return set;
 }

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "common/getent.h"
+#include "proto/basics.h"
 
 /* The option --wrap of ld(1) calls these instead of the functions without the prefix. */
 struct group *__wrap_getgrgid(gid_t gid);
@@ -64,7 +65,7 @@ struct passwd *__wrap_getpwuid(uid_t uid)
 		bool is_used;
 		struct passwd user; /* owns its strings; pw_name NULL: there is no such user */
 	} cache[256];
-	struct known *known = &cache[uid % (sizeof(cache) / sizeof(*cache))];
+	struct known *known = &cache[uid % ARRAY_SIZE(cache)];
 
 	if (!known->is_used || known->user.pw_uid != uid) {
 		const struct passwd *user = find_user(fopen("/etc/passwd", "re"), uid);

@@ -14,6 +14,7 @@
 #include "client/cli/names.h"
 #include "common/secrets.h"
 #include "common/url_text.h"
+#include "proto/basics.h"
 
 void usage_error(const struct invocation *inv, const char *format, ...)
 {
@@ -139,7 +140,7 @@ void subcommand_parse(struct invocation *inv, const struct option_spec *specs, s
 	options_add(&inv->options, specs, n);
 	if (options_has_letter(&inv->options, 's')) /* it means --shared, as in flock(1) */
 		common[0].letter = 0;
-	options_add(&inv->options, common, COUNT(common));
+	options_add(&inv->options, common, ARRAY_SIZE(common));
 	first = options_parse(&inv->options, inv->n_args, inv->args, subcommand->runs_command,
 			      &error);
 	if (first < 0)

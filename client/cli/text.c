@@ -10,6 +10,7 @@
 
 #include "common/input.h"
 #include "common/secrets.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 struct text text_of(const char *format, ...)
@@ -132,7 +133,7 @@ struct text time_text(int64_t ms)
 		i++;
 	text = text_of("%jd%c", ms / units[i].ms, units[i].letter);
 	ms %= units[i].ms;
-	if (i + 1 < COUNT(units) && ms >= units[i + 1].ms)
+	if (i + 1 < ARRAY_SIZE(units) && ms >= units[i + 1].ms)
 		text_add(&text, "%jd%c", ms / units[i + 1].ms, units[i + 1].letter);
 	return text;
 }

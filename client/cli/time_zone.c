@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "client/cli/text.h"
+#include "proto/basics.h"
 
 #define ZONE_MAGIC "TZif"
 /* When summer time begins and ends if a rule does not say so: as in the USA. */
@@ -40,7 +41,7 @@ static bool find_file(const char *name, struct text *path)
 	const char *const directories[] = {getenv("TZDIR"), "/usr/share/zoneinfo",
 					   "/share/zoneinfo", "/etc/zoneinfo"};
 
-	for (size_t i = 0; i < COUNT(directories); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(directories); i++) {
 		char *absolute = directories[i] != NULL ? realpath(directories[i], NULL) : NULL;
 
 		if (absolute == NULL)

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_CLI_UTIL_H
 #define REDMUTEX_CLI_UTIL_H
-/* Small helpers for arrays and deadlines. */
+/* Attributes of functions, and helpers for deadlines. */
 #include <stdint.h>
 
 #include "client/lib/redmutex.h"
 
 #define PRINTF(n) __attribute__((format(printf, n, n + 1)))
 #define NORETURN __attribute__((noreturn))
-#define COUNT(array) (sizeof(array) / sizeof(*(array)))
 
 static inline int64_t least(int64_t a, int64_t b)
 {

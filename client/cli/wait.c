@@ -15,6 +15,7 @@
 #include "client/cli/message.h"
 #include "client/cli/names.h"
 #include "common/process.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 enum {
@@ -275,7 +276,7 @@ static bool is_entry_point(pid_t pid)
 
 	if (!process_read(pid, &process) || process.parent != 1 || !process_read(1, &init))
 		return pid == 1;
-	for (size_t i = 0; i < COUNT(wrappers); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(wrappers); i++)
 		if (strcmp(init.comm, wrappers[i]) == 0)
 			return true;
 	return false;

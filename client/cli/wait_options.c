@@ -11,6 +11,7 @@
 
 #include "client/cli/message.h"
 #include "common/input.h"
+#include "proto/basics.h"
 
 void wait_options_init(struct wait_options *options, struct option_set *set)
 {
@@ -36,7 +37,7 @@ void wait_options_init(struct wait_options *options, struct option_set *set)
 		.busy_status = 1,
 		.hold_ms = -1,
 	};
-	options_add(set, specs, COUNT(specs));
+	options_add(set, specs, ARRAY_SIZE(specs));
 }
 
 void wait_options_add_lock(struct wait_options *options, struct option_set *set)
@@ -71,7 +72,7 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 		OPT_BOOL(0, "fcntl", &options->ignored, NULL), /* selects a lock type in flock(1) */
 	};
 
-	options_add(set, specs, COUNT(specs));
+	options_add(set, specs, ARRAY_SIZE(specs));
 }
 
 static int64_t parse_take(const char *word)

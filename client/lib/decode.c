@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "proto/basics.h"
 #include "proto/name.h"
 
 void rm_span_copy(struct span span, char *out, size_t size)
@@ -122,7 +123,7 @@ static int read_keyword(const struct reply *reply, enum member member)
 {
 	const struct span word = reply_find(reply, member);
 
-	for (size_t i = 0; i < sizeof(keywords) / sizeof(*keywords); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(keywords); i++)
 		if (keywords[i].member == member && span_equals(word, keywords[i].word))
 			return keywords[i].value;
 	return 0;
@@ -133,7 +134,7 @@ void rm_reply_info(const struct reply *reply, const char *name, struct redmutex_
 	*info = (struct redmutex_info)REDMUTEX_INFO_INIT;
 	rm_span_copy(span_of(name), info->name, sizeof(info->name));
 	rm_span_copy(span_of(name), info->short_name, sizeof(info->short_name));
-	for (size_t i = 0; i < sizeof(info_fields) / sizeof(*info_fields); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(info_fields); i++)
 		read_field(reply, &info_fields[i], info);
 	info->locked = read_keyword(reply, MEMBER_LOCKED);
 	info->holder = read_keyword(reply, MEMBER_HOLDER);

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "client/lib/system.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 #define SELF "/proc/self/exe"
@@ -72,7 +73,7 @@ static bool is_trusted(const char *path, uid_t owner)
 	if (rm_is_privileged())
 		return is_protected(path, owner);
 	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
-	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
 		if (lstat(parts[i], &st) < 0 ||
 		    (st.st_uid != owner && st.st_uid != 0 && st.st_uid != geteuid()))
 			return false;
@@ -137,7 +138,7 @@ static bool find_companion(char path[PATH_MAX])
 	} else if (!find_self(own) || stat(SELF, &st) < 0) {
 		return false;
 	}
-	for (size_t i = 0; i < sizeof(layouts) / sizeof(*layouts); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(layouts); i++) {
 		size_t len = strlen(own);
 
 		if (fnmatch(layouts[i].pattern, own, 0) != 0)

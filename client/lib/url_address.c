@@ -16,6 +16,7 @@
 
 #include "common/process.h"
 #include "common/user_socket.h"
+#include "proto/basics.h"
 
 #define HASH_START UINT64_C(0xcbf29ce484222325)
 
@@ -58,7 +59,7 @@ uint64_t rm_url_daemon_scope(void)
 	bool is_known = false;
 
 	hash = hash_file(hash, "/proc/self/cgroup");
-	for (size_t i = 0; i < sizeof(namespaces) / sizeof(*namespaces); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(namespaces); i++) {
 		char name[64];
 		const ssize_t len = readlink(namespaces[i], name, sizeof(name));
 
@@ -147,7 +148,7 @@ bool rm_url_daemon_prefix(uint64_t scope, const char *url, char prefix[URL_DAEMO
 	const uint64_t hash = hash_server(scope, url);
 	char directory[DIRECTORY_SIZE];
 
-	for (size_t i = 0; i < sizeof(parents) / sizeof(*parents); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(parents); i++) {
 		if (make_directory(parents[i], directory)) {
 			snprintf(prefix, URL_DAEMON_PATH_SIZE, "%s/%016" PRIx64, directory, hash);
 			return true;

@@ -21,6 +21,7 @@
 #include "client/lib/url_address.h"
 #include "common/listen_backlog.h"
 #include "common/user_socket.h"
+#include "proto/basics.h"
 
 enum {
 	/* Daemons that exit leave gaps, so this many numbers are tried even after a free one. */
@@ -123,7 +124,7 @@ static bool ask(struct rm_search *search, const struct sockaddr_un *address)
 	if (!send_request(search, PACKAGE_VERSION, search->scope))
 		return false;
 	if (search->request.held[0] != '\0')
-		search->n_releases_left = sizeof(strict_releases) / sizeof(*strict_releases);
+		search->n_releases_left = ARRAY_SIZE(strict_releases);
 	return true;
 }
 

@@ -14,6 +14,7 @@
 
 #include "common/trusted_file.h"
 #include "common/user_files.h"
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 #define HOW_TO_WRITE_ONE                                                                           \
@@ -121,7 +122,7 @@ const char *conf_find_unread(const char *path, const struct conf *conf)
 
 	if (len < end_len || strcmp(path + len - end_len, usual[0]) != 0)
 		return NULL;
-	for (size_t i = 0; i < sizeof(usual) / sizeof(*usual); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(usual); i++)
 		if (access(usual[i], F_OK) == 0 && !is_read(usual[i], path, conf))
 			return usual[i];
 	return NULL;

@@ -9,6 +9,7 @@
 #include "proto/proto.h"
 
 #include "conf/conf.h"
+#include "proto/basics.h"
 
 /* Bytes of a path that fit into a struct sockaddr_un, see unix(7). */
 enum { SOCKET_PATH_MAX = 107 };
@@ -109,7 +110,7 @@ const struct conf_row conf_rows[] = {
 	{MUTEX(store.tls_skip_verify), "tls_verify", &conf_type_enum, "yes",
 	 .words = negated_bool_words, .dumps_no_default = true},
 };
-const size_t conf_n_rows = sizeof(conf_rows) / sizeof(conf_rows[0]);
+const size_t conf_n_rows = ARRAY_SIZE(conf_rows);
 
 const struct conf_row *conf_row_find(enum conf_kind kind, const char *key)
 {

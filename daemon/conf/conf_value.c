@@ -20,6 +20,7 @@
 
 #include "common/input.h"
 #include "common/trusted_file.h"
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 /* The place and key of a value, for warnings. */
@@ -151,7 +152,7 @@ static size_t placeholder_at(const char *text)
 		const char *start, *end;
 	} forms[] = {{"${", "}"}, {"$(", ")"}, {"{{", "}}"}, {"<%=", "%>"}, {"%(", ")s"}};
 
-	for (size_t i = 0; i < sizeof(forms) / sizeof(*forms); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
 		const char *at = text + strlen(forms[i].start);
 		size_t len;
 

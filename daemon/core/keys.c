@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 static const char *const suffixes[] = {
@@ -111,7 +112,7 @@ static const char *auxiliary_suffix(const char *key)
 
 	if (!at)
 		return NULL;
-	for (unsigned i = 0; i < sizeof(suffixes) / sizeof(*suffixes); i++)
+	for (unsigned i = 0; i < ARRAY_SIZE(suffixes); i++)
 		if (strcmp(at, suffixes[i]) == 0)
 			return at;
 	at = memrchr(key, ':', (size_t)(at - key));

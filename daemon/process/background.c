@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "conf/conf.h"
+#include "proto/basics.h"
 #include "upgrade/upgrade_state.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -31,7 +32,7 @@ static bool is_kept(const char *variable)
 					   "PATH=",	    "LD_LIBRARY_PATH=", "SSL_CERT_FILE=",
 					   "SSL_CERT_DIR=", CONF_SAVED_VARIABLE};
 
-	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
 		if (strncmp(variable, kept[i], strlen(kept[i])) == 0)
 			return true;
 	return false;

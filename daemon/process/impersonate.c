@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "conf/conf.h"
+#include "proto/basics.h"
 
 /* Where systemd has the files of LoadCredential=, while the service runs. */
 #define CREDENTIALS "/run/credentials/redmutexd.service"
@@ -43,7 +44,7 @@ static const char *service_conf(void)
 	static char command[VALUE_SIZE];
 
 	property("ExecStart", command);
-	for (size_t i = 0; i < sizeof(options) / sizeof(*options); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
 		char *path = strstr(command, options[i]);
 
 		if (path) {

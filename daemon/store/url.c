@@ -12,6 +12,7 @@
 
 #include "proto/name.h"
 
+#include "proto/basics.h"
 #include "util/alloc.h"
 #include "util/text.h"
 
@@ -196,7 +197,7 @@ static char *url_decode_shown(struct parser *p, const char *text, const char *en
 
 static const struct kind *kind_find(const char *text, size_t len)
 {
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
 		if (strlen(kinds[i].start) == len && strncasecmp(kinds[i].start, text, len) == 0)
 			return &kinds[i];
 	}
@@ -603,7 +604,7 @@ static bool refuse_scheme(struct parser *p)
 /* Return: the kind of url that is the same as @kind, but with TLS; NULL: there is none. */
 static const struct kind *kind_with_tls(const struct kind *kind)
 {
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
 		if (kinds[i].scheme == kind->scheme && kinds[i].tls)
 			return &kinds[i];
 	}

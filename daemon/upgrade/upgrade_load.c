@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "core/upgrade/table_save.h"
+#include "proto/basics.h"
 #include "serve/admission.h"
 #include "serve/call.h"
 #include "serve/holders/owner.h"
@@ -538,7 +539,7 @@ static const struct {
 	{STAGE_LAST, "metrics", load_metrics},
 };
 
-enum { N_LOADERS = sizeof(loaders) / sizeof(*loaders) };
+enum { N_LOADERS = ARRAY_SIZE(loaders) };
 
 /* Loads the records of one stage, and skips all others. */
 static bool load_stage(struct load *load, struct record_reader reader, enum stage stage)

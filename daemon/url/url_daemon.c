@@ -22,6 +22,7 @@
 #include "process/clock.h"
 #include "process/random.h"
 #include "process/signals.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 #include "serve/report/shared_history.h"
 #include "serve/state.h"
@@ -323,7 +324,7 @@ static const char *find_log_keyword(const char *directory, const char *path)
 
 	if (strncmp(path, directory, len) != 0 || path[len] != '/')
 		return NULL;
-	for (size_t i = 0; i < sizeof(keywords) / sizeof(*keywords); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(keywords); i++)
 		if (strcasecmp(path + len + 1, keywords[i]) == 0)
 			return path + len + 1;
 	return NULL;
@@ -339,7 +340,7 @@ static void open_log(struct url_daemon *daemon, const char *path)
 	const char *problem = NULL;
 	int error;
 
-	for (size_t i = 0; i < sizeof(own_streams) / sizeof(*own_streams); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(own_streams); i++)
 		if (fnmatch(own_streams[i], path, 0) == 0)
 			problem = "the daemon has no output of its own; hint: in a container, use "
 				  "log_file=/proc/1/fd/2";

@@ -12,6 +12,7 @@
 #include "common/trusted_file.h"
 #include "common/user_files.h"
 #include "conf/conf.h"
+#include "proto/basics.h"
 #include "user/state.h"
 #include "util/log.h"
 
@@ -104,7 +105,7 @@ static void forget(const char *path)
 	static const char *const links[] = {USER_LINK_OVERRIDE, USER_LINK_CONFIG, USER_LINK_REDIS,
 					    USER_LINK_TEMPORARY};
 
-	for (size_t i = 0; i < sizeof(links) / sizeof(*links); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(links); i++)
 		if (links_to(links[i], path))
 			user_link_set(user_state_files(), links[i], NULL);
 }

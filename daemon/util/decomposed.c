@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "proto/basics.h"
 #include "proto/name.h"
 
 enum { FIRST_MARK = 0x300 };
@@ -78,7 +79,7 @@ static bool joins_in_hangul(long first, long second)
 
 static bool joins_as_accent(struct span base, long mark)
 {
-	for (size_t i = 0; i < sizeof(accents) / sizeof(*accents); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(accents); i++) {
 		const char *bases = accents[i].bases;
 
 		if (accents[i].mark == mark)

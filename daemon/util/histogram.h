@@ -8,6 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/basics.h"
+
 /* Return: the longest duration of a bucket. */
 static inline uint64_t histogram_limit_us(size_t bucket)
 {
@@ -24,10 +26,8 @@ static inline size_t histogram_bucket(int64_t us, size_t n_buckets)
 	return bucket;
 }
 
-#define N_BUCKETS(buckets) (sizeof(buckets) / sizeof(*(buckets)))
-
 /* Counts a duration in an array of buckets, and adds the duration to sum_us. */
 #define HISTOGRAM_COUNT(buckets, sum_us, us)                                                       \
-	((buckets)[histogram_bucket(us, N_BUCKETS(buckets))]++, (sum_us) += (uint64_t)(us))
+	((buckets)[histogram_bucket(us, ARRAY_SIZE(buckets))]++, (sum_us) += (uint64_t)(us))
 
 #endif

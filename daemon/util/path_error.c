@@ -13,6 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
+
 /* Directories that a systemd unit may hide from its service, and the setting that does so. */
 static const struct {
 	const char *directory, *setting;
@@ -48,7 +50,7 @@ static void name_group(gid_t gid, char *name, size_t size)
 /* Return: the row of `hidden` that covers the path; -1: none */
 static int find_hidden(const char *path)
 {
-	for (size_t i = 0; i < sizeof(hidden) / sizeof(*hidden); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(hidden); i++)
 		if (strncmp(path, hidden[i].directory, strlen(hidden[i].directory)) == 0)
 			return (int)i;
 	return -1;

@@ -25,6 +25,7 @@
  * tests/tree/check_rows.sh fails when a member is named in neither. tests/util/rows.h
  * writes a struct, reads it again, and compares the two.
  */
+#include "proto/basics.h"
 #include "util/record.h"
 
 enum record_row_kind {
@@ -63,7 +64,7 @@ struct record_row {
 	RECORD_ROW(MOMENT, type, member, .key = RECORD_KEY(name), .max = (high))
 #define RECORD_WORD(type, member, name, list)                                                      \
 	RECORD_ROW(WORD, type, member, .key = RECORD_KEY(name), .words = (list),                   \
-		   .max = sizeof(list) / sizeof(*(list)) - 1)
+		   .max = ARRAY_SIZE(list) - 1)
 #define RECORD_TEXT(type, member, name) RECORD_ROW(TEXT, type, member, .key = RECORD_KEY(name))
 #define RECORD_STRING(type, member, name) RECORD_ROW(STRING, type, member, .key = RECORD_KEY(name))
 #define RECORD_NUMBERS(type, member, name)                                                         \

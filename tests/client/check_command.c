@@ -14,6 +14,7 @@
 
 #include "client_script.h"
 #include "client_shell.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 #define LOCK "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
@@ -498,11 +499,9 @@ int main(void)
 
 	tcase_add_unchecked_fixture(outcomes, shell_setup, shell_teardown);
 	tcase_set_timeout(outcomes, 60);
-	tcase_add_loop_test(outcomes, each_outcome_has_its_exit_status, 0,
-			    sizeof(statuses) / sizeof(*statuses));
+	tcase_add_loop_test(outcomes, each_outcome_has_its_exit_status, 0, ARRAY_SIZE(statuses));
 	tcase_add_test(outcomes, unexpected_reply_exits_with_70);
-	tcase_add_loop_test(outcomes, older_daemon_is_reported_as_too_old, 0,
-			    sizeof(too_new) / sizeof(*too_new));
+	tcase_add_loop_test(outcomes, older_daemon_is_reported_as_too_old, 0, ARRAY_SIZE(too_new));
 	tcase_add_test(outcomes, the_first_json_of_top_has_rates);
 	tcase_add_test(outcomes, late_grant_is_released_without_a_cooldown);
 	tcase_add_test(outcomes, an_expiring_lease_suggests_renew);

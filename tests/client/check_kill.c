@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "client_shell.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 enum {
@@ -140,7 +141,7 @@ static void setup(void)
 }
 
 static const int victims[] = {FRONT, GUARD};
-enum { N_VICTIMS = sizeof(victims) / sizeof(*victims) };
+enum { N_VICTIMS = ARRAY_SIZE(victims) };
 
 START_TEST(no_work_runs_without_the_lock)
 {

@@ -11,6 +11,7 @@
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
+#include "proto/basics.h"
 #include "tests/support/stopwatch.h"
 #include "tests/support/suite.h"
 
@@ -513,7 +514,7 @@ START_TEST(synchronize_reports_the_reason_for_a_loss_during_an_outage)
 		start(STEPS(UNTIL_RELEASE, BROKEN, "> $1 ERR unlock_fail not held", UNTIL_RELEASE,
 			    BROKEN, "> $1 ERR unavailable no answer", UNTIL_RELEASE, "."));
 
-	for (size_t i = 0; i < sizeof(reasons) / sizeof(*reasons); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(reasons); i++) {
 		ck_assert_int_eq(redmutex_synchronize(rm, "a", NULL, do_nothing, NULL, NULL),
 				 REDMUTEX_EUNLOCK_FAIL);
 		ck_assert_ptr_nonnull(strstr(redmutex_error_text(rm), reasons[i]));

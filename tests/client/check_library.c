@@ -14,6 +14,7 @@
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
+#include "proto/basics.h"
 #include "tests/support/stopwatch.h"
 #include "tests/support/suite.h"
 
@@ -353,7 +354,7 @@ START_TEST(invalid_reply_ends_the_connection)
 	redmutex_t *rm;
 	int exists;
 
-	for (size_t i = 0; i < sizeof(nonsense) / sizeof(*nonsense); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(nonsense); i++) {
 		rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=900000", "< EXISTS a",
 				 nonsense[i], "EOF"));
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);

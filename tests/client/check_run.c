@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "client_shell.h"
+#include "proto/basics.h"
 #include "tests/support/stopwatch.h"
 #include "tests/support/suite.h"
 
@@ -312,8 +313,8 @@ START_TEST(nothing_is_left_to_reap)
 
 	/* Play process 1 of a container, which does not reap orphans. */
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	for (size_t i = 0; i < 5 * (sizeof(runs) / sizeof(*runs)); i++) {
-		sh(runs[i % (sizeof(runs) / sizeof(*runs))]);
+	for (size_t i = 0; i < 5 * ARRAY_SIZE(runs); i++) {
+		sh(runs[i % ARRAY_SIZE(runs)]);
 		ck_assert_int_eq(waitpid(-1, NULL, WNOHANG), 0); /* the daemon is alive */
 	}
 }

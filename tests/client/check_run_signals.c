@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "client_shell.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 START_TEST(a_signal_ends_the_wait_and_leaves_the_queue)
@@ -21,7 +22,7 @@ START_TEST(a_signal_ends_the_wait_and_leaves_the_queue)
 	pid_t holder = start("$R run m sleep 20"), waiter;
 
 	await_state("m", "true", 0);
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
 		waiter = start(i % 2 ? "$R run m true" : "$R acquire --detach m");
 		await_state("m", "true", 1);
 		kill(waiter, signals[i]);
@@ -261,7 +262,7 @@ START_TEST(run_dies_only_of_the_signal_that_ended_its_command)
 	static const int signals[] = {SIGINT, SIGQUIT, SIGTERM, SIGHUP};
 	int status;
 
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
 		pid_t run = start_job("cd $D; ulimit -c unlimited; X=$OLDPWD/$X; exec $X run "
 				      "m -- sh -c 'echo $$ > pid; exec sleep 30'");
 
@@ -330,8 +331,7 @@ int main(void)
 	tcase_add_checked_fixture(run, shell_setup, shell_teardown);
 	tcase_set_timeout(run, 60);
 	tcase_add_test(run, a_signal_ends_the_wait_and_leaves_the_queue);
-	tcase_add_loop_test(run, a_signal_to_run_reaches_the_command, 0,
-			    sizeof(passed_on) / sizeof(*passed_on));
+	tcase_add_loop_test(run, a_signal_to_run_reaches_the_command, 0, ARRAY_SIZE(passed_on));
 	tcase_add_test(run, run_works_if_its_parent_ignores_sigchld);
 	tcase_add_test(run, a_run_that_is_stopped_does_not_outlast_its_lease);
 	tcase_add_test(run, stopped_guard_continues_at_once);

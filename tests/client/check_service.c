@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "client/lib/redmutex.h"
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"
 
@@ -466,7 +467,7 @@ static void expect_progress(const struct service *service)
 START_TEST(services_survive_upgrades_restarts_and_crashes)
 {
 	struct service services[2];
-	const int n = sizeof(services) / sizeof(*services);
+	const int n = ARRAY_SIZE(services);
 	struct client *asker;
 	int status;
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "conf/conf_table.h"
+#include "proto/basics.h"
 #include "store/url.h"
 #include "tests/conf/conf_fixture.h"
 #include "tests/support/suite.h"
@@ -248,7 +249,7 @@ START_TEST(hashes_and_quotes_inside_a_value_are_part_of_it)
 	static const char *const keys[] = {"a#b", "#a", "a\"b\"", "it's", "\"a\"b", "a'"};
 	char text[128];
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
 		struct conf *conf;
 
 		snprintf(text, sizeof(text), "[mutex a]\nurl = local:\nkey = %s ; a note\n",
@@ -758,15 +759,13 @@ static Suite *conf_suite(void)
 	tcase_add_test(tcase, dump_shows_the_default_key);
 	tcase_add_test(tcase, a_dump_shows_no_password);
 	tcase_add_loop_test(tcase, the_text_for_reloading_accepts_no_further_risk, 0,
-			    sizeof(accepted_risks) / sizeof(*accepted_risks));
-	tcase_add_loop_test(tcase, no_form_of_a_url_shows_its_password, 0,
-			    sizeof(masked) / sizeof(masked[0]));
+			    ARRAY_SIZE(accepted_risks));
+	tcase_add_loop_test(tcase, no_form_of_a_url_shows_its_password, 0, ARRAY_SIZE(masked));
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("rest");
 	tcase_add_checked_fixture(tcase, setup, teardown);
-	tcase_add_loop_test(tcase, urls_of_the_same_server_are_equal, 0,
-			    sizeof(urls) / sizeof(urls[0]));
+	tcase_add_loop_test(tcase, urls_of_the_same_server_are_equal, 0, ARRAY_SIZE(urls));
 	tcase_add_test(tcase, access_follows_users_and_groups);
 	tcase_add_test(tcase, changes_that_need_a_restart_are_named);
 	suite_add_tcase(suite, tcase);

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/conf/conf_fixture.h"
 #include "tests/support/suite.h"
 
@@ -344,7 +345,7 @@ int main(void)
 
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_loop_test(tcase, invalid_files_are_refused_with_line_and_expectation, 0,
-			    sizeof(faulty) / sizeof(faulty[0]));
+			    ARRAY_SIZE(faulty));
 	tcase_add_test(tcase, auxiliary_keys_do_not_conflict_across_stores);
 	tcase_add_test(tcase, names_that_inih_would_cut_are_refused);
 	tcase_add_test(tcase, a_line_has_up_to_4096_bytes);

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/conf/conf_fixture.h"
 #include "tests/support/suite.h"
 
@@ -306,7 +307,7 @@ START_TEST(path_may_begin_with_the_home_or_a_variable)
 	setenv("HOME", dir, 1);
 	setenv("XDG_RUNTIME_DIR", dir, 1);
 	snprintf(path, sizeof(path), "%s/s", dir);
-	for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
 		struct conf *conf;
 
 		snprintf(text, sizeof(text),
@@ -432,9 +433,9 @@ int main(void)
 
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_loop_test(tcase, unambiguous_value_is_accepted_without_a_warning, 0,
-			    sizeof(plain) / sizeof(plain[0]));
+			    ARRAY_SIZE(plain));
 	tcase_add_loop_test(tcase, a_doubtful_value_is_read_as_before_with_a_warning, 0,
-			    sizeof(doubtful) / sizeof(doubtful[0]));
+			    ARRAY_SIZE(doubtful));
 	tcase_add_test(tcase, names_that_are_not_known_yet_are_listed);
 	tcase_add_test(tcase, unknown_groups_stay_when_the_socket_is_changed);
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
@@ -444,10 +445,8 @@ int main(void)
 	tcase_add_test(tcase, section_without_a_file_is_dumped_without_a_location);
 	tcase_add_test(tcase, path_may_begin_with_the_home_or_a_variable);
 	tcase_add_test(tcase, password_file_is_relative_to_the_file_that_names_it);
-	tcase_add_loop_test(tcase, content_of_a_password_file_is_checked, 0,
-			    sizeof(passwords) / sizeof(passwords[0]));
-	tcase_add_loop_test(tcase, list_may_be_separated_by_commas, 0,
-			    sizeof(lists) / sizeof(lists[0]));
+	tcase_add_loop_test(tcase, content_of_a_password_file_is_checked, 0, ARRAY_SIZE(passwords));
+	tcase_add_loop_test(tcase, list_may_be_separated_by_commas, 0, ARRAY_SIZE(lists));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

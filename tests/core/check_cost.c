@@ -10,6 +10,7 @@
 
 #include "core/placeholder.h"
 #include "core_world.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 #include "util/alloc.h"
 
@@ -150,7 +151,7 @@ static const struct scenario {
 	{"sharers between writers", sharers_between_writers},
 };
 
-enum { N_SCENARIOS = sizeof(scenarios) / sizeof(*scenarios) };
+enum { N_SCENARIOS = ARRAY_SIZE(scenarios) };
 
 /* Runs the scenario while the mutex is held, and then serves all waiters. Return: the steps */
 static uint64_t count_steps(const struct scenario *scenario, enum turns turns, unsigned n)

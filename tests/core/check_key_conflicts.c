@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core_world.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 #include "util/alloc.h"
 
@@ -80,7 +81,7 @@ START_TEST(all_auxiliary_keys_are_recognized)
 	static const char *const names[] = {"a", "{t}:a", "x}y", "{", "{}z"};
 	char *hosts[STORE_HOSTS_MAX];
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		for (unsigned slot = 1; slot <= STORE_SLOTS_MAX; slot++) {
 			struct store_key key;
 			char *all[6];
@@ -276,17 +277,15 @@ static Suite *key_conflicts_suite(void)
 	Suite *suite = suite_create("core/key_conflicts");
 	TCase *tcase = tcase_create("keys");
 
-	tcase_add_loop_test(tcase, auxiliary_key_is_traced_to_its_main_keys, 0,
-			    sizeof(hosted) / sizeof(*hosted));
+	tcase_add_loop_test(tcase, auxiliary_key_is_traced_to_its_main_keys, 0, ARRAY_SIZE(hosted));
 	tcase_add_test(tcase, all_auxiliary_keys_are_recognized);
-	tcase_add_loop_test(tcase, key_reveals_the_name_that_produces_it, 0,
-			    sizeof(named) / sizeof(*named));
+	tcase_add_loop_test(tcase, key_reveals_the_name_that_produces_it, 0, ARRAY_SIZE(named));
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("names");
 	tcase_add_checked_fixture(tcase, world_begin, world_end);
 	tcase_add_loop_test(tcase, member_cannot_use_the_auxiliary_key_of_another_mutex, 0,
-			    sizeof(there) / sizeof(*there));
+			    ARRAY_SIZE(there));
 	tcase_add_test(tcase, two_urls_of_one_site_are_the_same_store);
 	tcase_add_test(tcase, a_member_that_a_reload_forbids_ends_at_its_next_release);
 	tcase_add_test(tcase, a_new_name_is_compared_once_with_each_family);

@@ -12,6 +12,7 @@
 #include "core/task.h"
 #include "core/upgrade/saved_fields.h"
 #include "core_upgrade.h"
+#include "proto/basics.h"
 #include "tests/support/splitmix.h"
 #include "tests/support/suite.h"
 #include "tests/util/rows.h"
@@ -76,7 +77,7 @@ START_TEST(invalid_records_are_refused)
 		 "m: invalid token in revocation record"},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		char why[160] = "";
 
 		upgrade_begin();
@@ -362,7 +363,7 @@ static Suite *suite(void)
 	TCase *tcase;
 
 	tcase = tcase_create("rows");
-	tcase_add_loop_test(tcase, each_row_is_restored, 0, sizeof(kept) / sizeof(*kept));
+	tcase_add_loop_test(tcase, each_row_is_restored, 0, ARRAY_SIZE(kept));
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("releases");

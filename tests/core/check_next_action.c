@@ -6,6 +6,7 @@
 
 #include "core/grant.h"
 #include "core/queue.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 enum { NOW_MS = 1000000, TTL_MS = 10000 };
@@ -245,8 +246,7 @@ static Suite *suite(void)
 	TCase *tc = tcase_create("table");
 
 	suite_add_tcase(suite, tc);
-	tcase_add_loop_test(tc, each_row_gives_its_expected_action, 0,
-			    sizeof(situations) / sizeof(*situations));
+	tcase_add_loop_test(tc, each_row_gives_its_expected_action, 0, ARRAY_SIZE(situations));
 	return suite;
 }
 

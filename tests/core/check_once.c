@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "core_world.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 #define PERIOD INT64_MAX /* the longest number */
@@ -104,7 +105,7 @@ START_TEST(other_values_have_no_period)
 {
 	static const char *const values[] = {"", "~done.", "~done.12", "~done.12ab", "~turn.12."};
 
-	for (size_t i = 0; i < sizeof(values) / sizeof(*values); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(values); i++)
 		ck_assert_int_eq(token_period(values[i]), 0);
 }
 END_TEST

@@ -11,6 +11,7 @@
 #include "core/store.h"
 #include "core/timer.h"
 #include "core/token.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 #define MS INT64_C(1000)
@@ -181,15 +182,14 @@ static Suite *primitives_suite(void)
 	Suite *suite = suite_create("core/primitives");
 	TCase *tc = tcase_create("parts");
 
-#define LENGTH(a) ((int)(sizeof(a) / sizeof(*(a))))
 	tcase_add_loop_test(tc, drift_is_one_percent_within_its_lower_and_upper_limits, 0,
-			    LENGTH(drifts));
+			    ARRAY_SIZE(drifts));
 	tcase_add_test(tc, a_lease_ends_before_the_store_forgets_it);
 	tcase_add_test(tc, shortened_claim_may_stay_stored_for_its_earlier_lease);
 	tcase_add_test(tc, a_token_is_base64_of_32_bytes);
 	tcase_add_test(tc, timers_fire_in_order_however_they_were_set);
 	tcase_add_test(tc, a_timer_may_set_itself_again);
-	tcase_add_loop_test(tc, auxiliary_keys_lie_in_the_slot_of_their_key, 0, LENGTH(keys));
+	tcase_add_loop_test(tc, auxiliary_keys_lie_in_the_slot_of_their_key, 0, ARRAY_SIZE(keys));
 	suite_add_tcase(suite, tc);
 	return suite;
 }

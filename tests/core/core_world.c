@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "tests/support/splitmix.h"
 #include "util/alloc.h"
 
@@ -242,9 +243,9 @@ static void clients_begin(void)
 		&second_exists, &third_exists, &waiting,	&second_waiting,
 	};
 
-	for (size_t i = 0; i < sizeof(clients) / sizeof(*clients); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(clients); i++)
 		client_init(clients[i]);
-	for (size_t i = 0; i < sizeof(requests) / sizeof(*requests); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(requests); i++)
 		*requests[i] = (struct call){0};
 }
 
@@ -267,7 +268,7 @@ void world_end(void)
 	ck_assert_uint_eq(world_n_listeners, 0);
 	table_free(table);
 	table = NULL;
-	for (size_t i = 0; i < sizeof(world_charged) / sizeof(*world_charged); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(world_charged); i++)
 		ck_assert_int_eq(world_charged[i], 0);
 	world_reset();
 }

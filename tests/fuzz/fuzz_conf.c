@@ -13,6 +13,7 @@
 
 #include "common/url_text.h"
 #include "conf/conf.h"
+#include "proto/basics.h"
 #include "proto/name.h"
 #include "store/open.h"
 #include "store/url.h"
@@ -97,7 +98,7 @@ static char *dump(const struct conf *conf)
 
 static bool leads_out(const char *text, size_t len)
 {
-	for (size_t i = 0; i < sizeof(leading_out) / sizeof(*leading_out); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(leading_out); i++) {
 		if (memmem(text, len, leading_out[i], strlen(leading_out[i])))
 			return true;
 	}

@@ -31,6 +31,7 @@
 #include <unistd.h>
 
 #include "conf/conf.h"
+#include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/reply.h"
 #include "proto/request.h"
@@ -75,7 +76,7 @@ static const char sections[] = "[redmutexd]\n"
 			       "key = {name}\n";
 static const char *const names[] = {"m", "own", "rests", "slots", "f-1"};
 
-enum { N_NAMES = sizeof(names) / sizeof(names[0]) };
+enum { N_NAMES = ARRAY_SIZE(names) };
 
 /* ------------------------------------------------------------------ time and entropy */
 

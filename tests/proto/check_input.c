@@ -7,6 +7,7 @@
 
 #include "common/input.h"
 #include "common/suggest.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 static const struct {
@@ -119,7 +120,7 @@ START_TEST(the_nearest_word_is_suggested)
 	static const char *const words[] = {"list", "release", "stats", "status"};
 	struct suggestion suggestion = {.typed = typos[_i].typed};
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
 		suggestion_offer(&suggestion, words[i]);
 	ck_assert_pstr_eq(suggestion.best, typos[_i].meant);
 }
@@ -130,13 +131,10 @@ int main(void)
 	Suite *suite = suite_create("input");
 	TCase *tcase = tcase_create("times");
 
-	tcase_add_loop_test(tcase, times_are_parsed_with_their_units, 0,
-			    sizeof(times) / sizeof(times[0]));
-	tcase_add_loop_test(tcase, invisible_characters_are_escaped, 0,
-			    sizeof(seen) / sizeof(seen[0]));
+	tcase_add_loop_test(tcase, times_are_parsed_with_their_units, 0, ARRAY_SIZE(times));
+	tcase_add_loop_test(tcase, invisible_characters_are_escaped, 0, ARRAY_SIZE(seen));
 	tcase_add_test(tcase, a_note_is_cut_at_the_end_of_a_character);
-	tcase_add_loop_test(tcase, the_nearest_word_is_suggested, 0,
-			    sizeof(typos) / sizeof(typos[0]));
+	tcase_add_loop_test(tcase, the_nearest_word_is_suggested, 0, ARRAY_SIZE(typos));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

@@ -4,6 +4,7 @@
 
 #include "check_proto.h"
 
+#include "proto/basics.h"
 #include "proto/line.h"
 
 static const struct {
@@ -136,7 +137,7 @@ int main(void)
 	TCase *words = tcase_create("words");
 
 	tcase_add_loop_test(cutting, line_ending_and_outer_spaces_are_stripped, 0,
-			    sizeof(lines) / sizeof(*lines));
+			    ARRAY_SIZE(lines));
 	tcase_add_test(cutting, line_is_incomplete_without_its_newline);
 	tcase_add_loop_test(cutting, the_limit_counts_the_end_of_the_line, 0, 2);
 	tcase_add_test(cutting, bytes_that_come_one_by_one_make_the_same_lines);

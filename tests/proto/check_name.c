@@ -6,6 +6,7 @@
 
 #include <strings.h>
 
+#include "proto/basics.h"
 #include "proto/name.h"
 
 #define TEN "abcdefghij"
@@ -328,20 +329,16 @@ int main(void)
 
 	tcase_add_test(names, byte_classes_match_the_grammar);
 	tcase_add_test(names, names_and_tags_have_their_lengths);
-	tcase_add_loop_test(names, a_token_is_32_bytes_of_base64, 0,
-			    sizeof(locks) / sizeof(*locks));
-	tcase_add_loop_test(names, a_number_is_digits_in_a_range, 0,
-			    sizeof(numbers) / sizeof(*numbers));
+	tcase_add_loop_test(names, a_token_is_32_bytes_of_base64, 0, ARRAY_SIZE(locks));
+	tcase_add_loop_test(names, a_number_is_digits_in_a_range, 0, ARRAY_SIZE(numbers));
 	suite_add_tcase(suite, names);
 
 	tcase_add_test(encoding, encoding_keeps_escapes_whole);
-	tcase_add_loop_test(encoding, decoding_refuses_what_is_malformed, 0,
-			    sizeof(values) / sizeof(*values));
+	tcase_add_loop_test(encoding, decoding_refuses_what_is_malformed, 0, ARRAY_SIZE(values));
 	tcase_add_test(encoding, an_encoded_name_decodes_to_itself);
 	suite_add_tcase(suite, encoding);
 
-	tcase_add_loop_test(matching, a_star_stands_for_any_run, 0,
-			    sizeof(patterns) / sizeof(*patterns));
+	tcase_add_loop_test(matching, a_star_stands_for_any_run, 0, ARRAY_SIZE(patterns));
 	tcase_add_test(matching, many_stars_take_no_exponential_time);
 	tcase_add_test(matching, patterns_match_as_defined_for_all_short_names);
 	suite_add_tcase(suite, matching);

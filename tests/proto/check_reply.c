@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "proto/reply.h"
@@ -111,7 +112,7 @@ START_TEST(overlong_line_is_cut_at_a_word)
 		reply_member_number(&w, MEMBER_TTL, 10);
 		len = reply_end(&w);
 
-		for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+		for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
 			if (strlen(prefixes[i]) + 1 <= size)
 				expected = prefixes[i];
 		ck_assert_uint_le(len, size);
@@ -306,7 +307,7 @@ START_TEST(a_set_of_slots_is_written_and_read)
 	struct reply_writer w;
 	struct reply reply;
 
-	for (size_t i = 0; i < sizeof(masks) / sizeof(*masks); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(masks); i++) {
 		reply_begin(&w, line, sizeof(line), span_of(NULL), "OK");
 		reply_member_slots(&w, MEMBER_SLOT_LIST, masks[i]);
 		ck_assert(reply_parse((struct span){line, reply_end(&w) - 1}, &reply));
@@ -326,7 +327,7 @@ START_TEST(a_malformed_set_of_slots_is_empty)
 					    "OK slot_list=1-3"};
 	struct reply reply;
 
-	for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
 		ck_assert(reply_parse(span_of(lines[i]), &reply));
 		ck_assert_uint_eq(reply_find_slots(&reply, MEMBER_SLOT_LIST), 0);
 	}
@@ -353,7 +354,7 @@ int main(void)
 	tcase_add_test(reading, a_set_of_slots_is_written_and_read);
 	tcase_add_test(reading, a_malformed_set_of_slots_is_empty);
 	tcase_add_loop_test(reading, a_reply_is_split_into_words_and_members, 0,
-			    sizeof(readable) / sizeof(*readable));
+			    ARRAY_SIZE(readable));
 	suite_add_tcase(suite, reading);
 	return suite_run(suite);
 }

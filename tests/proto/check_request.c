@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "proto/request.h"
@@ -634,17 +635,15 @@ int main(void)
 	TCase *writing = tcase_create("writing");
 
 	tcase_add_loop_test(reading, a_request_is_understood_and_written_back, 0,
-			    sizeof(accepted) / sizeof(*accepted));
-	tcase_add_loop_test(reading, a_refusal_says_what_is_wrong, 0,
-			    sizeof(refused) / sizeof(*refused));
+			    ARRAY_SIZE(accepted));
+	tcase_add_loop_test(reading, a_refusal_says_what_is_wrong, 0, ARRAY_SIZE(refused));
 	tcase_add_test(reading, a_refusal_is_cut_to_its_buffer);
 	tcase_add_test(reading, each_verb_takes_its_options_and_no_other);
 	tcase_add_test(reading, longest_line_is_accepted_and_a_longer_one_refused);
 	suite_add_tcase(suite, reading);
 
 	tcase_add_test(writing, an_omitted_option_is_not_written);
-	tcase_add_loop_test(writing, an_invalid_request_is_not_written, 0,
-			    sizeof(unwritable) / sizeof(*unwritable));
+	tcase_add_loop_test(writing, an_invalid_request_is_not_written, 0, ARRAY_SIZE(unwritable));
 	tcase_add_test(writing, the_largest_request_fits_into_a_line);
 	suite_add_tcase(suite, writing);
 	return suite_run(suite);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/secrets.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 static const struct {
@@ -73,8 +74,8 @@ int main(void)
 	Suite *suite = suite_create("common/secrets");
 	TCase *tc = tcase_create("secrets");
 
-	tcase_add_loop_test(tc, a_secret_is_masked_once, 0, sizeof(secrets) / sizeof(*secrets));
-	tcase_add_loop_test(tc, other_words_stay, 0, sizeof(harmless) / sizeof(*harmless));
+	tcase_add_loop_test(tc, a_secret_is_masked_once, 0, ARRAY_SIZE(secrets));
+	tcase_add_loop_test(tc, other_words_stay, 0, ARRAY_SIZE(harmless));
 	tcase_add_test(tc, a_long_result_is_cut);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);

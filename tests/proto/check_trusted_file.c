@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/trusted_file.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 static const struct {
@@ -48,13 +49,13 @@ static void make_tree(void)
 	ck_assert_int_eq(chdir(directory), 0);
 	ck_assert_int_eq(mkdir("sub", 0700), 0);
 	ck_assert_int_eq(close(creat("sub/file", 0600)), 0);
-	for (size_t i = 0; i < sizeof(links) / sizeof(*links); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(links); i++)
 		ck_assert_int_eq(symlink(links[i].target, links[i].name), 0);
 }
 
 static void remove_tree(void)
 {
-	for (size_t i = 0; i < sizeof(links) / sizeof(*links); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(links); i++)
 		unlink(links[i].name);
 	unlink("sub/file");
 	rmdir("sub");
@@ -112,8 +113,7 @@ int main(void)
 	TCase *tcase = tcase_create("walk");
 
 	tcase_add_checked_fixture(tcase, make_tree, remove_tree);
-	tcase_add_loop_test(tcase, a_path_is_resolved_as_by_the_kernel, 0,
-			    sizeof(paths) / sizeof(*paths));
+	tcase_add_loop_test(tcase, a_path_is_resolved_as_by_the_kernel, 0, ARRAY_SIZE(paths));
 	tcase_add_test(tcase, a_long_name_or_path_is_an_error);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);

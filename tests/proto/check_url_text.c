@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/url_text.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 static const struct {
@@ -58,10 +59,9 @@ int main(void)
 	Suite *suite = suite_create("url_text");
 	TCase *tcase = tcase_create("urls");
 
-	tcase_add_loop_test(tcase, a_possible_password_is_recognized, 0,
-			    sizeof(logins) / sizeof(*logins));
+	tcase_add_loop_test(tcase, a_possible_password_is_recognized, 0, ARRAY_SIZE(logins));
 	tcase_add_loop_test(tcase, a_relative_path_starts_at_the_working_directory, 0,
-			    sizeof(files) / sizeof(*files));
+			    ARRAY_SIZE(files));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

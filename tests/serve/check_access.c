@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"
 
@@ -120,7 +121,7 @@ START_TEST(a_malformed_token_never_reaches_the_store)
 		daemon_spawn("", "[defaults]\nurl = unix:///nowhere\n[mutex a]\nkey = a\n");
 	struct client *client = client_connect(daemon);
 
-	for (size_t i = 0; i < sizeof(strings) / sizeof(*strings); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(strings); i++) {
 		say(client, "RELEASE a %s", strings[i]);
 		expect(client, "ERR unlock_fail*");
 		say(client, "EXTEND a %s", strings[i]);

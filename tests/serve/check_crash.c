@@ -16,6 +16,7 @@
 
 #include "journal/journal_cell.h"
 #include "journal/state_file.h"
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -68,7 +69,7 @@ static void crash(struct daemon *daemon)
 
 /* One mutex for each kind of store and of handoff. */
 static const char *const mutexes[] = {"a", "local", "memory"};
-enum { N_MUTEXES = sizeof(mutexes) / sizeof(mutexes[0]) };
+enum { N_MUTEXES = ARRAY_SIZE(mutexes) };
 
 START_TEST(detached_lock_survives_with_its_token)
 {
@@ -336,7 +337,7 @@ static const char *const without_slots[] = {
 	"[mutex s]\nkey = other\n",
 	"[mutex another]\nkey = s\n",
 };
-enum { N_WITHOUT_SLOTS = sizeof(without_slots) / sizeof(without_slots[0]) };
+enum { N_WITHOUT_SLOTS = ARRAY_SIZE(without_slots) };
 
 static void write_slots(struct daemon *daemon, const char *section)
 {

@@ -22,6 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "proxy.h"
 #include "tests/store/fake_redis.h"
 #include "tests/support/harness.h"
@@ -368,7 +369,7 @@ static const struct complaint complaints[] = {
 	{"NOPERM", "-NOPERM this user has no permissions.\r\n", true},
 };
 
-enum { N_COMPLAINTS = sizeof(complaints) / sizeof(complaints[0]) };
+enum { N_COMPLAINTS = ARRAY_SIZE(complaints) };
 
 /* A server that complains of every command for a lock as long as it is told to. */
 struct complainer {

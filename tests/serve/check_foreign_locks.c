@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -131,7 +132,7 @@ static const char *python(void)
 	static const char *const candidates[] = {"python3", "/usr/bin/python3"};
 	char command[80];
 
-	for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(candidates); i++) {
 		snprintf(command, sizeof(command), "%s -c 'import redis' 2>/dev/null",
 			 candidates[i]);
 		if (system(command) == 0)

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -377,7 +378,7 @@ START_TEST(a_local_cooldown_survives_restarts_stops_and_crashes)
 	begin_cooldown("local");
 	kill(daemons[0]->pid, SIGUSR2);
 	daemon_expect_log(daemons[0], "after a pause of ");
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
 		restart(signals[i]);
 		expect_rest(client1, "a", LONGEST_MS);
 		expect_rest(client1, "local", LONGEST_MS);

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/hosts.h"
 #include "tests/support/suite.h"
 #include "tests/support/test_clock.h"
@@ -204,7 +205,7 @@ static bool is_of_handshake(const char *stat)
 	static const char *const names[] = {"info:", "client", "config",
 					    "eval:", "multi:", "exec:"};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		if (strncmp(stat + strlen("cmdstat_"), names[i], strlen(names[i])) == 0)
 			return true;
 	return false;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -43,7 +44,7 @@ START_TEST(name_that_collides_with_an_announcement_key_is_unknown)
 	static const char *const verbs[] = {"ACQUIRE", "EXISTS", "INFO", "BREAK"};
 	char *lock = acquire(client1, "shop:a");
 
-	for (size_t i = 0; i < sizeof(verbs) / sizeof(*verbs); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
 		say(client2, "%s shop:a:holder", verbs[i]);
 		expect(client2, "ERR unknown_mutex *auxiliary key*");
 	}

@@ -18,6 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/serve/bystander.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
@@ -705,7 +706,7 @@ int main(void)
 	/* The crowd is another user's, which takes root: those of one user share what is theirs. */
 	if (geteuid() == 0)
 		tcase_add_loop_test(crowds, filling_a_limit_costs_others_nothing, FIRST_CROWD,
-				    sizeof(limits) / sizeof(*limits));
+				    ARRAY_SIZE(limits));
 	else
 		suite_skip("crowds", "needs root");
 	suite_add_tcase(suite, crowds);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -309,8 +310,7 @@ int main(void)
 		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup, teardown);
-	tcase_add_loop_test(tcase, locks_continue_with_the_new_login, 0,
-			    sizeof(changes) / sizeof(changes[0]));
+	tcase_add_loop_test(tcase, locks_continue_with_the_new_login, 0, ARRAY_SIZE(changes));
 	tcase_add_test(tcase, a_password_can_move_into_a_file);
 	tcase_add_test(tcase, old_password_is_used_until_the_new_one_works);
 	tcase_add_test(tcase, upgrade_right_after_a_reload_uses_the_new_password);

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"
 #include "tests/support/test_clock.h"
@@ -131,7 +132,7 @@ static void check_name(const char *name, const char *type)
 		      "%s has no prefix", name);
 	ck_assert_msg(ends_in(name, "_total") == (strcmp(type, "counter") == 0),
 		      "%s is a %s: counters, and nothing else, end in _total", name, type);
-	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(units); i++)
 		ck_assert_msg(!ends_in(name, units[i]), "%s ends in %s", name, units[i]);
 	if (strcmp(type, "histogram") == 0)
 		ck_assert_msg(ends_in(name, "_seconds") || ends_in(name, "_bytes"),
@@ -363,7 +364,7 @@ static bool moves(const char *sample)
 		"redmutexd_requests_total{verb=\"STATS\"}",
 	};
 
-	for (size_t i = 0; i < sizeof(moving) / sizeof(*moving); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(moving); i++) {
 		if (strncmp(sample, moving[i], strlen(moving[i])) == 0)
 			return true;
 	}
@@ -883,7 +884,7 @@ static bool is_metric(const char *name, size_t len)
 	char whole[128];
 
 	for (int i = 0; i < n_metrics; i++) {
-		for (size_t k = 0; k < sizeof(suffixes) / sizeof(*suffixes); k++) {
+		for (size_t k = 0; k < ARRAY_SIZE(suffixes); k++) {
 			snprintf(whole, sizeof(whole), "%s%s", metrics[i].name, suffixes[k]);
 			if (strlen(whole) == len && strncmp(whole, name, len) == 0)
 				return true;
@@ -963,8 +964,7 @@ static Suite *metrics_suite(void)
 	suite_add_tcase(suite, form);
 
 	tcase_add_checked_fixture(visitors, setup, teardown);
-	tcase_add_loop_test(visitors, only_get_of_metrics_is_answered, 0,
-			    sizeof(requests) / sizeof(*requests));
+	tcase_add_loop_test(visitors, only_get_of_metrics_is_answered, 0, ARRAY_SIZE(requests));
 	tcase_add_test(visitors, a_half_closed_request_is_answered);
 	tcase_add_test(visitors, a_client_whose_socket_has_a_long_name_is_answered);
 	tcase_add_test(visitors, head_is_answered_without_the_page);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "journal/journal_origin.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 /* What the file says. Its host has two network cards. */
@@ -96,7 +97,7 @@ int main(void)
 	TCase *tcase = tcase_create("situations");
 
 	tcase_add_loop_test(tcase, copied_file_is_distinguished_from_this_machines_file, 0,
-			    sizeof(situations) / sizeof(situations[0]));
+			    ARRAY_SIZE(situations));
 	tcase_add_test(tcase, processes_of_another_pid_namespace_may_still_run);
 	tcase_add_test(tcase, this_machine_knows_itself);
 	suite_add_tcase(suite, tcase);

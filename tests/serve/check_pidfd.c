@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"
 
@@ -294,7 +295,7 @@ START_TEST(a_socket_that_lingers_holds_nobody_up)
 	} ways[] = {{"PING", 1}, {"PING", 12}, {"QUIT", 1}};
 	int fds[16], peers[2];
 
-	for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
 		struct client *sender = client_connect(daemon_);
 		const unsigned n = ways[i].n;
 

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"
 #include "tests/support/test_clock.h"
@@ -368,7 +369,7 @@ START_TEST(simultaneous_requests_are_each_answered_once)
 {
 	struct client *crowd[8];
 	char *lock = acquire(client1, "a");
-	const unsigned n = sizeof(crowd) / sizeof(*crowd);
+	const unsigned n = ARRAY_SIZE(crowd);
 
 	for (unsigned i = 0; i < n; i++) {
 		crowd[i] = client_connect(daemon_);

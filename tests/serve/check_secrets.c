@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -65,7 +66,7 @@ static void expect_no_mark_in_answers(struct daemon *daemon)
 					    "BREAK a",	 "LIST",     "STATS"};
 	struct client *client = client_connect(daemon);
 
-	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
 		const char *line;
 
 		say(client, "%s", lines[i]);
@@ -292,8 +293,7 @@ int main(void)
 	tcase_add_test(tcase, no_failure_shows_a_password);
 	tcase_add_test(tcase, server_that_echoes_unknown_commands_reveals_no_password);
 	tcase_add_test(tcase, server_that_may_evict_locks_gets_a_warning);
-	tcase_add_loop_test(tcase, server_without_persistence_gets_a_warning, 0,
-			    sizeof(disks) / sizeof(disks[0]));
+	tcase_add_loop_test(tcase, server_without_persistence_gets_a_warning, 0, ARRAY_SIZE(disks));
 	tcase_add_test(tcase, key_without_an_expiry_is_logged_once);
 	tcase_add_test(tcase, absent_sentinel_is_logged_once);
 	tcase_add_test(tcase, replica_is_reported_and_not_used);

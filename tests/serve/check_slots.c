@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -532,7 +533,7 @@ static long long n_commands(void)
 	static const char *const commands[] = {"evalsha", "eval"};
 	long long n = 0;
 
-	for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
 		const char *info = redis_server_ask(&servers[0], "INFO commandstats");
 		char name[64];
 		const char *at;

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -200,7 +201,7 @@ START_TEST(release_followed_by_an_abandoned_acquire_leaves_no_key)
 	static const char *const next[] = {"ACQUIRE b owner=pid:999999999", "ACQUIRE a",
 					   "ACQUIRE b wait=1x", "ACQUIRE", ""};
 
-	for (size_t i = 0; i < sizeof(next) / sizeof(next[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(next); i++) {
 		char *lock = acquire(client2, "b");
 
 		release_and_say(lock, next[i]);
@@ -566,7 +567,7 @@ static Suite *store_suite(void)
 	tcase_add_test(tcase, store_has_the_token_while_the_lock_is_held);
 	tcase_add_test(tcase, info_shows_the_announcement_of_a_remote_lock);
 	tcase_add_loop_test(tcase, store_that_grants_no_locks_is_reported_without_a_request, 0,
-			    sizeof(refusals) / sizeof(refusals[0]));
+			    ARRAY_SIZE(refusals));
 	tcase_add_test(tcase, lock_that_reappears_after_its_release_is_released_again);
 	tcase_add_test(tcase, release_and_the_next_acquire_share_one_command);
 	tcase_add_test(tcase, release_followed_by_an_abandoned_acquire_leaves_no_key);

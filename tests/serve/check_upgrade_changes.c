@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 #include "tests/support/test_clock.h"
 #include "upgrades.h"
@@ -71,7 +72,7 @@ START_TEST(a_program_that_fails_its_trial_is_not_executed)
 	};
 	char *lock = acquire(client1, "a");
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		put_script(cases[i].script);
 		ck_assert_int_eq(truncate(daemon_->log_path, 0), 0);
 		upgrade_fails(cases[i].log);
@@ -302,7 +303,7 @@ END_TEST
 static const char *const releases[] = {"REDMUTEX_0_2", "REDMUTEX_0_3", "REDMUTEX_0_4",
 				       "REDMUTEX_0_5", "REDMUTEX_0_6", "REDMUTEX_0_7",
 				       "REDMUTEX_0_8", "REDMUTEX_0_9"};
-enum { N_RELEASES = sizeof(releases) / sizeof(*releases) };
+enum { N_RELEASES = ARRAY_SIZE(releases) };
 
 static void go_to_release(const char *variable)
 {

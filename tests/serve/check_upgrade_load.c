@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 #include "upgrades.h"
 
@@ -426,7 +427,7 @@ int main(void)
 	tcase = tcase_create("many servers");
 	tcase_set_timeout(tcase, 180);
 	tcase_add_loop_test(tcase, upgrades_under_load_lose_nothing_over_many_servers, 0,
-			    sizeof(starts) / sizeof(*starts));
+			    ARRAY_SIZE(starts));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

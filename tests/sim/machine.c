@@ -14,6 +14,7 @@
 #include "core/adopt.h"
 #include "core/resume.h"
 #include "core/upgrade/table_save.h"
+#include "proto/basics.h"
 #include "store/memory.h"
 #include "util/alloc.h"
 
@@ -703,7 +704,7 @@ static void run(struct machine *machine)
 		step(machine, false);
 		if (!chance(machine, machine->mishaps))
 			continue;
-		mishaps[between(machine, 0, sizeof(mishaps) / sizeof(*mishaps) - 1)](machine);
+		mishaps[between(machine, 0, ARRAY_SIZE(mishaps) - 1)](machine);
 		settle(machine);
 	}
 	for (unsigned i = 0; is_busy(machine); i++) {

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cluster_fixture.h"
+#include "proto/basics.h"
 #include "store/cluster/cluster.h"
 #include "tests/support/suite.h"
 
@@ -25,7 +26,7 @@ START_TEST(slots_are_those_of_the_server)
 {
 	struct store_key auxiliaries;
 
-	for (size_t i = 0; i < sizeof(known_slots) / sizeof(known_slots[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(known_slots); i++) {
 		unsigned slot = hash_slot_of_key(known_slots[i].key);
 
 		if (known_slots[i].slot)

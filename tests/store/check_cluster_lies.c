@@ -11,6 +11,7 @@
 
 #include "cluster_fixture.h"
 #include "fake_redis.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 enum { N_FAKES = 2 };
@@ -364,18 +365,17 @@ int main(void)
 	tcase_add_checked_fixture(lies, setup_fakes, teardown_fakes);
 	tcase_set_timeout(lies, 60);
 	tcase_add_loop_test(lies, a_node_is_found_however_its_host_is_written, 0,
-			    sizeof(hosts) / sizeof(hosts[0]));
+			    ARRAY_SIZE(hosts));
 	tcase_add_test(lies, a_hash_slot_is_assigned_only_once_in_a_map);
 	tcase_add_loop_test(lies, invalid_map_is_reported_and_requested_again, 0,
-			    sizeof(nonsense) / sizeof(nonsense[0]));
+			    ARRAY_SIZE(nonsense));
 	tcase_add_loop_test(lies, a_lock_that_has_not_moved_excludes_others_on_old_versions, 0,
-			    sizeof(versions_that_ask_early) / sizeof(versions_that_ask_early[0]));
+			    ARRAY_SIZE(versions_that_ask_early));
 	tcase_add_loop_test(lies, old_versions_grant_a_free_lock_while_its_slot_moves, 0,
-			    sizeof(versions_that_ask_early) / sizeof(versions_that_ask_early[0]));
+			    ARRAY_SIZE(versions_that_ask_early));
 	tcase_add_test(lies, briefly_unknown_slot_is_retried);
 	tcase_add_test(lies, a_database_of_a_cluster_is_used_at_its_nodes);
-	tcase_add_loop_test(lies, a_redirect_loop_is_refused_in_time, 0,
-			    sizeof(circles) / sizeof(circles[0]));
+	tcase_add_loop_test(lies, a_redirect_loop_is_refused_in_time, 0, ARRAY_SIZE(circles));
 	tcase_add_test(lies, a_redirect_to_nowhere_is_refused_until_the_next_map);
 	tcase_add_test(lies, a_first_node_that_hangs_costs_one_connect_timeout);
 	tcase_add_test(lies, a_node_that_comes_back_ends_the_wait_for_another);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "cluster_fixture.h"
+#include "proto/basics.h"
 #include "store/cluster/cluster.h"
 #include "tests/support/suite.h"
 
@@ -253,7 +254,7 @@ START_TEST(unmoved_key_is_not_mistaken_for_a_missing_one)
 	const enum store_verb verbs[] = {STORE_CHECK, STORE_EXTEND, STORE_RELEASE};
 	char *members = store_key_auxiliary(&key, STORE_SHARED);
 
-	for (size_t i = 0; i < 2 * sizeof(verbs) / sizeof(verbs[0]); i++) {
+	for (size_t i = 0; i < 2 * ARRAY_SIZE(verbs); i++) {
 		const char *first = i % 2 ? key.key : members;
 
 		ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'a'), STORE_OK);

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "fake_redis.h"
+#include "proto/basics.h"
 #include "store_fixture.h"
 #include "tests/support/splitmix.h"
 #include "tests/support/suite.h"
@@ -91,7 +92,7 @@ static void say_number(void)
 		"1764561234567890",
 	};
 
-	say(":%s\r\n", numbers[roll(sizeof(numbers) / sizeof(*numbers))]);
+	say(":%s\r\n", numbers[roll(ARRAY_SIZE(numbers))]);
 }
 
 static void say_string(void)
@@ -116,7 +117,7 @@ static void say_string(void)
 		"subscribe",
 	};
 
-	say_text(texts[roll(sizeof(texts) / sizeof(*texts))]);
+	say_text(texts[roll(ARRAY_SIZE(texts))]);
 }
 
 static void say_error(void)
@@ -153,7 +154,7 @@ static void say_error(void)
 	if (roll(8) == 0)
 		say("-%s %u 127.0.0.1:%d\r\n", roll(2) ? "MOVED" : "ASK", roll(16384), fake->port);
 	else
-		say("-%s\r\n", errors[roll(sizeof(errors) / sizeof(*errors))]);
+		say("-%s\r\n", errors[roll(ARRAY_SIZE(errors))]);
 }
 
 static void say_anything(unsigned depth)
@@ -217,7 +218,7 @@ static void say_no_answer(void)
 		"$10\r\nabc",
 	};
 
-	say("%s", junk[roll(sizeof(junk) / sizeof(*junk))]);
+	say("%s", junk[roll(ARRAY_SIZE(junk))]);
 }
 
 static void say_map(void)
@@ -387,8 +388,8 @@ static void run_seed(void)
 		fakes[i].answers_probes = roll(4) == 0;
 		fakes[i].answer = lie;
 	}
-	snprintf(url, sizeof(url), forms[roll(sizeof(forms) / sizeof(*forms))], fakes[0].port,
-		 fakes[1].port, fakes[2].port);
+	snprintf(url, sizeof(url), forms[roll(ARRAY_SIZE(forms))], fakes[0].port, fakes[1].port,
+		 fakes[2].port);
 	fixture_open(&fixture, url, tune);
 	watch.key = &keys[0];
 	store_watch(fixture.store, &watch);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "fake_redis.h"
+#include "proto/basics.h"
 #include "store/redis/log_throttle.h"
 #include "store/redis/script.h"
 #include "store/redis/server_error.h"
@@ -204,7 +205,7 @@ static const char *lack_replicas(struct fake_redis *server, const redisReply *co
 	static const char *const writes[] = {"SET", "INCR", "ZREM"};
 
 	(void)server;
-	for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(writes); i++) {
 		if (fake_is(command, writes[i]))
 			return "-NOREPLICAS Not enough good replicas to write.\r\n";
 	}
@@ -225,7 +226,7 @@ START_TEST(master_cut_off_from_its_replicas_grants_nothing)
 	const enum store_verb verbs[] = {STORE_ACQUIRE, STORE_REPLACE, STORE_EXTEND};
 
 	reopen_lax(lax_versions[_i]);
-	for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
 		const struct answer *answer = fixture_do(&fixture, verbs[i], &key, 'a');
 
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
@@ -234,7 +235,7 @@ START_TEST(master_cut_off_from_its_replicas_grants_nothing)
 	}
 	/* Its replicas are there again. */
 	fake.answer = NULL;
-	for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
 		ck_assert_int_eq(fixture_do(&fixture, verbs[i], &key, 'a')->op.status, STORE_OK);
 }
 END_TEST
@@ -372,7 +373,7 @@ START_TEST(an_impossible_number_of_subscribers_is_not_believed)
 
 	fake.answer = say_to_locks;
 	says = numbers[_i];
-	for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
 		const struct answer *answer = fixture_do(&fixture, verbs[i], &key, 'a');
 
 		ck_assert_int_eq(answer->op.status, STORE_OK);
@@ -1098,7 +1099,7 @@ START_TEST(forgotten_scripts_of_one_key_are_resent_in_order)
 {
 	static const enum store_verb verbs[] = {STORE_ACQUIRE, STORE_CHECK, STORE_REPLACE,
 						STORE_RELEASE};
-	enum { N = sizeof(verbs) / sizeof(*verbs) };
+	enum { N = ARRAY_SIZE(verbs) };
 	struct answer answers[N], other;
 
 	fake.answer = forgetful;
@@ -1211,13 +1212,12 @@ int main(void)
 	tcase_add_checked_fixture(outcomes, setup, teardown);
 	tcase_add_checked_fixture(writes, setup, teardown);
 	tcase_add_checked_fixture(timeouts, setup_impatient, teardown);
-	tcase_add_loop_test(answers, each_error_has_its_meaning, 0,
-			    sizeof(errors) / sizeof(errors[0]));
+	tcase_add_loop_test(answers, each_error_has_its_meaning, 0, ARRAY_SIZE(errors));
 	tcase_add_test(answers, a_command_echoed_by_the_server_is_not_shown);
 	tcase_add_test(answers, secrets_echoed_by_a_hostile_server_are_not_shown);
 	tcase_add_test(answers, reply_that_is_not_resp_ends_the_connection);
 	tcase_add_loop_test(answers, master_cut_off_from_its_replicas_grants_nothing, 0,
-			    sizeof(lax_versions) / sizeof(lax_versions[0]));
+			    ARRAY_SIZE(lax_versions));
 	tcase_add_test(answers, server_that_cannot_enforce_min_replicas_is_not_used);
 	tcase_add_test(answers, redirection_of_exec_applies_to_its_command);
 	tcase_add_test(answers, connections_to_a_busy_server_return_one_at_a_time);
@@ -1235,12 +1235,11 @@ int main(void)
 	tcase_add_test(answers, a_refused_login_fails_requests_at_once);
 	tcase_add_test(answers, login_that_keeps_failing_is_retried_less_often);
 	tcase_add_loop_test(answers, server_that_refuses_introspection_is_still_used, 0,
-			    sizeof(refusals) / sizeof(*refusals));
+			    ARRAY_SIZE(refusals));
 	tcase_add_loop_test(answers, a_lock_that_could_not_be_released_is_not_granted, 0,
-			    sizeof(script_refusals) / sizeof(*script_refusals));
+			    ARRAY_SIZE(script_refusals));
 	tcase_add_test(answers, scripts_may_be_run_by_their_digest_alone);
-	tcase_add_loop_test(answers, endless_reply_ends_the_connection, 0,
-			    sizeof(endless) / sizeof(*endless));
+	tcase_add_loop_test(answers, endless_reply_ends_the_connection, 0, ARRAY_SIZE(endless));
 	tcase_add_test(answers, a_connection_that_was_not_ended_is_not_settled);
 	tcase_add_test(outcomes, dropped_command_is_unknown_and_its_connection_is_killed);
 	tcase_add_test(outcomes, restarted_server_has_no_old_connection_to_settle);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "core/clock.h"
+#include "proto/basics.h"
 #include "store/redis/patience.h"
 #include "tests/support/suite.h"
 
@@ -240,11 +241,9 @@ int main(void)
 	TCase *tcase = tcase_create("probes");
 
 	tcase_set_timeout(tcase, 60);
-	tcase_add_loop_test(tcase, a_silent_server_is_probed_in_time, 0,
-			    sizeof(outages) / sizeof(*outages));
+	tcase_add_loop_test(tcase, a_silent_server_is_probed_in_time, 0, ARRAY_SIZE(outages));
 	tcase_add_test(tcase, a_late_answer_earns_time_only_for_its_connection);
-	tcase_add_loop_test(tcase, a_fleet_gets_back_in_after_a_restart, 0,
-			    sizeof(fleets) / sizeof(*fleets));
+	tcase_add_loop_test(tcase, a_fleet_gets_back_in_after_a_restart, 0, ARRAY_SIZE(fleets));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

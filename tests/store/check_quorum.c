@@ -2,6 +2,7 @@
 /* The answers of a quorum: which, and when they are certain. */
 #include "config.h"
 
+#include "proto/basics.h"
 #include "quorum_fixture.h"
 #include "store/memory.h"
 #include "tests/support/suite.h"
@@ -577,7 +578,7 @@ int main(void)
 	TCase *tcase = tcase_create("all");
 
 	tcase_add_loop_test(tcase, every_outcome_is_the_same_in_every_order, 0,
-			    (int)(sizeof(outcomes) / sizeof(outcomes[0])));
+			    (int)ARRAY_SIZE(outcomes));
 	tcase_add_test(tcase, majority_is_enough_and_other_answers_may_come_late);
 	tcase_add_test(tcase, a_refusal_is_certain_as_soon_as_no_majority_is_left);
 	tcase_add_test(tcase, a_command_is_written_when_it_is_flushed);

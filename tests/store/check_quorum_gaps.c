@@ -2,6 +2,7 @@
 /* Members of a quorum that lost a value which the majority has, or never got it. */
 #include "config.h"
 
+#include "proto/basics.h"
 #include "quorum_fixture.h"
 #include "tests/support/suite.h"
 
@@ -311,7 +312,7 @@ START_TEST(majority_decides_which_value_is_stored)
 		{{STORE_KIND_LOCK, STORE_KIND_LOCK, STORE_KIND_OTHER}, STORE_KIND_LOCK},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct asker asker;
 
 		begin_quorum(3);

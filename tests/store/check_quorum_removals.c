@@ -2,6 +2,7 @@
 /* A quorum removes leftovers from all of its members. */
 #include "config.h"
 
+#include "proto/basics.h"
 #include "quorum_fixture.h"
 #include "tests/support/suite.h"
 
@@ -345,7 +346,7 @@ START_TEST(acquire_reports_whether_its_value_may_exist_somewhere)
 		{"HHH", STORE_HELD, true},    {"OOR", STORE_OK, false},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct asker asker;
 
 		begin_quorum(3);
@@ -453,7 +454,7 @@ START_TEST(an_answer_that_no_member_can_give_decides_nothing)
 		{STORE_RAISE, STORE_GONE}, {STORE_ACQUIRE, STORE_GONE},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct asker asker;
 
 		begin_quorum(3);

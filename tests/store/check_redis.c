@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "store/redis/counters.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
@@ -181,7 +182,7 @@ START_TEST(lost_or_corrupt_counter_is_noticed)
 	struct answer first, next;
 
 	fixture_open(&fixture, server.unix_url, NULL);
-	for (size_t i = 0; i < sizeof(losses) / sizeof(*losses); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(losses); i++) {
 		first = *acquire_counted(NULL, 'a', false);
 		ck_assert_int_eq(ask(STORE_RELEASE, 'a'), STORE_OK);
 		redis_server_ask(&server, losses[i]);
@@ -416,7 +417,7 @@ START_TEST(a_master_without_the_replicas_that_it_needs_grants_nothing)
 	fixture_open(&fixture, server.unix_url, NULL);
 	ck_assert_int_eq(ask(STORE_ACQUIRE, 'a'), STORE_OK);
 	redis_server_ask(&server, "CONFIG SET min-replicas-to-write 1");
-	for (size_t i = 0; i < sizeof(grants) / sizeof(grants[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(grants); i++) {
 		const struct answer *answer = fixture_do(&fixture, grants[i], &key, 'a');
 
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
@@ -704,7 +705,7 @@ static void share_and_leave(void)
 						STORE_RELEASE};
 	struct answer answer;
 
-	for (size_t i = 0; i < sizeof(verbs) / sizeof(*verbs); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
 		if (verbs[i] == STORE_RELEASE) {
 			answer_init(&answer, STORE_ACQUIRE, &key, 'x');
 			answer.op.writer_ms = 60000;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "fake_redis.h"
+#include "proto/basics.h"
 #include "store/redis/redis.h"
 #include "store/redis/watch.h"
 #include "store_fixture.h"
@@ -22,7 +23,7 @@ static const char *const passing_errors[] = {
 	"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
 };
 
-enum { N_ERRORS = sizeof(passing_errors) / sizeof(*passing_errors), N_MANY = 50 };
+enum { N_ERRORS = ARRAY_SIZE(passing_errors), N_MANY = 50 };
 enum { AWAIT_MS = 20000 };
 
 static struct store_fixture fixture;
@@ -266,7 +267,7 @@ static const char *const first_commands[] = {
 	"AUTH", "SELECT", "CLIENT", "INFO", "CONFIG", "EVAL", "EVALSHA", "MULTI", "EXEC", "SCRIPT",
 };
 
-enum { N_FIRST_COMMANDS = sizeof(first_commands) / sizeof(*first_commands) };
+enum { N_FIRST_COMMANDS = ARRAY_SIZE(first_commands) };
 
 START_TEST(a_refused_handshake_is_repeated)
 {

@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "store/redis/tls.h"
 #include "store_fixture.h"
 #include "tests/support/directory.h"
@@ -616,7 +617,7 @@ START_TEST(all_nodes_of_a_cluster_speak_tls)
 	static const char *const names[] = {"foo", "bar", "red_mutex_lock"};
 
 	open_cluster(_i == 0 ? "rediss-cluster" : "redis-cluster");
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		struct store_key mine;
 
 		store_key_init(&mine, names[i]);
@@ -815,7 +816,7 @@ int main(void)
 		tcase_add_checked_fixture(untrusted, setup_self_signed, teardown);
 		tcase_add_loop_test(untrusted,
 				    a_self_signed_certificate_is_accepted_only_on_request, 0,
-				    sizeof(self_signed) / sizeof(*self_signed));
+				    ARRAY_SIZE(self_signed));
 		tcase_add_test(untrusted,
 			       a_lost_connection_is_not_blamed_on_an_unverified_certificate);
 		tcase_set_timeout(hosted, 60);

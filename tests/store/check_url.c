@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "store/open.h"
 #include "store/url.h"
 #include "tests/support/suite.h"
@@ -407,7 +408,7 @@ START_TEST(an_invalid_host_is_accepted_and_recognised)
 	struct store_settings settings = {0};
 	char why[256];
 
-	for (size_t i = 0; i < sizeof(urls) / sizeof(*urls); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(urls); i++) {
 		settings.url = (char *)urls[i];
 		ck_assert_msg(store_settings_check(&settings, why, sizeof(why)), "%s", why);
 		ck_assert(urls_have_invalid_host(urls[i]));
@@ -428,15 +429,14 @@ int main(void)
 	Suite *suite = suite_create("store_url");
 	TCase *tcase = tcase_create("url");
 
-	tcase_add_loop_test(tcase, valid_url_is_parsed, 0, sizeof(good) / sizeof(good[0]));
+	tcase_add_loop_test(tcase, valid_url_is_parsed, 0, ARRAY_SIZE(good));
 	tcase_add_test(tcase, sentinel_urls_are_parsed);
-	tcase_add_loop_test(tcase, the_scheme_or_a_parameter_turns_tls_on, 0,
-			    sizeof(ways) / sizeof(ways[0]));
+	tcase_add_loop_test(tcase, the_scheme_or_a_parameter_turns_tls_on, 0, ARRAY_SIZE(ways));
 	tcase_add_test(tcase, tls_parameters_of_redis_py_match_the_keys);
 	tcase_add_test(tcase, a_mask_hides_passwords_but_no_known_parameter);
 	tcase_add_test(tcase, several_servers_are_accepted);
 	tcase_add_loop_test(tcase, invalid_url_is_refused_with_a_reason_and_no_password, 0,
-			    sizeof(bad) / sizeof(bad[0]));
+			    ARRAY_SIZE(bad));
 	tcase_add_test(tcase, a_path_that_no_socket_can_have_is_refused);
 	tcase_add_test(tcase, an_invalid_host_is_accepted_and_recognised);
 	tcase_add_test(tcase, the_login_is_given_in_one_place);

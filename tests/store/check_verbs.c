@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "proto/basics.h"
 #include "store/cluster/cluster.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
@@ -287,7 +288,7 @@ CLAIM(a_counter_outlives_its_last_use_by_an_hour)
 		return;
 	fenced(STORE_ACQUIRE, 'a', 0);
 	ck_assert_int_gt(redis_server_ask_integer(server, "PTTL {verbs}:fence"), ttl_ms - 60000);
-	for (size_t i = 0; i < 2 * sizeof(counters) / sizeof(*counters); i++) {
+	for (size_t i = 0; i < 2 * ARRAY_SIZE(counters); i++) {
 		const int64_t last = counters[i / 2].last;
 		int64_t left_ms;
 
@@ -426,7 +427,7 @@ CLAIM(key_that_is_no_lock_is_reported_by_its_type)
 		/* As long as anything can be. */
 		ck_assert_int_eq(acquire.op.pttl_ms, INT64_C(315360000000));
 	}
-	for (size_t i = 0; i < sizeof(verbs) / sizeof(*verbs); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
 		answer = fixture_do(&fixture, verbs[i], &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_HELD);
 		ck_assert_int_eq(answer->op.kind, STORE_KIND_OTHER);

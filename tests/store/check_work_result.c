@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "history/work_result.h"
+#include "proto/basics.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -30,7 +31,7 @@ static const struct {
 	{"result=broken", WORK_FAILED},
 	{"result=a_later_reason status=0", WORK_FAILED},
 };
-enum { N_CASES = sizeof(cases) / sizeof(*cases), LINES_PER_NAME = 10 };
+enum { N_CASES = ARRAY_SIZE(cases), LINES_PER_NAME = 10 };
 
 START_TEST(the_daemon_classifies_each_end)
 {

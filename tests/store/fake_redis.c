@@ -16,6 +16,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 const char fake_usual[] = "usual";
@@ -146,7 +147,7 @@ static bool fake_declines(const char *answer)
 					    "-CLUSTERDOWN ", "-NOREPLICAS ", "-NOPERM ",
 					    "-OOM "};
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
 		if (strncmp(answer, words[i], strlen(words[i])) == 0)
 			return true;
 	}

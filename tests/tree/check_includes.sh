@@ -48,9 +48,9 @@ own_allowed()
 	case $1 in
 	proto) echo 'proto/*|*.def' ;;
 	common) echo 'common/*|proto/*' ;;
-	util) echo 'util/*|proto/name.h|proto/span.h' ;;
-	core) echo 'core/*|util/*|proto/name.h|proto/lock_options.h' ;;
-	store) echo 'store/*|core/*|util/*|common/getent.h|proto/name.h|proto/error_texts.h' ;;
+	util) echo 'util/*|proto/basics.h|proto/name.h|proto/span.h' ;;
+	core) echo 'core/*|util/*|proto/basics.h|proto/name.h|proto/lock_options.h' ;;
+	store) echo 'store/*|core/*|util/*|common/getent.h|proto/basics.h|proto/name.h|proto/error_texts.h' ;;
 	conf) echo "conf/*|core/*|$stores|store/url.h|store/redis/login.h|util/*|common/*|proto/*" ;;
 	journal) echo "journal/*|core/*|util/*|common/process.h|proto/*" ;;
 	history) echo 'history/*|util/*|proto/*' ;;
@@ -62,7 +62,7 @@ own_allowed()
 	url) echo "url/*|process/*|server.h|$serve" ;;
 	main) echo "url/*|process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
 	public) echo '' ;;
-	cli) echo 'client/lib/redmutex.h|client/lib/login.h|client/cli/*|common/*|proto/error_texts.h' ;;
+	cli) echo 'client/lib/redmutex.h|client/lib/login.h|client/cli/*|common/*|proto/basics.h|proto/error_texts.h' ;;
 	lib) echo 'client/lib/*|common/*|proto/*' ;;
 	single) echo 'client/single.h|common/process.h' ;;
 	esac

@@ -5,6 +5,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 #include "util/keyed_hash.h"
 
@@ -22,7 +23,7 @@ START_TEST(hash_matches_its_test_vectors)
 	};
 	unsigned char key[KEYED_HASH_KEY];
 
-	for (size_t i = 0; i < sizeof(with_zeros) / sizeof(*with_zeros); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(with_zeros); i++)
 		ck_assert_uint_eq(keyed_hash(with_zeros[i].text, strlen(with_zeros[i].text)),
 				  with_zeros[i].hash);
 	for (size_t i = 0; i < sizeof(key); i++)

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/splitmix.h"
 #include "tests/support/suite.h"
 #include "tests/util/rows.h"
@@ -362,8 +363,7 @@ static Suite *suite(void)
 	tcase_add_test(tcase, numbers_keep_within_their_limits);
 	tcase_add_test(tcase, unnamed_file_holds_all_records);
 	tcase_add_loop_test(tcase, record_can_be_voided_and_the_end_rewritten, 0, 2);
-	tcase_add_loop_test(tcase, malformed_records_are_refused, 0,
-			    sizeof(malformed) / sizeof(*malformed));
+	tcase_add_loop_test(tcase, malformed_records_are_refused, 0, ARRAY_SIZE(malformed));
 	tcase_add_test(tcase, number_of_fields_is_limited);
 	tcase_add_test(tcase, malformed_escapes_are_refused);
 	tcase_add_test(tcase, arbitrary_bytes_do_not_harm_the_reader);

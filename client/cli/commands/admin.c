@@ -10,6 +10,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
 #include "client/cli/message.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 /* Explains REDMUTEX_EUNLOCK_FAIL. Return: the exit status */
@@ -38,7 +39,7 @@ static int break_main(struct invocation *inv)
 	};
 	int error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	connection_open_checked(&inv->conn);
 	error = force ? redmutex_break_force(inv->conn.rm, inv->name, slot)
 		      : redmutex_break_slot(inv->conn.rm, inv->name, slot);

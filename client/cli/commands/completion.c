@@ -8,6 +8,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/completion_texts.h"
 #include "client/cli/message.h"
+#include "proto/basics.h"
 
 static const struct {
 	const char *shell;
@@ -21,7 +22,7 @@ static const struct {
 static int completion_main(struct invocation *inv)
 {
 	subcommand_parse(inv, NULL, 0);
-	for (size_t i = 0; i < COUNT(scripts); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(scripts); i++) {
 		if (strcmp(inv->args[0], scripts[i].shell) != 0)
 			continue;
 		for (const char *const *line = scripts[i].lines; *line != NULL; line++)

@@ -14,6 +14,7 @@
 #include "client/cli/message.h"
 #include "client/cli/names.h"
 #include "client/cli/time_zone.h"
+#include "proto/basics.h"
 
 enum { WAITERS_SHOWN = 10 };
 
@@ -219,7 +220,7 @@ static int info_main(struct invocation *inv)
 	const struct redmutex_info *slots;
 	int n_slots, error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	time_zone_enter(NULL);
 	connection_open_checked(&inv->conn);
 	error = redmutex_info(inv->conn.rm, inv->name, &info);

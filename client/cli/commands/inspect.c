@@ -14,6 +14,7 @@
 #include "client/cli/message.h"
 #include "client/cli/names.h"
 #include "client/cli/terminal.h"
+#include "proto/basics.h"
 
 /* ---- exists ---- */
 
@@ -23,7 +24,7 @@ static int exists_main(struct invocation *inv)
 	const struct option_spec specs[] = {OPT_JSON(&json)};
 	int is_locked, error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	connection_open_checked(&inv->conn);
 	error = redmutex_exists(inv->conn.rm, inv->name, &is_locked);
 	if (error < 0)
@@ -217,7 +218,7 @@ static int list_main(struct invocation *inv)
 		OPT_JSON(&json),
 	};
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	if (json && listing.names_only)
 		usage_error(inv, "--names and --json cannot be used together");
 	/* The daemon of a URL serves only one unit or terminal, which is too narrow a view. */

@@ -14,6 +14,7 @@
 #include "client/cli/names.h"
 #include "client/cli/wait.h"
 #include "common/input.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 #define TOKEN_NOTES                                                                                \
@@ -75,7 +76,7 @@ static int acquire_main(struct invocation *inv)
 
 	wait_options_init(&options, &inv->options);
 	wait_options_add_lock(&options, &inv->options);
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	wait_options_complete(&options, !detach);
 	wait_options_set_ticket(&options, NULL, inv->args);
 	choose_owner(inv, &options.acquire, detach);
@@ -171,7 +172,7 @@ static int release_main(struct invocation *inv)
 	const char *token;
 	int error, status;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	token = read_token(inv, buffer);
 	connection_open(&inv->conn);
 	error = redmutex_release_async(inv->conn.rm, inv->name, token, exchange_on_answer,
@@ -207,7 +208,7 @@ static int extend_main(struct invocation *inv)
 	const char *token;
 	int error, status;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	token = read_token(inv, buffer);
 	connection_open(&inv->conn);
 	error = redmutex_extend_async(inv->conn.rm, inv->name, token, ttl_ms, exchange_on_answer,
@@ -243,7 +244,7 @@ static int wait_main(struct invocation *inv)
 	};
 
 	wait_options_init(&options, &inv->options);
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	wait_options_complete(&options, false);
 
 	inv->conn.quiet = options.quiet;

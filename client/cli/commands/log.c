@@ -19,6 +19,7 @@
 #include "client/cli/terminal.h"
 #include "client/cli/time_zone.h"
 #include "common/input.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 static const struct table_column columns[] = {
@@ -71,7 +72,7 @@ static int64_t parse_since(const char *text, time_t now)
 	char *last_word = strrchr(duration.s, ' ');
 	int64_t ago_us;
 
-	for (size_t i = 0; i < COUNT(formats); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(formats); i++) {
 		struct tm tm = midnight(now), copy;
 		const char *end = strptime(text, formats[i], &tm);
 
@@ -160,7 +161,7 @@ static void print_table(const struct log_selection *selection)
 {
 	struct text_table table = {
 		.columns = columns,
-		.n_columns = COUNT(columns) - 1, /* without causes, COMMAND gets the rest */
+		.n_columns = ARRAY_SIZE(columns) - 1, /* without causes, COMMAND gets the rest */
 		.width = screen_width(STDOUT_FILENO),
 	};
 	struct tm today = midnight(time(NULL));
@@ -172,7 +173,7 @@ static void print_table(const struct log_selection *selection)
 	for (size_t i = 0; i < selection->n; i++) {
 		with_date |= selection->entries[i].start_ms < today_ms;
 		if (!has_cause_lines && selection->entries[i].cause[0] != '\0')
-			table.n_columns = COUNT(columns);
+			table.n_columns = ARRAY_SIZE(columns);
 	}
 	for (size_t i = selection->n; i-- > 0;) {
 		const struct redmutex_log_entry *entry = &selection->entries[i];
@@ -300,7 +301,7 @@ static int log_main(struct invocation *inv)
 	};
 	int error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	time_zone_enter(NULL);
 	selection.since_ms = since != NULL ? parse_since(since, time(NULL)) : 0;
 	if (selection.since_ms < 0)

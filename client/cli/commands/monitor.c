@@ -11,6 +11,7 @@
 #include "client/cli/holder.h"
 #include "client/cli/json.h"
 #include "client/cli/message.h"
+#include "proto/basics.h"
 
 /* ---- check ---- */
 
@@ -152,7 +153,7 @@ static int check_main(struct invocation *inv)
 	struct verdict verdict;
 	int n_slots, error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	/* Not connection_open(): every failure is a verdict on standard output. */
 	error = connection_try(conn, (struct redmutex_connect_options){0});
 	/* The daemon for a URL starts only if it can log in, so this is how an outage shows. */
@@ -230,7 +231,7 @@ static int stats_main(struct invocation *inv)
 	const struct option_spec specs[] = {OPT_JSON(&json)};
 	int error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	connection_open_checked(&inv->conn);
 	error = redmutex_stats(inv->conn.rm, json ? json_metric : print_metric, &begun);
 	if (error == 0 && json)
@@ -259,7 +260,7 @@ static int ping_main(struct invocation *inv)
 	int64_t begun_us, took_us;
 	int error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	connection_open_checked(&inv->conn);
 	begun_us = redmutex_now_us();
 	error = redmutex_ping(inv->conn.rm);

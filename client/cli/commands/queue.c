@@ -16,6 +16,7 @@
 #include "client/cli/names.h"
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
+#include "proto/basics.h"
 
 static const struct table_column columns[] = {
 	{"NAME", COLUMN_NAME | COLUMN_OPTIONAL},
@@ -153,13 +154,13 @@ static int read_all_queues(const struct connection *conn, struct queue_output *o
 
 static int queue_main(struct invocation *inv)
 {
-	struct queue_output output = {.name = "",
-				      .table = {.columns = columns, .n_columns = COUNT(columns)}};
+	struct queue_output output = {
+		.name = "", .table = {.columns = columns, .n_columns = ARRAY_SIZE(columns)}};
 	const struct option_spec specs[] = {OPT_JSON(&output.json)};
 	bool is_empty_table;
 	int error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	connection_open_checked(&inv->conn);
 	if (inv->name != NULL)
 		error = redmutex_queue_all_hosts(inv->conn.rm, inv->name, on_waiter, &output);
@@ -312,7 +313,7 @@ static int cancel_main(struct invocation *inv)
 	};
 	int error;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	if (selection.pid > 0 && inv->n_args > 1)
 		usage_error(inv, "cannot specify both --pid and a position");
 	if (selection.pid == 0 && inv->n_args == 1)

@@ -13,6 +13,7 @@
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
 #include "client/cli/user_daemon.h"
+#include "proto/basics.h"
 
 enum { EXIT_NOT_RUNNING = 3 /* as from systemctl status */ };
 
@@ -139,7 +140,7 @@ static void collect_item(void *arg, const char *key, const char *value)
 		{"warning", .set = &status->warnings},
 	};
 
-	for (size_t i = 0; i < COUNT(fields); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
 		if (strcmp(key, fields[i].key) != 0)
 			continue;
 		if (fields[i].text != NULL)
@@ -353,7 +354,7 @@ static void print_sections(const struct status *status)
 	static const struct table_column columns[] = {
 		{"LOCKS", 0}, {"STORE", 0}, {"KEY", COLUMN_OPTIONAL}, {"STATE", 0}};
 	/* No width: a line that wraps is better than a store or key that is cut. */
-	struct text_table table = {.columns = columns, .n_columns = COUNT(columns)};
+	struct text_table table = {.columns = columns, .n_columns = ARRAY_SIZE(columns)};
 
 	for (size_t i = 0; i < status->n_sections; i++) {
 		const struct section_status *section = &status->sections[i];
@@ -470,7 +471,7 @@ static int status_main(struct invocation *inv)
 	struct status status;
 	int result;
 
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	if (conn->user && !user_daemon_find(&client)) {
 		fputs("redmutexd: not running\n", json ? stderr : stdout);
 		return EXIT_NOT_RUNNING;

@@ -15,6 +15,7 @@
 #include "client/cli/lock_table.h"
 #include "client/cli/message.h"
 #include "client/cli/terminal.h"
+#include "proto/basics.h"
 
 enum { WAITERS_SHOWN = 3 /* below each lock */ };
 
@@ -38,7 +39,7 @@ struct top {
 
 	/* The totals of the last LIST, including the locks that do not fit into the batch. */
 	long n_seen, n_used, n_waiting;
-	double counters[COUNT(rates)], per_second[COUNT(rates)];
+	double counters[ARRAY_SIZE(rates)], per_second[ARRAY_SIZE(rates)];
 	int64_t counted_us; /* when the counters were last read; 0: not yet */
 	struct lock_batch batch;
 };
@@ -95,7 +96,7 @@ static void collect_counter(redmutex_t *rm, const char *metric, const char *text
 	const double seconds = (double)(redmutex_now_us() - top->counted_us) / 1e6;
 
 	(void)rm;
-	for (size_t i = 0; i < COUNT(rates); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(rates); i++) {
 		if (strcmp(metric, rates[i].metric) != 0)
 			continue;
 		/* After a restart, the daemon counts from 0. */
@@ -132,7 +133,7 @@ static void show_json(const struct top *top)
 {
 	printf("{\"mutexes\":%ld,\"in_use\":%ld,\"waiting\":%ld", top->n_seen, top->n_used,
 	       top->n_waiting);
-	for (size_t i = 0; i < COUNT(rates); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(rates); i++)
 		printf(",\"%s\":%.1f", rates[i].key, top->per_second[i]);
 	printf(",\"top\":[");
 	for (size_t i = 0; i < top->batch.n; i++) {
@@ -186,7 +187,7 @@ static struct text rates_text(const struct top *top)
 {
 	struct text text = text_of("Rates: ");
 
-	for (size_t i = 0; i < COUNT(rates); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(rates); i++)
 		text_add(&text, "%s%.1f/s %s", i > 0 ? ", " : "", top->per_second[i],
 			 rates[i].word);
 	return text;
@@ -287,7 +288,7 @@ static int top_main(struct invocation *inv)
 	int status;
 
 	top.delay_ms = 1000;
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	connection_open_checked(&inv->conn);
 	top.rm = inv->conn.rm;
 	top.scope = connection_scope(&inv->conn);

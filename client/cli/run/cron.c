@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "client/cli/message.h"
+#include "proto/basics.h"
 
 #define BLANKS " \t"
 #define FIELDS_HINT                                                                                \
@@ -175,7 +176,7 @@ static bool split(const char *text, struct cron_words *words)
 		add_words(words, text);
 		return true;
 	}
-	for (size_t i = 0; i < COUNT(nicknames); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(nicknames); i++) {
 		if (strlen(nicknames[i].name) == len &&
 		    memcmp(nicknames[i].name, first, len) == 0) {
 			add_words(words, nicknames[i].fields);

@@ -18,6 +18,7 @@
 #include "client/cli/run/record.h"
 #include "client/cli/run/schedule_option.h"
 #include "client/cli/run/slot_env.h"
+#include "proto/basics.h"
 
 enum { HINT_COMMAND_MAX = 1000 };
 
@@ -256,7 +257,7 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 	run->grace_ms = 1000;
 	wait_options_init(&run->options, &inv->options);
 	wait_options_add_lock(&run->options, &inv->options);
-	subcommand_parse(inv, specs, COUNT(specs));
+	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	if (schedule != NULL)
 		run->schedule = schedule_option_parse(inv, schedule);
 	wait_options_complete(&run->options, true);

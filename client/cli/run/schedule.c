@@ -7,6 +7,7 @@
 
 #include "client/cli/message.h"
 #include "common/input.h"
+#include "proto/basics.h"
 
 enum {
 	MONTH_S = 28 * DAY_S,
@@ -39,7 +40,7 @@ static int64_t parse_length(const char *word)
 {
 	const int64_t length_s = parse_seconds(word);
 
-	for (size_t i = 0; i < COUNT(units); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(units); i++)
 		if (strcmp(word, units[i].name) == 0)
 			return units[i].length_s;
 	if (length_s <= 0)
@@ -102,7 +103,7 @@ struct text schedule_period_name(const struct schedule *schedule)
 {
 	if (schedule->is_cron)
 		return text_of("period");
-	for (size_t i = 0; i < COUNT(units); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(units); i++)
 		if (units[i].length_s == schedule->length_s)
 			return text_of("%s", units[i].name);
 	return text_of("period of %s", time_text(schedule->length_s * 1000).s);

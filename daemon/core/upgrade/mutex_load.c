@@ -20,6 +20,7 @@
 #include "core/slot.h"
 #include "core/upgrade/saved_fields.h"
 #include "core/upgrade/table_save.h"
+#include "proto/basics.h"
 #include "proto/name.h"
 #include "util/alloc.h"
 
@@ -619,7 +620,7 @@ bool mutex_load_part(struct table_loader *load)
 		{"stand_in", load_placeholder},
 	};
 
-	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
 		if (!record_is(load->record, parts[i].type))
 			continue;
 		return load->mutex ? parts[i].load(load)

@@ -24,6 +24,7 @@ enum proto_error outcome_error(enum outcome outcome)
 	static const enum proto_error errors[N_OUTCOMES] = {
 #define OUTCOME(id) [OUTCOME_##id] = PROTO_E_##id,
 #include "core/outcomes.def"
+#include "proto/basics.h"
 #undef OUTCOME
 	};
 
@@ -243,10 +244,10 @@ static void walk_locks(struct walk *walk)
 		"Total store commands reconciled after a lost reply.");
 	begin(walk, "histogram", "redmutexd_wait_seconds",
 	      "Time spent waiting before a lock was granted.");
-	emit_histogram(walk, stats->wait_buckets, N_BUCKETS(stats->wait_buckets),
+	emit_histogram(walk, stats->wait_buckets, ARRAY_SIZE(stats->wait_buckets),
 		       stats->wait_us_sum);
 	begin(walk, "histogram", "redmutexd_hold_seconds", "Lock hold duration.");
-	emit_histogram(walk, stats->hold_buckets, N_BUCKETS(stats->hold_buckets),
+	emit_histogram(walk, stats->hold_buckets, ARRAY_SIZE(stats->hold_buckets),
 		       stats->hold_us_sum);
 }
 
@@ -256,7 +257,7 @@ static void walk_loop(struct walk *walk)
 
 	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
 	      "Duration of event loop iterations.");
-	emit_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
+	emit_histogram(walk, stats->tick_buckets, ARRAY_SIZE(stats->tick_buckets),
 		       stats->tick_us_sum);
 	counter(walk, "redmutexd_turns_total", stats->ticks, "Total event loop iterations.");
 	counter(walk, "redmutexd_reloads_total", stats->reloads, "Total configuration reloads.");
@@ -290,7 +291,7 @@ static bool sum_url(struct walk *walk, const struct server_store *first, struct 
 		sum->connects += stats->connects;
 		sum->disconnects += stats->disconnects;
 		sum->latency_us_sum += stats->latency_us_sum;
-		for (size_t i = 0; i < N_BUCKETS(sum->latency_buckets); i++)
+		for (size_t i = 0; i < ARRAY_SIZE(sum->latency_buckets); i++)
 			sum->latency_buckets[i] += stats->latency_buckets[i];
 	}
 	set_label(walk, "store", first->store->name);
@@ -333,7 +334,7 @@ static void walk_stores(struct walk *walk)
 		 "Total store connections closed or lost."},
 	};
 
-	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(counters); i++) {
 		begin(walk, "counter", counters[i].name, counters[i].help);
 		LIST_FOREACH (store, &walk->server->stores, entry) {
 			if (sum_url(walk, store, &sum))
@@ -355,7 +356,7 @@ static void walk_stores(struct walk *walk)
 	begin(walk, "histogram", "redmutexd_store_latency_seconds", "Response time of the store.");
 	LIST_FOREACH (store, &walk->server->stores, entry) {
 		if (sum_url(walk, store, &sum))
-			emit_histogram(walk, sum.latency_buckets, N_BUCKETS(sum.latency_buckets),
+			emit_histogram(walk, sum.latency_buckets, ARRAY_SIZE(sum.latency_buckets),
 				       sum.latency_us_sum);
 	}
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "store/env.h"
 #include "store/message.h"
 
@@ -150,7 +151,7 @@ bool server_error_is_delay(const char *text)
 		"ERR_IAM_OTHER",
 	};
 
-	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
 		if (strstr(text, parts[i]))
 			return true;
 	}
@@ -177,7 +178,7 @@ const char *server_error_refusal(const char *text)
 	};
 	const enum server_error class = server_error_classify(text);
 
-	for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(refusals); i++) {
 		if ((class == SERVER_ERROR_BUSY || class == SERVER_ERROR_REPLICA) &&
 		    strstr(text, refusals[i].error))
 			return refusals[i].word;
@@ -206,16 +207,16 @@ enum server_error server_error_classify(const char *text)
 	len = strcspn(text, " ");
 	if (server_error_is_unserved(text))
 		return SERVER_ERROR_REDIRECT;
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
 		if (strlen(words[i].word) == len && strncmp(text, words[i].word, len) == 0)
 			return words[i].class;
 	}
-	for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(phrases); i++) {
 		if (strcasestr(text, phrases[i].part))
 			return phrases[i].class;
 	}
 	if (strncmp(text, wrapper, sizeof(wrapper) - 1) == 0) {
-		for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+		for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
 			const char *at = strstr(text, words[i].word);
 
 			/* The error of the script's command is at the end, as "-OOM ...". */

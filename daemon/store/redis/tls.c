@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "proto/basics.h"
 #include "store/message.h"
 #include "store/settings.h"
 #include "store/url.h"
@@ -155,7 +156,7 @@ static bool load_bundle(X509_STORE *store)
 
 	if (bundle_of_environment())
 		return load_file(store, bundle_of_environment());
-	for (size_t i = 0; i < sizeof(bundles) / sizeof(*bundles); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(bundles); i++) {
 		if (load_file(store, bundles[i]))
 			return true;
 	}

@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 
+#include "proto/basics.h"
 #include "random_op.h"
 #include "side.h"
 #include "tests/support/redis_server.h"
@@ -142,7 +143,7 @@ static void change_surroundings(struct op_source *source, int daemon)
 	if (op_source_chance(source, 60))
 		source->now_us +=
 			random_below(&source->random, n_steps_max) * CLOCK_STEP_MS * MS_US;
-	for (size_t i = 0; i < sizeof(sides) / sizeof(*sides); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(sides); i++) {
 		sides[i]->set_clock(source->now_us);
 		if (changes_subscription)
 			sides[i]->listen(daemon, is_for_loss, listens);

@@ -3,8 +3,9 @@
 
 #include "random_op.h"
 
-#define PICK(source, array)                                                                        \
-	((array)[random_below(&(source)->random, sizeof(array) / sizeof(*(array)))])
+#include "proto/basics.h"
+
+#define PICK(source, array) ((array)[random_below(&(source)->random, ARRAY_SIZE(array))])
 
 static const int64_t ttls_ms[] = {50, 400, 2000, 10000};
 

@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "side.h"
 #include "store/redis/counters.h"
 #include "store/redis/script.h"
@@ -105,7 +106,7 @@ static unsigned parse_message(const struct subscriber *subscriber, const char *t
 	};
 	const unsigned for_sender = 1 << STORE_MESSAGE_TURN | 1 << STORE_MESSAGE_FIRST;
 
-	for (size_t i = 0; i < sizeof(messages) / sizeof(*messages); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(messages); i++) {
 		const size_t len = strlen(messages[i].words);
 
 		if (strncmp(text, messages[i].words, len) != 0)
