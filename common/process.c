@@ -13,6 +13,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
+
 enum { FLAG_EXITING = 0x4 }; /* PF_EXITING, see proc_pid_stat(5) */
 
 /* @status: out, if not NULL: the status of the file. Return: as process_file() */
@@ -24,7 +26,7 @@ static size_t read_text(const char *path, char *out, size_t size, struct stat *s
 
 	if (fd >= 0)
 		close(fd);
-	out[len > 0 ? len : 0] = '\0';
+	out[max_i64(len, 0)] = '\0';
 	return len > 0 ? (size_t)len : 0;
 }
 

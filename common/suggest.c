@@ -7,12 +7,9 @@
 #include <ctype.h>
 #include <string.h>
 
-enum { WORD_MAX = 32 };
+#include "proto/basics.h"
 
-static int least(int a, int b)
-{
-	return a < b ? a : b;
-}
+enum { WORD_MAX = 32 };
 
 /* The number of insertions, deletions, substitutions and swaps that turn one word into another. */
 static int edit_distance(const char *a, size_t a_len, const char *b, size_t b_len)
@@ -26,11 +23,11 @@ static int edit_distance(const char *a, size_t a_len, const char *b, size_t b_le
 	for (size_t i = 1; i <= a_len; i++) {
 		for (size_t k = 1; k <= b_len; k++) {
 			const int cost = tolower((unsigned char)a[i - 1]) != b[k - 1];
-			int best =
-				least(d[i - 1][k - 1] + cost, least(d[i - 1][k], d[i][k - 1]) + 1);
+			int best = min_i64(d[i - 1][k - 1] + cost,
+					   min_i64(d[i - 1][k], d[i][k - 1]) + 1);
 
 			if (i > 1 && k > 1 && a[i - 1] == b[k - 2] && a[i - 2] == b[k - 1])
-				best = least(best, d[i - 2][k - 2] + 1);
+				best = min_i64(best, d[i - 2][k - 2] + 1);
 			d[i][k] = best;
 		}
 	}

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/user_socket.h"
+#include "proto/basics.h"
 
 /* The name of a record is that of the socket, this, and the id of the runtime directory. */
 #define RECORD ".alias-"
@@ -45,7 +46,7 @@ static bool read_link(const char *path, char target[USER_SOCKET_SIZE])
 {
 	const ssize_t len = readlink(path, target, USER_SOCKET_SIZE - 1);
 
-	target[len > 0 ? len : 0] = '\0';
+	target[max_i64(len, 0)] = '\0';
 	return len > 0;
 }
 

@@ -168,7 +168,7 @@ bool user_link_read(const struct user_files *files, const char *name, char targe
 	const ssize_t len =
 		user_link_find(files, name, path) ? readlink(path, target, PATH_MAX - 1) : -1;
 
-	target[len > 0 ? len : 0] = '\0';
+	target[max_i64(len, 0)] = '\0';
 	return len > 0;
 }
 

@@ -14,6 +14,7 @@
 #include "client/cli/message.h"
 #include "client/lib/login.h"
 #include "common/user_socket.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 enum {
@@ -238,7 +239,7 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 		if (!may_be_starting(error, previous_error) || redmutex_now_us() >= give_up_us)
 			break;
 		previous_error = error;
-		poll(NULL, 0, poll_timeout(least(give_up_us, after_ms(START_POLL_MS))));
+		poll(NULL, 0, poll_timeout(min_i64(give_up_us, after_ms(START_POLL_MS))));
 	}
 	if (error == REDMUTEX_ECONNECT && awaits_server(conn) &&
 	    rm_ms_until(conn->period_end_us) == 0) {

@@ -219,7 +219,7 @@ struct text info_state(const struct redmutex_info *info)
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("unknown");
 	if (info_has_slots(info))
-		return text_of("%jd/%jd", info->taken > 0 ? info->taken : 0, info->slots);
+		return text_of("%jd/%jd", max_i64(info->taken, 0), info->slots);
 	if (!info_is_held(info))
 		return text_of("free");
 	if (info->mode == REDMUTEX_MODE_SHARED)
@@ -253,7 +253,7 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail)
 	if (info_has_slots(info))
 		return text_of("%s (%jd of %jd slots in use)",
 			       info->locked == REDMUTEX_LOCKED ? "busy" : "available",
-			       info->taken > 0 ? info->taken : 0, info->slots);
+			       max_i64(info->taken, 0), info->slots);
 	if (!info_is_held(info))
 		return text_of("free");
 

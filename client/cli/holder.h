@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 #include "client/cli/text.h"
+#include "proto/basics.h"
 
 /* How much to show of a job on this machine. Other users never see more than DETAIL_PUBLIC. */
 enum detail {
@@ -48,7 +49,7 @@ struct text info_state(const struct redmutex_info *info);
 /* count_or_zero - a number of struct redmutex_info, with 0 for "not known" */
 static inline int64_t count_or_zero(int64_t number)
 {
-	return number > 0 ? number : 0;
+	return max_i64(number, 0);
 }
 
 /* info_n_waiters - the number of waiters on all hosts, as far as they are known */

@@ -14,6 +14,7 @@
 #include "client/cli/json.h"
 #include "client/cli/message.h"
 #include "common/secrets.h"
+#include "proto/basics.h"
 
 enum { WATCH_MS = 200 /* between two samples of the processor time */ };
 
@@ -175,7 +176,7 @@ static void read_directory(const struct job *job, char out[PATH_MAX])
 	const ssize_t len =
 		readlink(text_of("/proc/%d/cwd", job->process.pid).s, out, PATH_MAX - 1);
 
-	out[len > 0 ? len : 0] = '\0';
+	out[max_i64(len, 0)] = '\0';
 }
 
 struct text directory_text(const char *path)

@@ -11,6 +11,7 @@
 
 #include "client/cli/message.h"
 #include "client/cli/terminal.h"
+#include "proto/basics.h"
 
 enum {
 	GAP = 2,	/* between two columns */
@@ -64,13 +65,13 @@ static int natural_width(const struct text_table *table, size_t column)
 	}
 	if (widest == 0 && (table->columns[column].flags & COLUMN_OPTIONAL))
 		return 0;
-	return widest > heading ? widest : heading;
+	return max_i64(widest, heading);
 }
 
 /* Return: how many columns are missing to give the last column up to @wish. */
 static int shortage(const struct text_table *table, int wish)
 {
-	int used = (int)least(table->widths[table->n_columns - 1], wish);
+	int used = (int)min_i64(table->widths[table->n_columns - 1], wish);
 
 	for (size_t i = 0; i + 1 < table->n_columns; i++)
 		if (table->widths[i] > 0)
@@ -87,7 +88,8 @@ static void lay_out(struct text_table *table)
 	if (table->width == 0)
 		return;
 	for (size_t i = 0; i < table->n_columns; i++) {
-		const int cut = (int)least(shortage(table, LAST_WISH), table->widths[i] - name_min);
+		const int cut =
+			(int)min_i64(shortage(table, LAST_WISH), table->widths[i] - name_min);
 
 		if ((table->columns[i].flags & COLUMN_NAME) && cut > 0)
 			table->widths[i] -= cut;
@@ -123,7 +125,7 @@ static void print_line(const struct text_table *table, const char *colour, const
 			text_add(&line, "%*s%s", padding, "", cell.s);
 			padding = 0;
 		}
-		padding += (spare > 0 ? spare : 0) + GAP;
+		padding += max_i64(spare, 0) + GAP;
 	}
 	if (table->width > 0)
 		line = fit_text(line.s, table->width);

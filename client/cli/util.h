@@ -5,14 +5,10 @@
 #include <stdint.h>
 
 #include "client/lib/redmutex.h"
+#include "proto/basics.h"
 
 #define PRINTF(n) __attribute__((format(printf, n, n + 1)))
 #define NORETURN __attribute__((noreturn))
-
-static inline int64_t least(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
 
 /* after_ms - the time @ms from now, on the clock of redmutex_now_us() */
 static inline int64_t after_ms(int64_t ms)
@@ -25,7 +21,7 @@ static inline int poll_timeout(int64_t until_us)
 {
 	const int64_t left_us = until_us - redmutex_now_us();
 
-	return left_us > 0 ? (int)least((left_us - 1) / 1000 + 1, 3600000) : 0;
+	return left_us > 0 ? (int)min_i64((left_us - 1) / 1000 + 1, 3600000) : 0;
 }
 
 #endif

@@ -210,7 +210,7 @@ static bool await_outcome(struct lock_wait *wait)
 		if (redmutex_now_us() >= wait->refresh_us)
 			refresh_line(wait);
 		redmutex_flush(rm);
-		poll(fds, 2, poll_timeout(least(wait->refresh_us, deadline_us)));
+		poll(fds, 2, poll_timeout(min_i64(wait->refresh_us, deadline_us)));
 		if (fds[1].revents != 0) {
 			exchange->signo = signals_take(exchange->signals);
 			if (exchange->signo != 0)

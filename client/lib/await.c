@@ -15,6 +15,7 @@
 #include "client/lib/request.h"
 #include "client/lib/system.h"
 #include "client/lib/threads.h"
+#include "proto/basics.h"
 
 enum {
 	ROOM_MS = 10,	       /* between two tries to send while another thread reads */
@@ -86,10 +87,11 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 		/* The program is about to end: shorten the wait. If the daemon hangs, it carries
 		 * out the request when it continues. */
 		if (rm->interrupted && !hurried) {
-			until_us = rm_min(until_us, rm_time_after(rm->silent ? 0 : LAST_ANSWER_MS));
+			until_us =
+				min_i64(until_us, rm_time_after(rm->silent ? 0 : LAST_ANSWER_MS));
 			hurried = true;
 		}
-		due_us = call->unsent ? until_us : rm_min(call->due_us, until_us);
+		due_us = call->unsent ? until_us : min_i64(call->due_us, until_us);
 		if (redmutex_now_us() >= due_us) {
 			rm->silent = true;
 			rm_call_abandon(rm, call);

@@ -14,6 +14,7 @@
 #include "client/lib/login.h"
 #include "client/lib/system.h"
 #include "client/lib/watch.h"
+#include "proto/basics.h"
 
 /* Return: the rest of a lease in ms; 0: the lock is not held any more, or this is not known. */
 static int64_t left_of(const struct rm_lease *lease)
@@ -51,8 +52,8 @@ static bool ask_at_last(struct redmutex *rm, const char *token)
 			call = rm_lease_query(rm, lease);
 		if (call == NULL)
 			break;
-		until_us = rm_min(until_us, call->sent_us + RM_CHECK_WAIT_MS * 1000);
-		until_us = rm_max(until_us, lease->confirm_by_us);
+		until_us = min_i64(until_us, call->sent_us + RM_CHECK_WAIT_MS * 1000);
+		until_us = max_i64(until_us, lease->confirm_by_us);
 		/* The answer of daemon 0.1.0 may be about another lock: don't ask it again. */
 		if (rm_await(rm, call, &wait, until_us) < 0 || info.ttl_ms <= 0 || rm->old)
 			return !wait.gone;

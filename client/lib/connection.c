@@ -30,6 +30,7 @@
 #include "client/lib/warning.h"
 #include "client/lib/watch.h"
 #include "common/url_text.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 enum {
@@ -81,7 +82,7 @@ static int connect_once(struct redmutex *rm, bool block)
 	/* A full queue of new connections has room again soon, and a login ends soon. */
 	rm->pause_ms = rm->pause_ms == 0 || error == REDMUTEX_ETIMEDOUT || rm_url_is_starting(rm)
 			       ? RETRY_FIRST_MS
-			       : rm_resume_pause_ms(rm, rm_min(2 * rm->pause_ms, RETRY_MAX_MS));
+			       : rm_resume_pause_ms(rm, min_i64(2 * rm->pause_ms, RETRY_MAX_MS));
 	rm->retry_us = rm_time_after(rm->pause_ms);
 	if (error < 0)
 		return error;
@@ -156,7 +157,7 @@ static int connect_until(struct redmutex *rm, int64_t until_us)
 		/* If the daemon could not be started, waiting does not help. */
 		if (redmutex_now_us() >= end_us || (starts_daemon && error != REDMUTEX_ETIMEDOUT))
 			break;
-		rm_sleep(rm, 0, rm_min(rm->retry_us, end_us));
+		rm_sleep(rm, 0, min_i64(rm->retry_us, end_us));
 	}
 	return error;
 }
@@ -177,7 +178,7 @@ static bool options_copy(const struct redmutex_connect_options *given,
 /* Return: @ms, capped so that calculations don't overflow; @default_ms if @ms is 0. */
 static int64_t time_or(int64_t ms, int64_t default_ms)
 {
-	return ms != 0 ? rm_min(ms, PROTO_TTL_MAX_MS) : default_ms;
+	return ms != 0 ? min_i64(ms, PROTO_TTL_MAX_MS) : default_ms;
 }
 
 /* Return: the variable that selects another daemon than the system service; NULL: none does. */

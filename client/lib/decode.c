@@ -28,7 +28,7 @@ int64_t rm_reply_number(const struct reply *reply, enum member member, int64_t o
 
 int64_t rm_reply_ms(const struct reply *reply, enum member member, int64_t otherwise)
 {
-	return rm_min(rm_reply_number(reply, member, otherwise), PROTO_TTL_MAX_MS);
+	return min_i64(rm_reply_number(reply, member, otherwise), PROTO_TTL_MAX_MS);
 }
 
 void rm_reply_text(const struct reply *reply, enum member member, char *out, size_t size)

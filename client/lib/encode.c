@@ -11,6 +11,7 @@
 #include "client/lib/output.h"
 #include "client/lib/resume.h"
 #include "client/lib/system.h"
+#include "proto/basics.h"
 
 _Static_assert((int)REDMUTEX_SLOTS_MAX == PROTO_SLOTS_MAX && REDMUTEX_TAKE_ALL == LOCK_TAKE_ALL,
 	       "slot constants in redmutex.h must match proto.h");
@@ -103,7 +104,7 @@ int rm_ask_for_proof(struct redmutex *rm)
 /* The milliseconds left until the deadline, rounded up. */
 static int64_t wait_until(int64_t deadline_us)
 {
-	const int64_t left_us = rm_min(deadline_us - redmutex_now_us(), PROTO_TTL_MAX_MS * 1000);
+	const int64_t left_us = min_i64(deadline_us - redmutex_now_us(), PROTO_TTL_MAX_MS * 1000);
 
 	return left_us > 0 ? (left_us + 999) / 1000 : 0;
 }
@@ -123,7 +124,7 @@ static int64_t period_used_ms(const struct rm_call *call)
 
 	if (options->period == 0 || call->since_us == 0)
 		return 0;
-	return rm_min((redmutex_now_us() - call->since_us) / 1000, options->once_ms - 1);
+	return min_i64((redmutex_now_us() - call->since_us) / 1000, options->once_ms - 1);
 }
 
 /* Fills in a request from the arguments of its call. */

@@ -21,6 +21,7 @@
 #include "client/lib/output.h"
 #include "client/lib/system.h"
 #include "client/lib/warning.h"
+#include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
 
@@ -127,7 +128,7 @@ static int say(struct redmutex *rm, bool release, int64_t until_us)
 {
 	const int64_t now_us = redmutex_now_us();
 	const int64_t left_ms = now_us < hurry_until_us ? 0 : (until_us - now_us) / 1000;
-	const int error = exchange(rm, release, rm_max(left_ms, WAIT_MIN_MS));
+	const int error = exchange(rm, release, max_i64(left_ms, WAIT_MIN_MS));
 
 	rm->goodbye.is_needed = false;
 	if (error < 0)

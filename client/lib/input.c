@@ -18,6 +18,7 @@
 #include "client/lib/resume.h"
 #include "client/lib/threads.h"
 #include "client/lib/watch.h"
+#include "proto/basics.h"
 #include "proto/line.h"
 
 enum { DRAIN_READS = 64 }; /* the most reads in one call, even if the daemon sends without end */
@@ -78,7 +79,8 @@ bool rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 	rm_flush(rm);
 	/* Don't sleep if requests have ended: the caller's request may be one of them. */
 	if (block && !ended) {
-		deadline_us = rm_min(deadline_us, rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
+		deadline_us =
+			min_i64(deadline_us, min_i64(rm_unsent_due(rm), rm_leases_due_us(rm)));
 		rm_sleep(rm, rm->out_len > 0 ? POLLIN | POLLOUT : POLLIN, deadline_us);
 	}
 	has_read = receive(rm);

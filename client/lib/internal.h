@@ -249,16 +249,6 @@ struct redmutex {
 	char in[RM_INPUT_SIZE];
 };
 
-static inline int64_t rm_min(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
-
-static inline int64_t rm_max(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
-
 static inline bool rm_call_waits(const struct rm_call *call)
 {
 	return verb_may_wait(call->ask.verb);

@@ -15,6 +15,7 @@
 #include "client/lib/error.h"
 #include "client/lib/resume.h"
 #include "client/lib/warning.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
 
@@ -73,7 +74,7 @@ void rm_lease_schedule(struct redmutex *rm, struct rm_lease *lease, enum rm_leas
 	struct rm_lease *before;
 
 	if (step == LEASE_ASK && lease->polled)
-		due_us = rm_min(due_us, redmutex_now_us() + POLL_US);
+		due_us = min_i64(due_us, redmutex_now_us() + POLL_US);
 	unschedule(rm, lease);
 	lease->step = step;
 	lease->due_us = due_us;
@@ -171,8 +172,8 @@ static int64_t certain_end_us(const struct rm_lease *lease)
  */
 static int64_t earliest_end_us(const struct rm_lease *lease, int64_t sent_us, int64_t ttl_ms)
 {
-	return rm_max(sent_us + ttl_ms * 1000,
-		      rm_min(certain_end_us(lease), redmutex_now_us() + ttl_ms * 1000));
+	return max_i64(sent_us + ttl_ms * 1000,
+		       min_i64(certain_end_us(lease), redmutex_now_us() + ttl_ms * 1000));
 }
 
 void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms)
@@ -386,7 +387,7 @@ int64_t rm_lease_warning_due_us(const struct rm_lease *lease)
 {
 	if (lease->warning != WARNED_NOT)
 		return INT64_MAX;
-	return lease->until_us - rm_min(lease->ttl_us / 3, NOTICE_MS * 1000);
+	return lease->until_us - min_i64(lease->ttl_us / 3, NOTICE_MS * 1000);
 }
 
 void rm_lease_warn_by_clock(struct redmutex *rm, struct rm_lease *lease, int64_t now_us)
@@ -404,7 +405,7 @@ static int64_t next_query_us(const struct rm_lease *lease, int64_t now_us)
 	const int64_t half_us = now_us + (lease->until_us - now_us) / 2;
 
 	return now_us < rm_lease_warning_due_us(lease)
-		       ? rm_min(half_us, rm_lease_warning_due_us(lease))
+		       ? min_i64(half_us, rm_lease_warning_due_us(lease))
 		       : half_us;
 }
 
@@ -473,7 +474,7 @@ void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 		/* The daemon answers: let it end the lease, since it knows the reason. The store
 		 * keeps the lock for 1 % longer than the lease. */
 		rm_lease_schedule(rm, lease, LEASE_END,
-				  lease->until_us + rm_min(lease->ttl_us / 200, RM_LATE_US));
+				  lease->until_us + min_i64(lease->ttl_us / 200, RM_LATE_US));
 	else
 		rm_lease_schedule(rm, lease, LEASE_END, now_us);
 	if (lease->polled)

@@ -16,6 +16,7 @@
 #include "client/lib/lease.h"
 #include "client/lib/request.h"
 #include "client/lib/system.h"
+#include "proto/basics.h"
 
 static int watch(struct redmutex *rm, int operation, int fd, uint32_t events)
 {
@@ -67,7 +68,7 @@ void rm_loop_update(struct redmutex *rm)
 	if (rm->fd >= 0 && events != rm->loop_events &&
 	    watch(rm, EPOLL_CTL_MOD, rm->fd, events) == 0)
 		rm->loop_events = events;
-	set_timer(rm, busy ? INT64_MAX : rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
+	set_timer(rm, busy ? INT64_MAX : min_i64(rm_unsent_due(rm), rm_leases_due_us(rm)));
 }
 
 int rm_loop_open(struct redmutex *rm)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/lib/output.h"
+#include "proto/basics.h"
 #include "proto/name.h"
 
 enum { TOKEN_STEP = PROTO_TOKEN_LEN + 1 };
@@ -55,7 +56,7 @@ static void fit_parents(struct request *request)
 
 	while (request->parents.len > 0 &&
 	       request_format(request, line, sizeof(line), NULL, 0) < 0) {
-		request->parents.len -= rm_min((int64_t)request->parents.len, TOKEN_STEP);
+		request->parents.len -= min_i64((int64_t)request->parents.len, TOKEN_STEP);
 		if (request->parents.len == 0)
 			request->given &= ~OPTION_BIT(OPTION_PARENT);
 	}

@@ -15,6 +15,7 @@
 #include "client/lib/error.h"
 #include "client/lib/system.h"
 #include "common/process.h"
+#include "proto/basics.h"
 
 void rm_drop_output(struct redmutex *rm)
 {
@@ -57,7 +58,7 @@ static bool is_in_other_namespace(pid_t daemon)
 		return false;
 	n = read(fd, status, sizeof(status) - 1);
 	close(fd);
-	status[n > 0 ? n : 0] = '\0';
+	status[max_i64(n, 0)] = '\0';
 	numbers = strstr(status, "\nNSpid:\t");
 	if (numbers == NULL)
 		return false;

@@ -17,6 +17,7 @@
 #include "client/lib/structs.h"
 #include "client/lib/system.h"
 #include "client/lib/threads.h"
+#include "proto/basics.h"
 #include "proto/name.h"
 
 enum { RESENDS = 3 }; /* more than 1: a new connection may reach the same stopping daemon */
@@ -78,9 +79,9 @@ void rm_call_defer(struct redmutex *rm, struct rm_call *call)
 	/* Still connected to a stopping daemon: reconnect_ms counts only once it has closed. */
 	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
 	if (rm_call_waits(call))
-		call->give_up_us = rm_min(call->give_up_us, wanted_us(call));
+		call->give_up_us = min_i64(call->give_up_us, wanted_us(call));
 	if (call->ask.verb == VERB_RELEASE && rm_lease_is_absent(rm, call->token))
-		call->give_up_us = rm_min(call->give_up_us, rm_time_after(RELEASE_WAIT_MS));
+		call->give_up_us = min_i64(call->give_up_us, rm_time_after(RELEASE_WAIT_MS));
 	insert_unsent(rm, call);
 }
 
@@ -224,7 +225,7 @@ void rm_calls_clamp_patience(struct redmutex *rm, int64_t earliest_us, int64_t l
 	struct rm_call *call;
 
 	TAILQ_FOREACH (call, &rm->unsent, entry)
-		call->give_up_us = rm_min(rm_max(call->give_up_us, earliest_us), latest_us);
+		call->give_up_us = min_i64(max_i64(call->give_up_us, earliest_us), latest_us);
 }
 
 int64_t rm_calls_wanted_us(const struct redmutex *rm)
@@ -233,7 +234,7 @@ int64_t rm_calls_wanted_us(const struct redmutex *rm)
 	int64_t latest_us = 0;
 
 	TAILQ_FOREACH (call, &rm->unsent, entry)
-		latest_us = rm_max(latest_us, wanted_us(call));
+		latest_us = max_i64(latest_us, wanted_us(call));
 	return latest_us;
 }
 
@@ -259,7 +260,7 @@ int64_t rm_unsent_due(const struct redmutex *rm)
 		return rm->fd < 0 && rm->resume.n_absent > 0 ? rm->retry_us : INT64_MAX;
 	if (first->outcome != 0)
 		return 0;
-	return rm->fd < 0 ? rm_min(rm->retry_us, first->give_up_us) : first->give_up_us;
+	return rm->fd < 0 ? min_i64(rm->retry_us, first->give_up_us) : first->give_up_us;
 }
 
 void rm_call_abandon(struct redmutex *rm, struct rm_call *call)

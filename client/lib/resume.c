@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 
 #include "client/lib/system.h"
+#include "proto/basics.h"
 
 enum {
 	/* A new daemon waits 250 ms for the waiters of the previous one, so retry often at first.
@@ -130,6 +131,6 @@ void rm_resume_settle(struct redmutex *rm)
 
 int64_t rm_resume_pause_ms(const struct redmutex *rm, int64_t pause_ms)
 {
-	return redmutex_now_us() < rm->resume.eager_until_us ? rm_min(pause_ms, EAGER_RETRY_MS)
+	return redmutex_now_us() < rm->resume.eager_until_us ? min_i64(pause_ms, EAGER_RETRY_MS)
 							     : pause_ms;
 }

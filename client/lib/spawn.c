@@ -33,7 +33,7 @@ static bool find_self(char path[PATH_MAX])
 	static const char mark[] = " (deleted)";
 	const ssize_t len = readlink(SELF, path, PATH_MAX - 1), kept = len - (ssize_t)strlen(mark);
 
-	path[len > 0 ? len : 0] = '\0';
+	path[max_i64(len, 0)] = '\0';
 	if (kept > 0 && strcmp(path + kept, mark) == 0)
 		path[kept] = '\0';
 	return len > 0;

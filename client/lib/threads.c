@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/lib/structs.h"
+#include "proto/basics.h"
 
 enum { SLEEP_MAX_MS = 3600000 };
 
@@ -66,7 +67,7 @@ void rm_sleep(struct redmutex *rm, short events, int64_t until_us)
 	if (left_ms <= 0)
 		return;
 	pthread_mutex_unlock(&rm->mutex);
-	woken = poll(fds, 2, (int)rm_min(left_ms, max_ms)) > 0 && fds[1].revents != 0 &&
+	woken = poll(fds, 2, (int)min_i64(left_ms, max_ms)) > 0 && fds[1].revents != 0 &&
 		read(rm->wake_fd, &count, sizeof(count)) > 0;
 	pthread_mutex_lock(&rm->mutex);
 	if (woken) /* perhaps by a signal handler, which can't wake the other threads itself */

@@ -12,6 +12,7 @@
 #include "client/lib/system.h"
 #include "client/lib/url_search.h"
 #include "common/url_text.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 #define MEMORY_SCHEME "memory://"
@@ -37,9 +38,10 @@ bool rm_url_init(struct redmutex *rm, const char *url,
 	if (rm->url == NULL)
 		return false;
 	rm->url->failing_ms = options->connect_timeout_ms;
-	rm->url->delayed_ms = options->login_wait_ms == REDMUTEX_FOREVER
-				      ? INT64_MAX
-				      : rm_max(options->login_wait_ms, options->connect_timeout_ms);
+	rm->url->delayed_ms =
+		options->login_wait_ms == REDMUTEX_FOREVER
+			? INT64_MAX
+			: max_i64(options->login_wait_ms, options->connect_timeout_ms);
 	rm->url->text = url_make_absolute(url);
 	rm->path = calloc(1, URL_DAEMON_PATH_SIZE);
 	return rm->url->text != NULL && rm->path != NULL;

@@ -15,6 +15,7 @@
 #include "client/lib/lease.h"
 #include "client/lib/output.h"
 #include "client/lib/request.h"
+#include "proto/basics.h"
 
 void rm_lease_expire(struct redmutex *rm, struct rm_lease *lease)
 {
@@ -59,11 +60,11 @@ static void ask_for_renewal(struct redmutex *rm, struct rm_lease *lease, int64_t
 	const bool asked =
 		rm_lease_open_query(rm, lease) != NULL || rm_lease_query(rm, lease) != NULL;
 	/* The daemon gets a moment to report a renewal before the user is warned. */
-	const int64_t silent_us = now_us + rm_min((lease->until_us - now_us) / 8, RM_LATE_US);
+	const int64_t silent_us = now_us + min_i64((lease->until_us - now_us) / 8, RM_LATE_US);
 
 	if (now_us < lease->until_us && lease->warning == WARNED_NOT)
 		rm_lease_schedule(rm, lease, LEASE_WARN,
-				  rm_max(rm_lease_warning_due_us(lease), silent_us));
+				  max_i64(rm_lease_warning_due_us(lease), silent_us));
 	else if (now_us < lease->until_us)
 		rm_lease_schedule(rm, lease, LEASE_END, lease->until_us);
 	else if (asked)

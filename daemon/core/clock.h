@@ -26,17 +26,6 @@ struct entropy {
 	void (*fill)(struct entropy *entropy, void *buf, size_t size);
 };
 
-/* The earlier, or the later, of two times. */
-static inline int64_t min_us(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
-
-static inline int64_t max_us(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
-
 static inline int64_t clock_now_us(struct clock *clock)
 {
 	return clock->stopped_us ? clock->stopped_us : clock->now_us(clock);

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "core/clock.h"
+#include "proto/basics.h"
 
 /*
  * The lease of a renewed lock in the daemon's own memory. No other host can get such a lock, so it
@@ -42,13 +43,13 @@ struct lease {
  */
 static inline int64_t lease_drift_us(int64_t ttl_us)
 {
-	return 2 * MS_US + max_us(min_us(ttl_us / 100, 2 * SECOND_US), ttl_us / 2000);
+	return 2 * MS_US + max_i64(min_i64(ttl_us / 100, 2 * SECOND_US), ttl_us / 2000);
 }
 
 /* The ttl of a value that must stay for @us, even if the store's clock is fast. */
 static inline int64_t lease_covering_ms(int64_t us)
 {
-	return min_us((us + lease_drift_us(us)) / MS_US + 1, LEASE_MAX_MS);
+	return min_i64((us + lease_drift_us(us)) / MS_US + 1, LEASE_MAX_MS);
 }
 
 /* A lease that was requested at from_us and not answered yet. */
@@ -81,7 +82,7 @@ static inline bool lease_is_lasting(const struct lease *lease)
 /* Time left of the lease; 0: it is over. */
 static inline int64_t lease_left_us(const struct lease *lease, int64_t now_us)
 {
-	return max_us(0, lease->end_us - now_us);
+	return max_i64(0, lease->end_us - now_us);
 }
 
 /*
@@ -97,7 +98,7 @@ static inline int64_t lease_gone_us(const struct lease *lease)
 /* How long before the end of a lease its holder is notified: a third of the lease, at most 5 s. */
 static inline int64_t lease_notice_us(const struct lease *lease)
 {
-	return min_us(lease->ttl_us / 3, 5 * SECOND_US);
+	return min_i64(lease->ttl_us / 3, 5 * SECOND_US);
 }
 
 #endif

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "core/clock.h"
+#include "proto/basics.h"
 
 /* A step is the duration of the last attempt, clamped to these limits. */
 #define STAGGER_STEP_MIN_US (5 * MS_US)
@@ -29,11 +30,11 @@ struct stagger {
 static inline int64_t stagger_delay_us(const struct stagger *stagger)
 {
 	const int64_t step_us =
-		min_us(max_us(stagger->attempt_us, STAGGER_STEP_MIN_US), STAGGER_STEP_MAX_US);
+		min_i64(max_i64(stagger->attempt_us, STAGGER_STEP_MIN_US), STAGGER_STEP_MAX_US);
 
 	if (stagger->n_others < 2 || stagger->n_releases >= stagger->n_others)
 		return 0;
-	return min_us((stagger->n_others - stagger->n_releases) * step_us, STAGGER_MAX_US);
+	return min_i64((stagger->n_others - stagger->n_releases) * step_us, STAGGER_MAX_US);
 }
 
 #endif

@@ -6,6 +6,8 @@
 
 #include <assert.h>
 
+#include "proto/basics.h"
+
 #define BACK_OFF_MIN_US INT64_C(20000)
 #define BACK_OFF_MAX_US INT64_C(1000000)
 
@@ -31,6 +33,6 @@ int64_t store_command_back_off_us(struct entropy *entropy, int64_t *backoff_us)
 {
 	int64_t wait_us = *backoff_us ? *backoff_us : BACK_OFF_MIN_US;
 
-	*backoff_us = min_us(2 * wait_us, BACK_OFF_MAX_US);
+	*backoff_us = min_i64(2 * wait_us, BACK_OFF_MAX_US);
 	return wait_us / 2 + store_command_jitter_us(entropy, wait_us / 2 + 1);
 }

@@ -10,6 +10,7 @@
 
 #include "core/absent.h"
 #include "core/clock.h"
+#include "proto/basics.h"
 #include "proto/name.h"
 #include "proto/proto.h"
 
@@ -410,7 +411,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	entry->extra_slots = extra.extra_slots;
 	entry->is_done = extra.is_done != 0;
 	entry->pid_namespace = extra.pid_namespace;
-	entry->unseen_us = time_valid(extra.unseen_us) ? max_us(extra.unseen_us, 0) : 0;
+	entry->unseen_us = time_valid(extra.unseen_us) ? max_i64(extra.unseen_us, 0) : 0;
 	entry->unsettled = (grant->unsettled & 1) != 0;
 	entry->lock = (struct lock){
 		.fence = grant->fence,
@@ -418,7 +419,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.renew = grant->renew != 0,
 		.proof = extra.proof & INT64_MAX,
 		.request_id = extra.request_id & INT64_MAX,
-		.once_ms = min_us(extra.once_ms & INT64_MAX, PROTO_TTL_MAX_MS),
+		.once_ms = min_i64(extra.once_ms & INT64_MAX, PROTO_TTL_MAX_MS),
 		.period = extra.period & INT64_MAX,
 		.reclaim = extra.reclaim != 0,
 		.expiring_sent = (grant->told_slot & 1) != 0,

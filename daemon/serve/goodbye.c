@@ -8,6 +8,7 @@
 
 #include "common/input.h"
 #include "core/goodbye.h"
+#include "proto/basics.h"
 #include "proto/name.h"
 #include "serve/report/shared_history.h"
 #include "serve/scheduler.h"
@@ -107,7 +108,7 @@ static bool describe_unconfirmed(struct session *session, char *text, size_t siz
 	first = session->goodbye.unconfirmed;
 	percent_encode(first->name, strlen(first->name), name, sizeof(name));
 	for (const struct unconfirmed_value *entry = first; entry; entry = entry->hh.next) {
-		left_us = max_us(left_us, entry->until_us - server_now_us(session->server));
+		left_us = max_i64(left_us, entry->until_us - server_now_us(session->server));
 		has_others |= strcmp(entry->name, first->name) != 0;
 	}
 	snprintf(text, size,
@@ -152,6 +153,6 @@ int64_t goodbyes_due_us(const struct server *server)
 	int64_t due_us = CLOCK_NEVER;
 
 	LIST_FOREACH (session, &server->goodbyes, goodbye.entry)
-		due_us = min_us(due_us, session->goodbye.due_us);
+		due_us = min_i64(due_us, session->goodbye.due_us);
 	return due_us;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/goodbye.h"
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 static void note(void *arg, const struct mutex *mutex, const char *value, int64_t until_us)
@@ -21,7 +22,7 @@ static void note(void *arg, const struct mutex *mutex, const char *value, int64_
 		strcpy(entry->name, mutex_name(mutex));
 		HASH_ADD_STR(goodbye->unconfirmed, value, entry);
 	}
-	entry->until_us = max_us(entry->until_us, until_us);
+	entry->until_us = max_i64(entry->until_us, until_us);
 }
 
 void unconfirmed_track_mutex(struct session *session, const struct mutex *mutex)

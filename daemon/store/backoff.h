@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "core/clock.h"
+#include "proto/basics.h"
 
 /* Return: a random time from 0 to @max_ms. @max_ms must be less than a minute. */
 static inline int64_t backoff_random_ms(struct entropy *entropy, int64_t max_ms)
@@ -25,7 +26,7 @@ static inline int64_t backoff_spread_ms(struct entropy *entropy, int64_t pause_m
 /* Sets a timer. With a negative time it is due at once. */
 static inline void timer_in_us(struct event *timer, int64_t us)
 {
-	const int64_t left_us = max_us(us, 0);
+	const int64_t left_us = max_i64(us, 0);
 
 	event_add(timer, &(struct timeval){left_us / SECOND_US, left_us % SECOND_US});
 }

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "core/upgrade/presave.h"
+#include "proto/basics.h"
 #include "store/slots.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
@@ -155,8 +156,8 @@ static void memory_count(struct memory *memory, struct store_op *op)
 		return;
 	clock_gettime(CLOCK_REALTIME, &now);
 	op->fence.is_new = memory->fence == 0;
-	op->fence.value = max_us(now.tv_sec * SECOND_US + now.tv_nsec / 1000,
-				 max_us(memory->fence, op->fence.floor) + 1);
+	op->fence.value = max_i64(now.tv_sec * SECOND_US + now.tv_nsec / 1000,
+				  max_i64(memory->fence, op->fence.floor) + 1);
 	if (!(op->fence.proposed && op->fence.is_new))
 		memory->fence = op->fence.value;
 }
@@ -367,7 +368,7 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 		memory_break(memory, op);
 		break;
 	case STORE_RAISE:
-		memory->fence = max_us(memory->fence, op->fence.floor);
+		memory->fence = max_i64(memory->fence, op->fence.floor);
 		op->status = STORE_OK;
 		break;
 	}
@@ -407,7 +408,7 @@ static void memory_set_shared_expiry(struct memory_key *entry)
 
 	entry->expires_us = 0;
 	LIST_FOREACH (member, &entry->members, entry)
-		entry->expires_us = max_us(entry->expires_us, member->expires_us);
+		entry->expires_us = max_i64(entry->expires_us, member->expires_us);
 }
 
 static void memory_join(struct memory *memory, struct store_op *op, struct memory_key *entry,
@@ -620,7 +621,7 @@ static void memory_load(struct store *store, const struct record *record)
 	char *name = record_text(record, is_member ? "shared" : "key"), value[TOKEN_SIZE];
 	struct memory_key *entry;
 
-	memory->fence = max_us(memory->fence, record_number(record, "last_fence"));
+	memory->fence = max_i64(memory->fence, record_number(record, "last_fence"));
 	if (name && record_copy_text(record, "value", value, sizeof(value))) {
 		HASH_FIND_STR(memory->keys, name, entry);
 		if (is_member && entry) {

@@ -21,6 +21,7 @@
 #include "common/process.h"
 #include "core/upgrade/table_presave.h"
 #include "history/history.h"
+#include "proto/basics.h"
 #include "serve/closer.h"
 #include "serve/fd_passing.h"
 #include "serve/report/log_query.h"
@@ -190,7 +191,7 @@ static void trial_read(struct upgrade *upgrade)
 {
 	const ssize_t n = pread(upgrade->output_fd, upgrade->output, OUTPUT_SIZE - 1, 0);
 
-	upgrade->output[n > 0 ? n : 0] = '\0';
+	upgrade->output[max_i64(n, 0)] = '\0';
 }
 
 /* Logs the child's output, and gives up the upgrade. */
@@ -523,7 +524,7 @@ static bool is_calm(struct upgrade *upgrade, unsigned n_commands)
 	const int64_t now_us = server_now_us(server);
 	const int64_t n_mutexes = (int64_t)table_n_mutexes(server->table);
 
-	upgrade->until_us = min_us(upgrade->until_us, now_us + CALM_US + n_mutexes * LIST_US);
+	upgrade->until_us = min_i64(upgrade->until_us, now_us + CALM_US + n_mutexes * LIST_US);
 	return now_us >= upgrade->until_us ||
 	       (n_commands <= TABLE_BATCH && table_next_us(server->table) > now_us &&
 		!has_list(server));

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
@@ -100,7 +101,7 @@ void first_login_start(struct first_login *login, struct server *server)
 	store_key_init(&login->key, key);
 	free(key);
 	login->usual_us =
-		max_us(USUAL_MS, mutex->store.connect_timeout_ms + AFTER_CONNECT_MS) * MS_US;
+		max_i64(USUAL_MS, mutex->store.connect_timeout_ms + AFTER_CONNECT_MS) * MS_US;
 	server->store_env.delayed_us = &login->delayed_us;
 	evtimer_assign(&login->retry, server->base, retry_cb, login);
 	evtimer_assign(&login->finish, server->base, finish_cb, login);

@@ -138,7 +138,7 @@ static struct timeval exit_delay(struct url_daemon *daemon)
 	if (!daemon->unneeded_us)
 		daemon->unneeded_us = now_us;
 	if (has_unconfirmed(daemon->server))
-		left_us = max_us(daemon->unneeded_us + PROTO_GOODBYE_MS * MS_US - now_us, 0);
+		left_us = max_i64(daemon->unneeded_us + PROTO_GOODBYE_MS * MS_US - now_us, 0);
 	return (struct timeval){left_us / SECOND_US, left_us % SECOND_US};
 }
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "conf/conf.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 #include "user/state.h"
 #include "user/upgrade_failure.h"
@@ -201,7 +202,7 @@ static bool has_old_state(pid_t pid)
 	for (size_t i = 0; !found && i < links.gl_pathc; i++) {
 		const ssize_t len = readlink(links.gl_pathv[i], target, sizeof(target) - 1);
 
-		target[len > 0 ? len : 0] = '\0';
+		target[max_i64(len, 0)] = '\0';
 		found = len > (ssize_t)strlen(file) &&
 			strcmp(target + len - strlen(file), file) == 0;
 	}

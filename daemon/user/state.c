@@ -17,6 +17,7 @@
 #include "common/process.h"
 #include "common/user_socket.h"
 #include "history/history.h"
+#include "proto/basics.h"
 #include "serve/holders/proof.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -49,7 +50,7 @@ static void find_home_file(const char *directory, char path[PATH_MAX])
 	find_boot_id(boot);
 	snprintf(path, PATH_MAX, "%s/%s", directory, boot);
 	len = readlink(path, name, sizeof(name) - 1);
-	name[len > 0 ? len : 0] = '\0';
+	name[max_i64(len, 0)] = '\0';
 	if (len <= 0) {
 		gethostname(host, sizeof(host) - 1);
 		snprintf(name, sizeof(name), "%s.held", host);
@@ -71,7 +72,7 @@ static void link_home_file(const char *directory, const char *path)
 		for (size_t i = 0; i < links.gl_pathc; i++) {
 			const ssize_t len = readlink(links.gl_pathv[i], target, sizeof(target) - 1);
 
-			target[len > 0 ? len : 0] = '\0';
+			target[max_i64(len, 0)] = '\0';
 			if (strcmp(target, name) == 0 && strcmp(links.gl_pathv[i], link) != 0)
 				unlink(links.gl_pathv[i]);
 		}

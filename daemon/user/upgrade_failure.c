@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "conf/conf.h"
+#include "proto/basics.h"
 #include "user/state.h"
 #include "util/alloc.h"
 
@@ -34,7 +35,7 @@ void upgrade_failure_write(void)
 	const ssize_t len = pread(STDERR_FILENO, output, sizeof(output) - 1, 0);
 	char *note;
 
-	output[len > 0 ? len : 0] = '\0';
+	output[max_i64(len, 0)] = '\0';
 	note = xasprintf("%d %.*s", (int)getpid(), REASON_MAX, first_error(output));
 	user_link_set(user_state_files(), link_name, note);
 	free(note);

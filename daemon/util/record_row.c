@@ -6,6 +6,8 @@
 
 #include <assert.h>
 
+#include "proto/basics.h"
+
 /* Reads an integer of row->size bytes. It is signed if the row allows negative numbers. */
 static inline int64_t load_number(const struct record_row *row, const void *member)
 {
@@ -92,7 +94,7 @@ static bool get_word(const struct record *record, const struct record_row *row, 
 {
 	const int word = record_word(record, row->key.at, row->words, (int)row->max + 1);
 
-	store_number(row, member, word < 0 ? 0 : word);
+	store_number(row, member, max_i64(word, 0));
 	return word >= 0 || !record_has(record, row->key.at);
 }
 

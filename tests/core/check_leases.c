@@ -9,6 +9,7 @@
 
 #include "core/state.h"
 #include "core_world.h"
+#include "proto/basics.h"
 #include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ leases */
@@ -241,8 +242,8 @@ START_TEST(simultaneous_checks_are_spread_out_afterwards)
 			world_pass_ms(100);
 		world_reply(STORE_CHECK, STORE_OK);
 		world_release_ok(acquire_a.token);
-		least_ms = ms < least_ms ? ms : least_ms;
-		most_ms = ms > most_ms ? ms : most_ms;
+		least_ms = min_i64(ms, least_ms);
+		most_ms = max_i64(ms, most_ms);
 	}
 	ck_assert_int_ge(least_ms, 7000);
 	ck_assert_int_le(most_ms, 10000);

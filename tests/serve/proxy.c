@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "tests/support/harness.h"
 
 enum { MAX_RELAYS = 64, CHUNK_SIZE = 1 << 16, ANSWER_MS = 2000 };
@@ -156,7 +157,7 @@ static void proxy_turn(int listen_fd, const char *server_path, struct proxy_orde
 		if (relay->held) {
 			long long left_ms = relay->due_ms - now_ms();
 
-			left_ms = left_ms < 0 ? 0 : left_ms;
+			left_ms = max_i64(left_ms, 0);
 			if (timeout_ms < 0 || left_ms < timeout_ms)
 				timeout_ms = (int)left_ms;
 		}

@@ -11,6 +11,7 @@
 
 #include "core/goodbye.h"
 #include "fleet.h"
+#include "proto/basics.h"
 #include "restart.h"
 #include "util/alloc.h"
 
@@ -177,7 +178,7 @@ static int64_t left_of_hold_ms(const struct sim_lock *held)
 {
 	const int64_t until_us = held->lock ? held->lock->hold_until_us : 0;
 
-	return until_us ? max_us(until_us - clock_now_us(&held->daemon->clock), 0) / MS_US : 0;
+	return until_us ? max_i64(until_us - clock_now_us(&held->daemon->clock), 0) / MS_US : 0;
 }
 
 /* Asks for the present period, by a time of day that differs from host to host. */
@@ -296,7 +297,7 @@ static void acquire(struct client *client, int mutex)
 		request->request.options.once_ms = random_of(world, 1, 10000);
 		if (world->seed % 2 && chance(world, 9000))
 			choose_period(request);
-		request->request.options.hold_ms = min_us(request->request.options.hold_ms, 0);
+		request->request.options.hold_ms = min_i64(request->request.options.hold_ms, 0);
 		request->request.options.shared = false;
 	}
 	if (chance(world, 1000))

@@ -13,6 +13,7 @@
 #include "core/resume.h"
 #include "jobs.h"
 #include "nodes.h"
+#include "proto/basics.h"
 #include "restart.h"
 #include "util/alloc.h"
 
@@ -43,7 +44,7 @@ int daemon_key(struct daemon *daemon, int mutex)
 
 struct sim_store *daemon_store(struct daemon *daemon, int node)
 {
-	return daemon->stores[node < 0 ? 0 : node];
+	return daemon->stores[max_i64(node, 0)];
 }
 
 bool daemon_idle(struct daemon *daemon)
@@ -213,7 +214,7 @@ static void change_terms(struct daemon *daemon, int mutex)
 
 	settings->ttl_ms = chance(world, 5000) ? ttl_ms : ttl_ms / 2;
 	if (settings->linger_ms == 0)
-		settings->hold_ms = chance(world, 5000) ? 0 : min_us(500, settings->ttl_ms / 3);
+		settings->hold_ms = chance(world, 5000) ? 0 : min_i64(500, settings->ttl_ms / 3);
 }
 
 /* Has the mutex its configured key? After a reload it keeps the old one while it is used. */

@@ -4,6 +4,7 @@
 
 #include "world.h"
 
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 static bool before(const struct event *a, const struct event *b)
@@ -62,7 +63,7 @@ void event_set(struct world *world, struct event *event, int64_t at_us)
 	struct event_queue *queue = &world->queue;
 
 	event_cancel(world, event);
-	event->at_us = at_us < world->now_us ? world->now_us : at_us;
+	event->at_us = max_i64(at_us, world->now_us);
 	event->order = random_next(&world->random);
 	event->location = EVENT_QUEUED;
 	if (queue->n + 1 >= queue->size) {

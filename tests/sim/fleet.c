@@ -4,6 +4,7 @@
 #include "fleet.h"
 
 #include "oracle.h"
+#include "proto/basics.h"
 
 /* Hosts first have to connect, subscribe and measure their round trips. */
 #define BEGIN_US (14 * SECOND)
@@ -68,7 +69,7 @@ void fleet_granted(const struct sim_request *request)
 		return;
 	client->n_grants++;
 	client->longest_wait_us =
-		max_us(client->longest_wait_us, world->now_us - request->arrived_us);
+		max_i64(client->longest_wait_us, world->now_us - request->arrived_us);
 }
 
 static void check_client(struct world *world, const struct client *client, int64_t n_average)

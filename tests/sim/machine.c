@@ -267,8 +267,8 @@ static void note_cooldown(struct job *job)
 		if (job->slots >> slot & 1)
 			machine->closed_until_us[job->is_at_other_key][slot] = job->hold_until_us;
 	if (job->hold_until_us)
-		machine->cooldown_until_us = max_us(machine->cooldown_until_us,
-						    job->hold_until_us + COOLDOWN_SLACK_MS * MS_US);
+		machine->cooldown_until_us = max_i64(
+			machine->cooldown_until_us, job->hold_until_us + COOLDOWN_SLACK_MS * MS_US);
 }
 
 static void job_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
@@ -524,7 +524,7 @@ static void upgrade(struct machine *machine)
 /* Adopts the lock of an entry, or removes its value, as journal_recover() does. */
 static void recover(struct machine *machine, struct cell cell)
 {
-	const unsigned n_keys = cell.n_keys > cell.claim.slot_no ? cell.n_keys : cell.claim.slot_no;
+	const unsigned n_keys = max_i64(cell.n_keys, cell.claim.slot_no);
 	struct mutex *mutex = table_recall(machine->table, "m", 1, machine->store,
 					   cell.is_at_other_key ? other_key : usual_key, n_keys);
 
@@ -672,10 +672,10 @@ static void step(struct machine *machine, bool is_ending)
 	int64_t next_us = table_next_us(machine->table);
 
 	for (unsigned i = 0; i < machine->n_jobs; i++)
-		next_us = min_us(next_us, machine->jobs[i].due_us);
+		next_us = min_i64(next_us, machine->jobs[i].due_us);
 	if (next_us == CLOCK_NEVER)
 		machine_fail(machine, "deadlock: nothing will ever happen");
-	machine->now_us = max_us(machine->now_us, next_us);
+	machine->now_us = max_i64(machine->now_us, next_us);
 	table_tick(machine->table);
 	for (unsigned i = 0; i < machine->n_jobs; i++) {
 		while (table_deliver(machine->table))

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "oracle.h"
+#include "proto/basics.h"
 #include "store/quorum/quorum.h"
 #include "util/alloc.h"
 
@@ -35,8 +36,8 @@ struct sim_key *world_key(struct world *world, int index)
 
 		key->stands |= copy->stands;
 		key->last_shared_us =
-			max_us(key->last_shared_us,
-			       key_is_shared(copy) ? world->now_us : copy->last_shared_us);
+			max_i64(key->last_shared_us,
+				key_is_shared(copy) ? world->now_us : copy->last_shared_us);
 	}
 	return key;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "proto/basics.h"
 #include "restart.h"
 #include "util/alloc.h"
 
@@ -277,7 +278,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	ttl_ms = request->request.options.ttl_ms ? request->request.options.ttl_ms
 						 : section->settings.ttl_ms;
 	if (oracle_has_host_timeout(&request->request, &section->settings))
-		ttl_ms = min_us(ttl_ms, section->settings.host_timeout_ms);
+		ttl_ms = min_i64(ttl_ms, section->settings.host_timeout_ms);
 	if (lock->lease.ttl_us != ttl_ms * MS || lock->owner != request->request.owner ||
 	    lock->acquirer != request->request.acquirer ||
 	    lock->shared != request->request.options.shared ||

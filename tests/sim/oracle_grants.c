@@ -8,6 +8,7 @@
 
 #include "core/state.h"
 #include "nodes.h"
+#include "proto/basics.h"
 #include "server_queue.h"
 
 /* ------------------------------------------------------------------ other holders */
@@ -473,9 +474,9 @@ static void check_fence_seen(const struct sim_lock *held)
 /* Lowers what the oracle expects of the next fence. */
 static void forget_fence(struct sim_key *key, int64_t fence)
 {
-	key->fence_high = min_us(key->fence_high, fence);
-	key->fence_high_alone = min_us(key->fence_high_alone, fence);
-	key->slots_fence_high = min_us(key->slots_fence_high, fence);
+	key->fence_high = min_i64(key->fence_high, fence);
+	key->fence_high_alone = min_i64(key->fence_high_alone, fence);
+	key->slots_fence_high = min_i64(key->slots_fence_high, fence);
 }
 
 /*

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "proto/basics.h"
 
 #define OLD_US (1200 * MS) /* a lock of this age is listened for */
 #define GRACE_MIN_US (1950 * MS)
@@ -44,7 +45,7 @@ void oracle_check_listening(struct daemon *daemon)
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
 		if (!has_client(held) || !daemon->settings[held->mutex].listen_for_loss)
 			continue;
-		if (world->now_us - max_us(held->granted_us, held->renewed_from_us) > OLD_US &&
+		if (world->now_us - max_i64(held->granted_us, held->renewed_from_us) > OLD_US &&
 		    !is_subscribed(daemon, held->key))
 			world_fail(world, "d%d does not listen for the loss of %.6s", daemon->index,
 				   held->token);
@@ -146,7 +147,7 @@ static bool is_plain_claim(const struct sim_request *request)
 	       key->last_vanished_us < key->claimed_us &&
 	       key->last_held_us <=
 		       key->claimed_us + (key->forgotten.was_in_use ? GRACE_MAX_US : 0) &&
-	       max_us(daemon->trouble_us, daemon->resumed_us) < key->claimed_us;
+	       max_i64(daemon->trouble_us, daemon->resumed_us) < key->claimed_us;
 }
 
 static bool needs_grace(const struct sim_request *request)

@@ -8,6 +8,7 @@
 
 #include "core/goodbye.h"
 #include "nodes.h"
+#include "proto/basics.h"
 #include "restart.h"
 
 /*
@@ -90,7 +91,7 @@ static void note_end(struct sim_lock *held, int64_t end_us)
 {
 	const int64_t notice_us = lease_notice_us(&held->lock->lease);
 
-	held->ttl_us = min_us(held->ttl_us, held->lock->lease.ttl_us);
+	held->ttl_us = min_i64(held->ttl_us, held->lock->lease.ttl_us);
 	if (held->end_us == end_us && held->notice_us == notice_us)
 		return;
 	held->end_us = end_us;
@@ -105,7 +106,7 @@ static void check_cut_lease(const struct sim_lock *held)
 	const struct sim_key *key = &world->server.keys[held->at_key];
 	const struct lock *lock = held->lock;
 	const int64_t needed_us =
-		max_us(GOODBYE_TTL_MS * MS, lock->hold_until_us - local_now(held->daemon));
+		max_i64(GOODBYE_TTL_MS * MS, lock->hold_until_us - local_now(held->daemon));
 	int64_t left_us;
 
 	if (!held->is_cut || held->was_extended || lock_claim(lock)->internal ||

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "oracle.h"
+#include "proto/basics.h"
 
 /* An entry of world->succeeded. */
 struct period_name {
@@ -51,8 +52,8 @@ void oracle_once_released(struct sim_request *release, const struct sim_lock *he
 	}
 	release->done_until_us = daemon_true_us(
 		held->daemon,
-		max_us(daemon_local_us(held->daemon, held->granted_us) + held->once_ms * MS,
-		       local_now(held->daemon) + 5 * SECOND));
+		max_i64(daemon_local_us(held->daemon, held->granted_us) + held->once_ms * MS,
+			local_now(held->daemon) + 5 * SECOND));
 }
 
 /* A mark has the period of its success, and does not delay the next period. */
@@ -60,7 +61,7 @@ static void check_period_mark(struct world *world, const struct sim_mark *mark, 
 {
 	if (mark->period != mark->reported.period)
 		world_fail(world, "the mark of %.6s has the wrong period", mark->reported.value);
-	if (ttl_ms * MS > max_us(mark->reported.left_us, 0) + 2 * MS)
+	if (ttl_ms * MS > max_i64(mark->reported.left_us, 0) + 2 * MS)
 		world_fail(world, "the mark of %.6s outlasts its period", mark->reported.value);
 }
 
@@ -157,7 +158,7 @@ void oracle_check_once_waiters(struct daemon *daemon)
 
 	TAILQ_FOREACH (request, &daemon->requests, entry) {
 		const struct sim_mark *mark = &world->server.keys[request->key].mark;
-		const int64_t since_us = max_us(request->arrived_us, mark->written_us);
+		const int64_t since_us = max_i64(request->arrived_us, mark->written_us);
 
 		if (world->traits.faultless && is_done_for(request) &&
 		    world->now_us > since_us + 100 * MS)

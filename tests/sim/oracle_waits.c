@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "proto/basics.h"
 
 /* ------------------------------------------------------------------ commands */
 void oracle_cause(struct daemon *daemon, int key)
@@ -27,7 +28,7 @@ static void check_entry(struct daemon *daemon, const struct store_op *op, int ke
 	TAILQ_FOREACH (request, &daemon->requests, entry)
 		if (request->key == key && request->request.kind == REQUEST_ACQUIRE &&
 		    request->request.state == REQUEST_WAITING)
-			last_us = max_us(last_us, request->request.arrived_us);
+			last_us = max_i64(last_us, request->request.arrived_us);
 	if (last_us &&
 	    op->queuing.waited_us < daemon_local_us(daemon, world->now_us) - last_us - MS)
 		world_fail(world, "d%d enters the queue of k%d as if it had waited for less time",
@@ -222,7 +223,7 @@ static int64_t available_since_us(const struct sim_request *request, const struc
 
 		is_any_above |= slot > n_slots && other->stands;
 		if (slot > n_slots || is_any_above)
-			since_us = max_us(since_us, other->since_us);
+			since_us = max_i64(since_us, other->since_us);
 	}
 	return since_us;
 }

@@ -8,6 +8,7 @@
 
 #include "core/resume.h"
 #include "oracle.h"
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 /*
@@ -262,12 +263,12 @@ void restart_check_dropped(const struct sim_lock *held)
 void restart_check_dead(const struct daemon *daemon)
 {
 	struct world *world = daemon->world;
-	const int64_t awake_us = max_us(daemon->resumed_us, daemon->upgraded_us);
+	const int64_t awake_us = max_i64(daemon->resumed_us, daemon->upgraded_us);
 	const struct sim_lock *held;
 
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
 		if (held->known && held->died_us && !daemon->frozen &&
-		    world->now_us > max_us(held->died_us, awake_us) + 1020 * MS)
+		    world->now_us > max_i64(held->died_us, awake_us) + 1020 * MS)
 			world_fail(world, "d%d: %.6s outlives its dead holder", daemon->index,
 				   held->token);
 }

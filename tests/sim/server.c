@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "proto/basics.h"
 #include "server_queue.h"
 #include "util/alloc.h"
 
@@ -41,7 +42,7 @@ static int64_t true_us_of(const struct sim_server *server, int64_t ms, int64_t n
 	const int64_t late = server_us(server, now_us) - ms * 1000;
 	const int64_t at = now_us - late + late * server->ppm / 1000000;
 
-	return at < not_before_us ? not_before_us : at;
+	return max_i64(at, not_before_us);
 }
 
 static struct sim_member *find_member(const struct sim_key *key, const char *value)
@@ -750,7 +751,7 @@ static void end_wish_soon(struct sim_server *server, int index)
 	int64_t *latest_us = &server->world->server.keys[index].writer_latest_us;
 
 	server->keys[index].writer_until_ms = server_ms(server) + STORE_WRITER_LEFT_MS;
-	*latest_us = max_us(*latest_us, server->world->now_us + left_us + lease_drift_us(left_us));
+	*latest_us = max_i64(*latest_us, server->world->now_us + left_us + lease_drift_us(left_us));
 }
 
 static void release_shared(struct sim_server *server, struct server_call *call, struct sim_key *key,

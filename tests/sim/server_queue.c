@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/basics.h"
+
 #define GAP_US (STORE_TURN_MS * INT64_C(1000))
 #define GAP_EVERY_US INT64_C(5000000)
 
@@ -91,7 +93,8 @@ void hosts_answer(struct sim_server *server, struct server_call *call)
 
 	if (!call->has_read_queue)
 		return;
-	call->queued.position = i < queue->n ? (unsigned char)min_us(i + 1, STORE_POSITION_FAR) : 0;
+	call->queued.position =
+		i < queue->n ? (unsigned char)min_i64(i + 1, STORE_POSITION_FAR) : 0;
 	call->queued.others = queue->n > (i < queue->n ? 1 : 0);
 }
 
@@ -189,13 +192,13 @@ void hosts_leave(struct sim_server *server, const struct server_call *call,
 
 static void note_served(struct server_call *call, int64_t ms)
 {
-	call->queued.served_ms = (uint16_t)max_us(call->queued.served_ms, ms);
+	call->queued.served_ms = (uint16_t)max_i64(call->queued.served_ms, ms);
 }
 
 /* Notes a turn of the first host in the answer. Return: its length in ms */
 static int64_t begin_turn(struct server_call *call, const struct sim_queue *queue)
 {
-	const int64_t ms = max_us(queue->hosts[0].turn_ms, STORE_TURN_MS);
+	const int64_t ms = max_i64(queue->hosts[0].turn_ms, STORE_TURN_MS);
 
 	note_served(call, ms);
 	return ms;

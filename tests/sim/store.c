@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "proto/basics.h"
 #include "util/alloc.h"
 
 enum stage {
@@ -276,8 +277,7 @@ static void arrives(struct world *world, struct event *event)
 		return;
 	}
 	cmd->stage = STAGE_EXECUTED;
-	conn->last_answer_us =
-		conn->last_answer_us > world->now_us ? conn->last_answer_us : world->now_us;
+	conn->last_answer_us = max_i64(conn->last_answer_us, world->now_us);
 	cmd->event.daemon = &world->daemons[cmd->call.daemon];
 	cmd->event.run = answer_arrives;
 	int64_t at = world->now_us + way(cmd->server, cmd->call.daemon);

@@ -14,6 +14,7 @@
 #include "fleet.h"
 #include "jobs.h"
 #include "nodes.h"
+#include "proto/basics.h"
 #include "restart.h"
 #include "util/alloc.h"
 
@@ -299,7 +300,7 @@ static void slow_down(struct world *world)
 	t->n_members = t->n_members > 0;
 	t->hold_us = PICK(world, SECOND, 3 * SECOND);
 	t->think_us = PICK(world, 20 * MS, SECOND);
-	t->ttl_ms = max_us(t->ttl_ms, 1000);
+	t->ttl_ms = max_i64(t->ttl_ms, 1000);
 	t->flushes = !t->faultless && chance(world, 5000);
 }
 

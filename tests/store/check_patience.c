@@ -37,7 +37,7 @@ static int64_t longest_interval_ms(struct patience *patience, const struct patie
 	int64_t probed_ms = 0;
 
 	for (int64_t now_ms = TIMEOUT_MS; now_ms <= outage_ms; now_ms += TIMEOUT_MS) {
-		longest_ms = max_us(longest_ms, now_ms - probed_ms);
+		longest_ms = max_i64(longest_ms, now_ms - probed_ms);
 		if (patience_note_timeout(patience, TIMEOUT_MS, facts))
 			probed_ms = now_ms;
 	}
@@ -113,7 +113,7 @@ static void server_receive(struct member *from, bool is_new_connection)
 {
 	if (server.n_received == QUEUE_SIZE)
 		ck_abort_msg("the wave of reconnects does not end");
-	server.busy_until_ms = max_us(server.busy_until_ms, server.now_ms);
+	server.busy_until_ms = max_i64(server.busy_until_ms, server.now_ms);
 	if (is_new_connection) {
 		server.busy_until_ms += server.handshake_ms;
 		server.n_handshakes++;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fake_redis.h"
+#include "proto/basics.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -593,7 +594,7 @@ START_TEST(unannounced_failover_is_followed_within_3_s)
 	fake_says(1, AT_A, 3);
 	back_ms = await_service_at(AT_A, 'a');
 	/* It is asked every 2 s; a busy machine may delay one of the two. */
-	ck_assert_int_le(there_ms < back_ms ? there_ms : back_ms, 3000);
+	ck_assert_int_le(min_i64(there_ms, back_ms), 3000);
 }
 END_TEST
 

@@ -4,6 +4,8 @@
 
 #include "quorum_fixture.h"
 
+#include "proto/basics.h"
+
 /* ------------------------------------------------------------------ members */
 
 int64_t test_us;
@@ -165,7 +167,7 @@ void pass_ms(int64_t ms)
 	const int64_t until_us = test_us + ms * 1000;
 
 	while (armed_us <= until_us) {
-		test_us = armed_us > test_us ? armed_us : test_us;
+		test_us = max_i64(armed_us, test_us);
 		armed_us = CLOCK_NEVER;
 		quorum_run(quorum);
 	}

@@ -41,8 +41,7 @@ static struct text state_text(const struct redmutex_info *info)
 {
 	if (info_has_slots(info) && !info_in_cooldown(info) &&
 	    info->locked != REDMUTEX_LOCKED_UNKNOWN)
-		return text_of("%jd of %jd slots in use", info->taken > 0 ? info->taken : 0,
-			       info->slots);
+		return text_of("%jd of %jd slots in use", max_i64(info->taken, 0), info->slots);
 	if (!info_is_held(info) || info_is_kept(info))
 		return info_holder(info, DETAIL_COMMAND);
 	if (info->holders > 1)

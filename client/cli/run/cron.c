@@ -233,7 +233,7 @@ static bool parse_fields(const char *text, const struct cron_words *words, struc
 
 		if (failure != 0) {
 			*error = text_of("invalid %s '%.*s' in schedule '%.500s'" HINT "%s",
-					 fields[i].label, (int)least((int64_t)word.len, 500),
+					 fields[i].label, (int)min_i64((int64_t)word.len, 500),
 					 word.at, text, field_hint(&fields[i], failure).s);
 			return false;
 		}

@@ -32,6 +32,7 @@
 #include "client/cli/run/process_tree.h"
 #include "client/cli/run/record.h"
 #include "client/cli/run/slot_env.h"
+#include "proto/basics.h"
 
 enum {
 	/* SIGKILL is sent when this time or a twentieth of the lease is left, whichever is less. */
@@ -167,7 +168,7 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 		grace_ms = 0;
 	else if (strcmp(event->reason, "shutdown") == 0 ||
 		 strcmp(event->reason, "disconnected") == 0)
-		grace_ms = least(grace_ms, HUNG_UP_GRACE_MS);
+		grace_ms = min_i64(grace_ms, HUNG_UP_GRACE_MS);
 	if (event->cause[0] != '\0')
 		text_add(&reason, ": %s", printable(event->cause).s);
 	lose(guard, event->name, reason.s, "", grace_ms);
@@ -177,7 +178,7 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 static void expire(struct guard *guard, const struct lease_watch *watch)
 {
 	const struct run *run = guard->run;
-	const int64_t spare_ms = least(watch->wait->exchange.lock.ttl_ms / 20, SPARE_MS);
+	const int64_t spare_ms = min_i64(watch->wait->exchange.lock.ttl_ms / 20, SPARE_MS);
 	const int64_t begun_us = redmutex_now_us();
 
 	lose(guard, watch->wait->name, lease_watch_reason(watch), lease_watch_details(watch).s,
@@ -206,7 +207,7 @@ static void check_leases(struct guard *guard)
 		if (redmutex_now_us() >= watch->due_us && lease_watch_check(watch))
 			expire(guard, watch);
 		else
-			guard->check_us = least(guard->check_us, watch->due_us);
+			guard->check_us = min_i64(guard->check_us, watch->due_us);
 	}
 }
 
@@ -433,7 +434,7 @@ static void supervise(struct guard *guard)
 
 	while (!guard->front_ended && !is_over(guard)) {
 		const int64_t next_us =
-			least(guard->check_us, least(guard->kill_us, guard->search_us));
+			min_i64(guard->check_us, min_i64(guard->kill_us, guard->search_us));
 
 		fds[0].fd = redmutex_fd(run->conn->rm); /* negative once the connection is lost */
 		fds[1].fd = guard->front.fd;

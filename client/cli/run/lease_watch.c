@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
+#include "proto/basics.h"
 #include "proto/error_texts.h"
 
 enum {
@@ -97,7 +98,7 @@ static void ask(struct lease_watch *watch)
 static int64_t poll_renewals(struct lease_watch *watch)
 {
 	const int64_t below_ms = report_below_ms(watch);
-	const int64_t pause_ms = least(ttl_ms(watch) / 12 + POLL_MIN_MS, POLL_MAX_MS);
+	const int64_t pause_ms = min_i64(ttl_ms(watch) / 12 + POLL_MIN_MS, POLL_MAX_MS);
 
 	if (watch->left_ms > below_ms)
 		return watch->left_ms - below_ms;
@@ -110,7 +111,7 @@ static int64_t poll_renewals(struct lease_watch *watch)
 
 bool lease_watch_check(struct lease_watch *watch)
 {
-	const int64_t margin_ms = least(ttl_ms(watch) / 3, MARGIN_MS);
+	const int64_t margin_ms = min_i64(ttl_ms(watch) / 3, MARGIN_MS);
 	/* The daemon is asked this long before the margin, so that waiting for it delays nothing.
 	 */
 	const int64_t lead_ms = margin_ms / 10;
@@ -124,13 +125,13 @@ bool lease_watch_check(struct lease_watch *watch)
 	if (spare_ms > 0) {
 		watch->doubt_us = 0;
 		/* After half of the time that is left, the library knows of a renewal. */
-		watch->due_us = after_ms(least(spare_ms / 2, poll_renewals(watch)) + 1);
+		watch->due_us = after_ms(min_i64(spare_ms / 2, poll_renewals(watch)) + 1);
 		return false;
 	}
 	if (watch->run->ignore_loss) {
 		watch->due_us =
 			watch->left_ms > 0
-				? after_ms(least(watch->left_ms / 2, poll_renewals(watch)) + 1)
+				? after_ms(min_i64(watch->left_ms / 2, poll_renewals(watch)) + 1)
 				: INT64_MAX;
 		return false;
 	}

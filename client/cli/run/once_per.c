@@ -10,6 +10,7 @@
 #include "client/cli/message.h"
 #include "client/cli/run/locks.h"
 #include "client/cli/time_zone.h"
+#include "proto/basics.h"
 
 /* The hosts' clocks may differ by less than this, and a scheduler may fire this much too early. */
 enum { SLACK_MS = 5000 };
@@ -35,8 +36,8 @@ static int64_t ms_until(int64_t time_s)
 /* The time of day may have been set since the call began, so the earlier end counts. */
 static int64_t left_ms(const struct run *run)
 {
-	return least(ms_until(run->period.end_s),
-		     (run->options.period_end_us - redmutex_now_us()) / 1000);
+	return min_i64(ms_until(run->period.end_s),
+		       (run->options.period_end_us - redmutex_now_us()) / 1000);
 }
 
 /* By now, the mark of a host with a faster clock may have expired. */
@@ -53,8 +54,7 @@ bool once_per_is_over(const struct run *run)
 /* Hosts with different releases compare this number, so the formula never changes. */
 static int64_t number_of(struct period period)
 {
-	const int64_t start_s =
-		period.start_s > 0 ? period.start_s : 0; /* the clock may be unset */
+	const int64_t start_s = max_i64(period.start_s, 0); /* the clock may be unset */
 
 	return start_s * 10000000 + (period.end_s - start_s);
 }
@@ -165,7 +165,7 @@ void once_per_init(struct run *run, const struct invocation *inv)
 
 	choose_period(run, inv);
 	acquire->period = number_of(run->period);
-	acquire->once_ms = least(ms_until(run->period.end_s), TIME_MAX_MS);
+	acquire->once_ms = min_i64(ms_until(run->period.end_s), TIME_MAX_MS);
 	options->period_end_us = after_ms(acquire->once_ms);
 	if (options->deadline_us > options->period_end_us) {
 		options->deadline_us = options->period_end_us;
@@ -225,7 +225,7 @@ static bool await_previous_mark(struct run *run, struct lock_wait *wait)
 {
 	const struct wait_options given = run->options;
 	const struct redmutex_info info = info_of(wait);
-	const int64_t wait_ms = least(ms_until(run->period.start_s), SLACK_MS) + SLACK_MS;
+	const int64_t wait_ms = min_i64(ms_until(run->period.start_s), SLACK_MS) + SLACK_MS;
 	bool is_held;
 
 	once_per_check_mark(run, &info);

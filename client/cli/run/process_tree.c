@@ -20,6 +20,7 @@
 #include "client/cli/text.h"
 #include "common/url_control.h"
 #include "common/user_client.h"
+#include "proto/basics.h"
 
 enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
@@ -301,7 +302,7 @@ bool tree_kill(void)
 
 	for (bool any = true; any; rounds++) {
 		any = tree_signal(SIGKILL) > 0;
-		poll(NULL, 0, any ? (int)least(rounds + 1, PAUSE_MAX_MS) : 0);
+		poll(NULL, 0, any ? (int)min_i64(rounds + 1, PAUSE_MAX_MS) : 0);
 		while (waitpid(-1, NULL, WNOHANG) > 0) /* with hidepid, a zombie looks alive */
 			continue;
 	}

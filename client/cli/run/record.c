@@ -12,6 +12,7 @@
 #include "client/cli/run/program.h"
 #include "common/input.h"
 #include "common/secrets.h"
+#include "proto/basics.h"
 
 /* ---- the note ---- */
 
@@ -45,7 +46,7 @@ const char *record_default_note(const char *program, const char *shell_text)
 		len -= (size_t)(slash + 1 - word);
 		word = slash + 1;
 	}
-	memcpy(note, word, least(len, sizeof(note) - 1));
+	memcpy(note, word, min_i64(len, sizeof(note) - 1));
 	note[note_fitting(note)] = '\0';
 	return note;
 }

@@ -227,7 +227,7 @@ static bool load_fields(struct table_loader *load)
 	if (record_get_rows(load->record, pending_rows, pending))
 		return loader_refuse(load, "malformed store error message");
 	pending->failure.any &= pending->failure.text != NULL;
-	mutex->fence_seen = max_us(mutex->fence_seen, mutex->section->fence_seen);
+	mutex->fence_seen = max_i64(mutex->fence_seen, mutex->section->fence_seen);
 	return true;
 }
 
@@ -411,7 +411,7 @@ static int64_t get_due_us(const struct table_loader *load, const struct lock_req
 
 	if (!request_is_try(request) || due_us == CLOCK_NEVER || saved_us <= 0)
 		return due_us;
-	return due_us + max_us(0, mutex_now_us(load->mutex) - saved_us);
+	return due_us + max_i64(0, mutex_now_us(load->mutex) - saved_us);
 }
 
 static bool load_waiter(struct table_loader *load)
@@ -517,7 +517,7 @@ static bool load_cleanup(struct table_loader *load)
 	/* Continue with the cleanup while servers of a quorum may still store the value. */
 	if (!task->foreign && store_is_quorum(task->key_set->store))
 		task->unsettled_until_us =
-			max_us(task->unsettled_until_us, load->table->unsettled_until_us);
+			max_i64(task->unsettled_until_us, load->table->unsettled_until_us);
 	task->command.backoff_us = loader_number(load, "backoff_us", SECOND_US);
 	task_set_timer(task, at_us == CLOCK_NEVER ? 0 : at_us);
 	if (request) {

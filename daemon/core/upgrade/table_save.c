@@ -15,6 +15,7 @@
 #include "core/slot.h"
 #include "core/task.h"
 #include "core/upgrade/saved_fields.h"
+#include "proto/basics.h"
 #include "proto/name.h"
 #include "util/alloc.h"
 
@@ -219,7 +220,7 @@ bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event)
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		const int64_t from_us = until_next_event ? slot->timer.due_us : now_us;
 
-		if (!slot_is_quiet(slot, min_us(from_us, CLOCK_NEVER - QUIET_US) + QUIET_US))
+		if (!slot_is_quiet(slot, min_i64(from_us, CLOCK_NEVER - QUIET_US) + QUIET_US))
 			return false;
 	}
 	return true;

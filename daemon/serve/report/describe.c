@@ -13,6 +13,7 @@
 #include "core/cleanup.h"
 #include "core/placeholder.h"
 #include "core/take.h"
+#include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/holders/enclosing.h"
@@ -170,7 +171,7 @@ static void write_kept(struct session *session, struct reply_writer *w,
 {
 	const int64_t left_us = until_us - server_now_us(session->server);
 
-	reply_member_number(w, MEMBER_AWAY, max_us(left_us, 0) / MS_US);
+	reply_member_number(w, MEMBER_AWAY, max_i64(left_us, 0) / MS_US);
 	if (session->peer.uid != 0 && session->peer.uid != placeholder->request.credentials.uid)
 		return;
 	if (placeholder->command)
@@ -371,7 +372,7 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 		write_here(session, w, lock);
 	} else if (has_slots(mutex)) { /* each slot has its own line: see describe_slots() */
 		write_head(w, locked, slots_holder(mutex, request), mutex);
-		reply_member_number(w, MEMBER_SLOTS, n_slots > 1 ? n_slots : 1);
+		reply_member_number(w, MEMBER_SLOTS, max_i64(n_slots, 1));
 		if (is_known)
 			reply_member_number(w, MEMBER_TAKEN, request->n_taken);
 	} else if (!is_known || !request->locked) {

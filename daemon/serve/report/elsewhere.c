@@ -4,6 +4,7 @@
 #include "serve/report/elsewhere.h"
 
 #include "core/clock.h"
+#include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "proto/proto.h"
@@ -20,7 +21,7 @@ static bool parse_host(struct span line, struct remote_host *host)
 		return false;
 	times = word_next(&line);
 	host->n_times = 0;
-	while (times.len > 0 && host->n_times < min_us(STORE_WAITERS_TIMED, host->n_waiters) &&
+	while (times.len > 0 && host->n_times < min_i64(STORE_WAITERS_TIMED, host->n_waiters) &&
 	       number_parse(span_take_until(&times, ','), 0, PROTO_TTL_MAX_MS, &ms))
 		host->waited_ms[host->n_times++] = age_ms + ms;
 	host->announced = line;
@@ -37,7 +38,7 @@ bool remote_host_next(struct span *text, struct remote_host *host)
 
 int64_t remote_host_waited_ms(const struct remote_host *host, int64_t index)
 {
-	return host->waited_ms[min_us(index, host->n_times - 1)];
+	return host->waited_ms[min_i64(index, host->n_times - 1)];
 }
 
 int64_t elsewhere_count(struct span text, int64_t waited_ms)

@@ -7,6 +7,7 @@
 #include <limits.h>
 
 #include "core/placeholder.h"
+#include "proto/basics.h"
 #include "serve/report/describe.h"
 
 static struct section_access *section_at(const struct server *server, size_t index)
@@ -39,8 +40,8 @@ static void finish(struct server *server)
 	server->report.gauges.last = server->report.gauges.next;
 	server->report.gauges.due_us =
 		server_now_us(server) +
-		max_us(SECOND_US,
-		       (int64_t)server->report.gauges.last.mutexes * GAUGES_US_PER_MUTEX);
+		max_i64(SECOND_US,
+			(int64_t)server->report.gauges.last.mutexes * GAUGES_US_PER_MUTEX);
 	for (size_t i = 0; i < table_n_sections(server->table); i++)
 		section_at(server, i)->gauges = section_at(server, i)->next_gauges;
 }
@@ -54,13 +55,13 @@ static void count_locks(struct gauges *gauges, struct section_gauges *section,
 	if (lock && lock->shared) {
 		gauges->held += mutex_n_locks(mutex);
 		gauges->shared_holders += mutex_n_locks(mutex);
-		section->held_since_us = min_us(section->held_since_us, lock->granted_us);
+		section->held_since_us = min_i64(section->held_since_us, lock->granted_us);
 		return;
 	}
 	for (; lock; lock = mutex_next_lock(mutex, lock)) {
 		gauges->held++;
 		gauges->slots_taken += lock->slot_no > 0 ? lock_n_slots(lock) : 0;
-		section->held_since_us = min_us(section->held_since_us, lock->granted_us);
+		section->held_since_us = min_i64(section->held_since_us, lock->granted_us);
 	}
 }
 
@@ -88,7 +89,7 @@ static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 		gauges->longest_queue = n_waiters;
 	section->n_members += describe_in_use(mutex);
 	section->waiting_since_us =
-		min_us(section->waiting_since_us, mutex_waiting_since_us(mutex));
+		min_i64(section->waiting_since_us, mutex_waiting_since_us(mutex));
 	count_locks(gauges, section, mutex);
 	gauges_count_kept(gauges, mutex);
 }

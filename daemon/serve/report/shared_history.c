@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "history/shared_entries.h"
+#include "proto/basics.h"
 #include "serve/scheduler.h"
 #include "util/alloc.h"
 
@@ -111,7 +112,7 @@ static void batch_append(struct batch *batch, const char *lines, size_t len)
 
 static void send_by(struct shared_history *log, int64_t due_us)
 {
-	const int64_t left_us = max_us(due_us - server_now_us(log->server), 0);
+	const int64_t left_us = max_i64(due_us - server_now_us(log->server), 0);
 
 	if (due_us >= log->due_us)
 		return;
@@ -190,7 +191,7 @@ static void timer_cb(evutil_socket_t fd, short what, void *arg)
 		const int64_t now_us = server_now_us(log->server);
 
 		log->paced_us =
-			min_us(max_us(log->paced_us, now_us), now_us + BURST_WRITES * PACE_US) +
+			min_i64(max_i64(log->paced_us, now_us), now_us + BURST_WRITES * PACE_US) +
 			PACE_US;
 	}
 	send_queued(log);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "store/message.h"
 #include "store/redis/topology.h"
 
@@ -66,7 +67,7 @@ void cluster_refresh(struct cluster *cluster)
  */
 static bool cluster_choose(struct cluster *cluster)
 {
-	const unsigned n = cluster->n_nodes < CANDIDATES_MAX ? cluster->n_nodes : CANDIDATES_MAX;
+	const unsigned n = min_i64(cluster->n_nodes, CANDIDATES_MAX);
 	const struct node *node;
 
 	free(cluster->asked.host);
@@ -83,8 +84,8 @@ static bool cluster_choose(struct cluster *cluster)
 		cluster->asked = (struct url_host){xstrdup(node->host), node->port};
 		if (cluster->is_wanted)
 			cluster->reuse_ms = REUSE_PER_CLIENT_MS *
-					    min_us(max_us(redis_n_clients(node->store), 0),
-						   REUSE_MAX_MS / REUSE_PER_CLIENT_MS);
+					    min_i64(max_i64(redis_n_clients(node->store), 0),
+						    REUSE_MAX_MS / REUSE_PER_CLIENT_MS);
 	}
 	if (!cluster->asked.host && cluster->n_asked < n + cluster->url.n_hosts) {
 		cluster->asked = cluster->url.hosts[cluster->n_asked++ - n];
@@ -137,7 +138,8 @@ static void cluster_end_round(struct cluster *cluster)
 	const bool changed = cluster->changed;
 
 	cluster->in_round = false;
-	cluster->node_wait_ms = 2 * cluster->scout.patience.outage_ms / max_us(cluster->n_asked, 1);
+	cluster->node_wait_ms =
+		2 * cluster->scout.patience.outage_ms / max_i64(cluster->n_asked, 1);
 	cluster->round_ended_us = cluster_now_us(cluster);
 	cluster->is_wanted = false;
 	if (scout_reuse_left_ms(cluster) > REFRESH_SOON_MS)

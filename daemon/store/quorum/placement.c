@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "store/quorum/internal.h"
 
 struct placement *placement_find(const struct quorum *quorum, const char *value)
@@ -119,7 +120,7 @@ static struct placement *placement_take(const struct round *round, const char *v
 		HASH_ADD_STR(quorum->placements, value, placement);
 	}
 	placement->n_rounds++;
-	placement->until_us = max_us(placement->until_us, expired_us(quorum, round->ask.ttl_ms));
+	placement->until_us = max_i64(placement->until_us, expired_us(quorum, round->ask.ttl_ms));
 	if (round->ask.verb != STORE_CHECK)
 		placement->round = round->number;
 	return placement;

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "store/backoff.h"
 #include "store/redis/login.h"
 #include "store/redis/server_error.h"
@@ -471,7 +472,7 @@ int64_t conn_next_pause_ms(struct conn *conn)
 {
 	const int64_t pause_ms = conn->pause_ms;
 
-	conn->pause_ms = min_us(2 * pause_ms, conn->class->max_pause_ms);
+	conn->pause_ms = min_i64(2 * pause_ms, conn->class->max_pause_ms);
 	return backoff_spread_ms(conn->env->entropy, pause_ms);
 }
 

@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "core/clock.h"
+#include "proto/basics.h"
 
 enum { COUNTERS_MAX = 2500, URL_LONG_COUNTERS_MAX = 100 };
 enum { COUNTER_N_TTLS = 5, COUNTER_N_LONG_TTLS = 2 };
@@ -50,7 +51,7 @@ static inline void counters_note_new(struct counters *counters, unsigned i, int6
 									  : COUNTERS_MAX;
 
 	counters->booked_until_us[i] =
-		max_us(counters->booked_until_us[i], now_us) + counter_ttls_ms[i] * MS_US / limit;
+		max_i64(counters->booked_until_us[i], now_us) + counter_ttls_ms[i] * MS_US / limit;
 }
 
 #endif

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "store/message.h"
 #include "store/slots.h"
 #include "util/alloc.h"
@@ -64,7 +65,7 @@ static int64_t link_first_deadline_us(const struct link_ops *ops)
 	int64_t first_us = CLOCK_NEVER;
 
 	TAILQ_FOREACH (op, ops, entry)
-		first_us = min_us(first_us, op->deadline_us);
+		first_us = min_i64(first_us, op->deadline_us);
 	return first_us;
 }
 
@@ -77,8 +78,8 @@ static void link_wake_at(struct link *link, int64_t deadline_us)
 /* Sets the timer for the first deadline of all ops, if there is any. */
 static void link_arm_deadline(struct link *link)
 {
-	const int64_t first_us =
-		min_us(link_first_deadline_us(&link->sent), link_first_deadline_us(&link->waiting));
+	const int64_t first_us = min_i64(link_first_deadline_us(&link->sent),
+					 link_first_deadline_us(&link->waiting));
 
 	if (first_us != CLOCK_NEVER)
 		link_wake_at(link, first_us);
@@ -434,9 +435,9 @@ static void link_write(struct link *link)
 static int64_t link_least_time_us(const struct link *link)
 {
 	const int64_t timeout_us = link->setup->command_timeout_ms * MS_US;
-	const int64_t least_us = min_us(link->round_trip_us * 5 / 4, timeout_us / 2);
+	const int64_t least_us = min_i64(link->round_trip_us * 5 / 4, timeout_us / 2);
 
-	return link->setup->wait_replicas > 0 ? max_us(least_us, timeout_us / 8) : least_us;
+	return link->setup->wait_replicas > 0 ? max_i64(least_us, timeout_us / 8) : least_us;
 }
 
 bool link_flush(struct link *link)

@@ -5,6 +5,7 @@
 #include "store/redis/patience.h"
 
 #include "core/clock.h"
+#include "proto/basics.h"
 
 enum {
 	INTERVAL_MAX_MS = 8000,
@@ -26,12 +27,12 @@ static int64_t probe_interval_ms(const struct patience *patience,
 		interval_ms = facts->n_clients * INTERVAL_PER_CLIENT_MS;
 	/* Without a wave, the connection is more likely dead, so the first probes come early. */
 	if (!facts->expects_wave)
-		interval_ms = min_us(interval_ms, GROWTH * last_probe_ms);
+		interval_ms = min_i64(interval_ms, GROWTH * last_probe_ms);
 	/* A lock can still be saved. */
 	if (patience->outage_ms < facts->lease_ms)
-		interval_ms = min_us(interval_ms, facts->lease_ms / PROBES_PER_LEASE);
+		interval_ms = min_i64(interval_ms, facts->lease_ms / PROBES_PER_LEASE);
 	/* A late answer has shown that the server is slow, not dead. This lets a wave end. */
-	return max_us(interval_ms, GROWTH * patience->slowest_ms);
+	return max_i64(interval_ms, GROWTH * patience->slowest_ms);
 }
 
 void patience_note_attempt(struct patience *patience)
@@ -41,7 +42,7 @@ void patience_note_attempt(struct patience *patience)
 
 void patience_note_answer(struct patience *patience)
 {
-	patience->slowest_ms = max_us(patience->slowest_ms, patience->step_ms);
+	patience->slowest_ms = max_i64(patience->slowest_ms, patience->step_ms);
 	patience->step_ms = 0;
 	patience->unprobed_ms = 0;
 }

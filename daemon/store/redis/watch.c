@@ -11,6 +11,7 @@
 
 #include "proto/name.h"
 
+#include "proto/basics.h"
 #include "store/redis/server_error.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
@@ -351,7 +352,7 @@ static int64_t watcher_next_pause_ms(struct watcher *watcher)
 	if (watcher->n_for_waiters > 0)
 		return conn_next_pause_ms(&watcher->conn);
 	watcher->long_pause_ms =
-		min_us(max_us(2 * watcher->long_pause_ms, LONG_PAUSE_MIN_MS), LONG_PAUSE_MAX_MS);
+		min_i64(max_i64(2 * watcher->long_pause_ms, LONG_PAUSE_MIN_MS), LONG_PAUSE_MAX_MS);
 	return backoff_spread_ms(watcher->setup->env->entropy, watcher->long_pause_ms);
 }
 
@@ -394,7 +395,7 @@ void watcher_reconnect(struct watcher *watcher)
 
 void watcher_note_restored(struct watcher *watcher, int64_t delay_ms)
 {
-	const int64_t max_ms = min_us(RESTORED_PAUSE_FACTOR * delay_ms, RESTORED_PAUSE_MAX_MS);
+	const int64_t max_ms = min_i64(RESTORED_PAUSE_FACTOR * delay_ms, RESTORED_PAUSE_MAX_MS);
 
 	watcher_hurry(watcher);
 	if (watcher->pinged)

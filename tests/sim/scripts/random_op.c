@@ -234,5 +234,5 @@ void op_source_note_answer(struct op_source *source, const struct store_op *op)
 		memcpy(source->grant.value, op->next, TOKEN_SIZE);
 	if (op->acquire.slot_no)
 		source->grant.key += op->acquire.slot_no - 1;
-	source->fence = max_us(source->fence, op->fence.value);
+	source->fence = max_i64(source->fence, op->fence.value);
 }

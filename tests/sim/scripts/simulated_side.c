@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "proto/basics.h"
 #include "side.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/server.h"
@@ -30,7 +31,7 @@ bool server_tell(struct sim_server *server, int key, enum store_message what,
 
 void nodes_raise(struct sim_server *server, int index, int daemon, int64_t floor)
 {
-	server->keys[index].fence = max_us(server->keys[index].fence, floor);
+	server->keys[index].fence = max_i64(server->keys[index].fence, floor);
 }
 
 bool oracle_nobody_holds(struct world *world, int at_key, const char *value)
