@@ -407,10 +407,10 @@ START_TEST(queue_is_ordered_by_position_instead_of_arrival)
 	acquire_newest(&acquire_d, &d, 2);
 	queue = &world_mutex()->pending->queue;
 	ck_assert_ptr_eq(queue_first(queue), &acquire_d.request);
-	ck_assert_ptr_eq(TAILQ_FIRST(&queue->alone), &acquire_d.request);
+	ck_assert_ptr_eq(TAILQ_FIRST(&queue->writers), &acquire_d.request);
 	/* It came last, and the shared one is behind it. */
 	ck_assert_int_gt(acquire_d.request.arrived_us, acquire_c.request.arrived_us);
-	ck_assert(queue_is_behind_alone(queue, &acquire_c.request));
+	ck_assert(queue_has_writer_before(queue, &acquire_c.request));
 	request_cancel(&acquire_c.request);
 	request_cancel(&acquire_d.request);
 	table_deliver(table);

@@ -400,7 +400,7 @@ static bool load_lock(struct table_loader *load)
 	if (!has_cells(load))
 		lock_journal(lock);
 	lock_rearm_timer(lock);
-	return !load->was_put_off || mutex_load_unlink_lock(load);
+	return !load->is_from_backlog || mutex_load_unlink_lock(load);
 }
 
 /* The request's deadline. For a try, adds the duration of the upgrade: no answer could arrive. */

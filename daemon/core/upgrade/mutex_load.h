@@ -13,7 +13,7 @@ struct table_loader {
 	struct slot *slot;	      /* the slot to which the next locks belong */
 	struct key_set *next_key_set; /* becomes mutex->next_key_set, see meet_configuration() */
 	uint32_t n_indexed;	      /* the number of entries in the index; 0: there is none */
-	bool was_put_off;	      /* the mutex is loaded from the backlog */
+	bool is_from_backlog;	      /* the mutex is loaded from the backlog */
 	unsigned n_held;	      /* number of loaded mutexes with a lock */
 	char *why;
 	size_t size;

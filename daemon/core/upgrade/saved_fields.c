@@ -216,7 +216,7 @@ static const struct record_row queue_rows[] = {
 	 * contested answer since the waiter arrived.
 	 */
 	/*
-	 * No row: first, line, members, tries, alone, sharers, newest, n, n_tries, last_position,
+	 * No row: first, line, members, tries, writers, sharers, newest, n, n_tries, last_position,
 	 * is_reordered, has_pools, enclosed. The queue is filled again from the records of its
 	 * requests.
 	 */

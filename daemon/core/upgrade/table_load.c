@@ -74,7 +74,7 @@ static bool load_record(struct table_loader *load)
 /* The records of a mutex that can be loaded later have at least this many bytes. */
 enum { QUIET_SIZE_MIN = 256 };
 
-struct put_off {
+struct saved_backlog {
 	struct backlog backlog;
 	struct table *table;
 	struct table_finder *finder;
@@ -99,7 +99,7 @@ static struct credentials credentials_in(struct span records)
  * Adds the next mutex to the backlog if its record begins with the field "quiet". Such a mutex has
  * exactly two records: its own, and that of its only lock. Return: whether it was added
  */
-static bool put_off(struct put_off *later, struct record_reader *reader)
+static bool add_to_backlog(struct saved_backlog *later, struct record_reader *reader)
 {
 	static const char *const keys[] = {"quiet", "name"};
 	struct span first[2], records;
@@ -124,7 +124,7 @@ static bool put_off(struct put_off *later, struct record_reader *reader)
 }
 
 static bool load_records(struct table_loader *load, struct record_reader *reader,
-			 struct put_off *later)
+			 struct saved_backlog *later)
 {
 	struct record record;
 	bool good = true;
@@ -134,7 +134,7 @@ static bool load_records(struct table_loader *load, struct record_reader *reader
 	while (good) {
 		if (load->finder->pause)
 			load->finder->pause(load->finder);
-		if (later && put_off(later, reader))
+		if (later && add_to_backlog(later, reader))
 			continue;
 		if (!record_next(reader, &record))
 			break;
@@ -174,13 +174,13 @@ static void drop_records(struct table_loader *load, struct record_reader *reader
 /* Loads a mutex or a key of the backlog. */
 static void take_over(struct backlog *backlog, struct backlog_range range)
 {
-	struct put_off *later = container_of(backlog, struct put_off, backlog);
+	struct saved_backlog *later = container_of(backlog, struct saved_backlog, backlog);
 	struct record_reader reader = {0};
 	char why[160] = "index is inconsistent with the records";
 	struct table_loader load = {
 		.table = later->table,
 		.finder = later->finder,
-		.was_put_off = true,
+		.is_from_backlog = true,
 		.n_held = later->n_held,
 		.why = why,
 		.size = sizeof(why),
@@ -201,9 +201,9 @@ static void take_over(struct backlog *backlog, struct backlog_range range)
 	later->n_held = load.n_held;
 }
 
-static void put_off_free(struct backlog *backlog)
+static void saved_backlog_free(struct backlog *backlog)
 {
-	struct put_off *later = container_of(backlog, struct put_off, backlog);
+	struct saved_backlog *later = container_of(backlog, struct saved_backlog, backlog);
 
 	backlog_take(backlog, SIZE_MAX);
 	if (later->store)
@@ -214,13 +214,13 @@ static void put_off_free(struct backlog *backlog)
 }
 
 /* Gives the table a backlog, whose index the caller sets. */
-static struct put_off *put_off_new(struct table *table, struct span text,
-				   struct table_finder *finder)
+static struct saved_backlog *saved_backlog_new(struct table *table, struct span text,
+					       struct table_finder *finder)
 {
-	struct put_off *later = xcalloc(1, sizeof(*later));
+	struct saved_backlog *later = xcalloc(1, sizeof(*later));
 
-	*later = (struct put_off){
-		.backlog = {.take_over = take_over, .free = put_off_free},
+	*later = (struct saved_backlog){
+		.backlog = {.take_over = take_over, .free = saved_backlog_free},
 		.table = table,
 		.finder = finder,
 		.text = text,
@@ -237,11 +237,11 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 	const struct span text = {reader.at, (size_t)(reader.end - reader.at)};
 	const uint32_t n = 2 * (uint32_t)(text.len / QUIET_SIZE_MIN);
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
-	struct put_off *later;
+	struct saved_backlog *later;
 
 	if (!finder->release)
 		return load_records(&load, &reader, NULL);
-	later = put_off_new(table, text, finder);
+	later = saved_backlog_new(table, text, finder);
 	later->memory = xcalloc(1, backlog_bytes(n));
 	backlog_init(&later->backlog, later->memory, n);
 	return load_records(&load, &reader, later);
@@ -259,7 +259,7 @@ bool table_load_indexed(struct table *table, const struct table_presave *presave
 			size_t size)
 {
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
-	struct put_off *later = put_off_new(table, presave->text, finder);
+	struct saved_backlog *later = saved_backlog_new(table, presave->text, finder);
 
 	backlog_open(&later->backlog, presave->index, presave->index_size);
 	later->store = presave->store;

@@ -272,7 +272,8 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 		slot->state != MUTEX_FREE ? unsettled_state(slot) : mutex->pending->wait.state;
 
 	record_begin(w, "mutex");
-	/* put_off() in table_load.c needs "quiet" and "name" first, and the lock's record next. */
+	/* add_to_backlog() in table_load.c needs "quiet" and "name" first, and the lock's record
+	 * next. */
 	put_holder(save, "quiet", sole_holder(mutex));
 	record_put_text(w, name_field(mutex), mutex->name);
 	put_section(save, "section", mutex->section);
