@@ -4,7 +4,10 @@
 /* Users, groups and hosts as the system's C library finds them, for static programs. */
 #include <stdio.h>
 
-/* Runs getent(1) for one key. Return: its output, to be closed; NULL: out of descriptors. */
+/*
+ * Runs getent(1) for one key.
+ * Return: its output, to be closed, or NULL if descriptors have run out.
+ */
 FILE *getent_open_key(const char *database, const char *key);
 /* The same for the id of a user or group. */
 FILE *getent_open(const char *database, unsigned id);

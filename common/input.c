@@ -23,7 +23,7 @@ static const struct unit {
 	{"hrs", 3600000000},
 };
 
-/* Return: the microseconds of a unit; 0: there is no such unit. */
+/* Return: the microseconds of a unit, or 0 if there is no such unit. */
 static int64_t unit_of(const char *text, size_t len)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(units); i++) {

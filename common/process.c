@@ -17,7 +17,7 @@
 
 enum { FLAG_EXITING = 0x4 }; /* PF_EXITING, see proc_pid_stat(5) */
 
-/* @status: out, if not NULL: the status of the file. Return: as process_file() */
+/* @status: out, if not NULL: the status of the file. Return: as process_file(). */
 static size_t read_text(const char *path, char *out, size_t size, struct stat *status)
 {
 	const int fd = open(path, O_RDONLY | O_CLOEXEC);

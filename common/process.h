@@ -28,10 +28,13 @@ struct process {
  * the npm package, and redmutex-VERSION-linux-ARCH as a download. The kernel keeps 15 bytes.
  */
 bool comm_is_redmutex(const char *comm);
-/* Sets the name by which other processes recognize this one. Return: false: that is refused. */
+/* Sets the name by which other processes recognize this one. Return: false if that is refused. */
 bool process_set_name(const char *comm);
 
-/* process_file - read /proc/PID/@name, and add a NUL. Return: the length; 0: it is unreadable. */
+/*
+ * process_file - read /proc/PID/@name, and add a NUL.
+ * Return: the length, or 0 if the file is unreadable.
+ */
 size_t process_file(pid_t pid, const char *name, char *out, size_t size);
 
 /* process_read - read /proc/PID/stat. Return: false if it can't be read. */

@@ -106,7 +106,7 @@ static bool names_its_target(const struct path_walk *walk, const struct stat *li
 
 /* ---- the walk; a negative result is an errno ---- */
 
-/* Opens and checks the current name. @st: out. Return: a descriptor */
+/* Opens and checks the current name. @st: out. Return: a descriptor. */
 static int open_name(struct path_walk *walk, int flags, struct stat *st)
 {
 	const int fd = openat(walk->directory_fd, walk->name, flags | O_CLOEXEC);
@@ -187,7 +187,7 @@ static bool is_in_proc(const struct path_walk *walk)
 	return fstatfs(walk->directory_fd, &file_system) == 0 && file_system.f_type == PROC_MAGIC;
 }
 
-/* Return: a descriptor */
+/* Return: a descriptor. */
 static int walk_to_file(struct path_walk *walk, const char *path, int flags)
 {
 	int error = insert_path(walk, path);

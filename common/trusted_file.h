@@ -26,7 +26,7 @@ enum path_origin {
 /*
  * @flags: for open(2)
  * @why: out: the reason for a refusal, with a hint; otherwise ""
- * Return: a descriptor; -1 with errno set, which is EPERM after a refusal.
+ * Return: a descriptor, or -1 with errno set, which is EPERM after a refusal.
  */
 int trusted_file_open(const char *path, enum path_origin origin, int flags,
 		      char why[TRUSTED_WHY_SIZE]);

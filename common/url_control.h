@@ -72,7 +72,7 @@ struct url_daemon_reply {
  * cleanup of /tmp, the starter connects here. The daemon creates its sockets again, and hangs up;
  * no data is sent. Another daemon may have the name CONTROL by then, so the new control socket is
  * CONTROL.RANDOM.
- * Return: the size of the address
+ * Return: the size of the address.
  */
 socklen_t url_doorbell_address(const char *clients_path, struct sockaddr_un *address);
 
@@ -81,7 +81,7 @@ socklen_t url_doorbell_address(const char *clients_path, struct sockaddr_un *add
  * @path: of any socket in it
  *
  * Gives up after a second, since the holder may be stopped. A race then costs a second daemon.
- * Return: a descriptor for url_directory_unlock(); -1: not locked.
+ * Return: a descriptor for url_directory_unlock(), or -1 if the directory was not locked.
  */
 int url_directory_lock(const char *path);
 /* Accepts -1, and leaves errno unchanged. */

@@ -13,7 +13,7 @@ bool url_may_have_password(const char *url);
 /*
  * url_make_absolute - put the working directory before each relative path in the URL's parameters
  *
- * Return: a copy, to be freed; NULL: out of memory.
+ * Return: a copy, to be freed, or NULL if memory runs out.
  */
 char *url_make_absolute(const char *url);
 

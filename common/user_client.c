@@ -37,8 +37,10 @@ static bool is_readable(int fd, int wait_ms)
 	return n > 0;
 }
 
-/* Copies the next line without consuming it. Return: its length with the LF; 0: it is incomplete;
- * -1: the connection is closed. */
+/*
+ * Copies the next line without consuming it.
+ * Return: its length with the LF, 0 if it is incomplete, or -1 if the connection is closed.
+ */
 static ssize_t peek_line(int fd, char line[PROTO_REPLY_MAX])
 {
 	const ssize_t n = recv(fd, line, PROTO_REPLY_MAX, MSG_PEEK);
@@ -224,7 +226,7 @@ bool user_client_is_newer(const struct user_client *client)
 
 /* ---- requests ---- */
 
-/* Return: the length of the line without its LF; -1: the daemon has closed, or is silent. */
+/* Return: the length of the line without its LF, or -1 if the daemon has closed, or is silent. */
 static ssize_t read_line(int fd, char line[PROTO_REPLY_MAX])
 {
 	for (ssize_t len = 0; len < PROTO_REPLY_MAX; len++) {

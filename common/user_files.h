@@ -40,7 +40,10 @@ struct user_files {
 
 void user_files_init(struct user_files *files);
 
-/* Creates a state directory. Return: 0, or an errno; EEXIST: the fallback is not private. */
+/*
+ * Creates a state directory.
+ * Return: 0 or an errno, which is EEXIST if the fallback is not private.
+ */
 int user_directory_make(const struct user_files *files, enum user_directory which);
 
 /* Reads the link @name from either state directory. Return: false if there is none. */

@@ -44,7 +44,7 @@ enum { USER_SOCKET_SIZE = 108 }; /* of sockaddr_un.sun_path */
  * Anybody may create the directory in /tmp, so it is used only if it is no link, belongs to this
  * user and has the mode 0700.
  *
- * Return: the length of the name, without a final NUL; 0: this socket can't be used here
+ * Return: the length of the name, without a final NUL, or 0 if this socket can't be used here.
  */
 size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE]);
 

@@ -74,7 +74,10 @@ static bool occupy_streams(void)
 	return true;
 }
 
-/* Return: the descriptor of the previous program's state; -1: not started by an upgrade. */
+/*
+ * Return: the descriptor of the previous program's state, or -1 unless an upgrade started this
+ * program.
+ */
 static int inherited_state(void)
 {
 	const char *text = getenv(UPGRADE_VARIABLE);
@@ -84,7 +87,7 @@ static int inherited_state(void)
 	return fd > STDERR_FILENO ? fd : -1;
 }
 
-/* Return: a time in seconds, rounded up; -1: not a time, or more than a year. */
+/* Return: a time in seconds, rounded up, or -1 if the text is not a time or exceeds a year. */
 static int seconds(const char *text)
 {
 	int64_t us;
@@ -192,7 +195,7 @@ static bool passes_check(const struct conf *conf, const struct options *options)
 	return !options->strict || conf->n_warnings == conf->n_advisories;
 }
 
-/* -t and --dump-config. Return: the exit status */
+/* -t and --dump-config. Return: the exit status. */
 static int check_config(struct program *program, const struct options *options)
 {
 	const char *service_user = NULL, *unread = NULL;
@@ -248,7 +251,7 @@ static bool choose_user_config(const struct program *program)
 	return true;
 }
 
-/* @conf: NULL if it has errors. Return: the exit status */
+/* @conf: NULL if it has errors. Return: the exit status. */
 static int check_upgrade(const struct program *program, struct conf *conf)
 {
 	const int status = conf ? lifecycle_check_upgrade(program, conf) : EX_CONFIG;
@@ -258,7 +261,7 @@ static int check_upgrade(const struct program *program, struct conf *conf)
 	return status;
 }
 
-/* Starts the daemon, or continues after an upgrade. Return: the exit status */
+/* Starts the daemon, or continues after an upgrade. Return: the exit status. */
 static int start(struct program *program, const struct options *options)
 {
 	struct conf *conf;

@@ -25,7 +25,7 @@ enum line_status line_next(struct span *bytes, size_t limit, struct span *line);
  * word_next - take the first space-separated word off a line
  * @line: in and out
  *
- * Return: the word; len 0 when there is none left.
+ * Return: the word, which is empty if none is left.
  */
 struct span word_next(struct span *line);
 

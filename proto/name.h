@@ -16,7 +16,7 @@ bool name_is_simple(struct span name);
  * name_decode - the name that a word of a line stands for; reply_name() writes such words
  * @word: in: the word; out: the name, which is in `room` if the word has escapes
  *
- * Return: false: the word is malformed, or the name is not valid.
+ * Return: false if the word is malformed, or the name is not valid.
  */
 bool name_decode(struct span *word, char room[PROTO_NAME_MAX + 1]);
 
@@ -68,7 +68,7 @@ int percent_decode_bytes(struct span value, char *out, size_t size);
  */
 bool pattern_matches(struct span pattern, struct span name);
 
-/* Decodes one character of a C string into *number. Return: its bytes; 0: it is not UTF-8. */
+/* Decodes one character of a C string into *number. Return: its bytes, or 0 if it is not UTF-8. */
 size_t utf8_read(const char *at, long *number);
 
 #endif

@@ -99,7 +99,7 @@ const char *proto_error_word(enum proto_error error);
 /* A sentence for people, used where the daemon has no text of its own. */
 const char *proto_error_text(enum proto_error error);
 
-/* Find the enumerator of a word. Return: -1: there is none. Verbs may be in lower case. */
+/* Find the enumerator of a word. Return: -1 if there is none. Verbs may be in lower case. */
 int verb_find(struct span word);
 int option_find(struct span word);
 int member_find(struct span word);

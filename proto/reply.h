@@ -71,9 +71,12 @@ bool reply_parse(struct span line, struct reply *reply);
 
 /* The raw value of a member; len 0 when it is absent. */
 struct span reply_find(const struct reply *reply, enum member member);
-/* Reads the value as a number. Return: false: the member is absent, or is not all digits. */
+/* Reads the value as a number. Return: false if the member is absent, or is not all digits. */
 bool reply_find_number(const struct reply *reply, enum member member, int64_t *out);
-/* Reads a set of slots as a mask, in which bit 0 is slot 1. Return: 0: absent or malformed */
+/*
+ * Reads a set of slots as a mask, in which bit 0 is slot 1.
+ * Return: 0 if the member is absent or malformed.
+ */
 uint64_t reply_find_slots(const struct reply *reply, enum member member);
 
 #endif

@@ -43,7 +43,7 @@ typedef void bench_fn(struct bench_thread *thread);
 /*
  * bench_main - read the command line, run the threads, and print the result in one line
  *
- * Return: the exit status of the process
+ * Return: the exit status of the process.
  */
 int bench_main(int argc, char **argv, bench_fn *run);
 

@@ -124,7 +124,7 @@ static void release_append(struct client *client)
 	command_append(client, 5, argv);
 }
 
-/* Reads the replies of all servers. Return: whether a majority succeeded */
+/* Reads the replies of all servers. Return: whether a majority succeeded. */
 static bool command_worked(struct client *client)
 {
 	unsigned n = 0;

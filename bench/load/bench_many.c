@@ -41,7 +41,7 @@ enum {
 	CROWD = 32
 };
 
-/* Return: the socket; -1: errno says why not */
+/* Return: the socket, or -1 with errno set. */
 static int daemon_try(const char *path)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -81,7 +81,7 @@ static void say(int fd, const char *line)
 		bench_die("cannot write to the daemon");
 }
 
-/* Reads a reply. Return: whether it is OK */
+/* Reads a reply. Return: whether it is OK. */
 static bool hear_any(int fd, char *reply, size_t size)
 {
 	size_t n = 0;

@@ -55,7 +55,7 @@ static struct text user_of(const struct redmutex_info *info)
 	return text;
 }
 
-/* Return: the pid to show for a job that /proc does not show; 0: none. */
+/* Return: the pid to show for a job that /proc does not show, or 0 if there is none. */
 static int64_t reported_pid(const struct redmutex_info *info)
 {
 	/* `redmutex acquire` has exited by now: the owner counts, if the lock has one. */
@@ -65,7 +65,7 @@ static int64_t reported_pid(const struct redmutex_info *info)
 	return info->pid > 0 && strcmp(info->comm, GUARD_NAME) != 0 ? info->pid : 0;
 }
 
-/* Return: the name of the program. @job: NULL if it was not found */
+/* Return: the name of the program. @job is NULL if the job was not found. */
 static struct text program_of(const struct redmutex_info *info, const struct job *job)
 {
 	const bool is_run = comm_is_redmutex(info->comm) || strcmp(info->comm, GUARD_NAME) == 0;
@@ -227,7 +227,7 @@ struct text info_state(const struct redmutex_info *info)
 	return text_of(info_is_reserved(info) ? "reserved" : "held");
 }
 
-/* Return: `reserved for another 28s for carol's 'make test'` */
+/* Return: `reserved for another 28s for carol's 'make test'`. */
 static struct text reservation_text(const struct redmutex_info *info, enum detail detail)
 {
 	struct text text = text_of("reserved for another %s for %s", time_text(info->away_ms).s,

@@ -42,7 +42,7 @@ void erase_live_line(void);
 /* die - print_error(), then finish() */
 #define die(status, ...) (print_error(__VA_ARGS__), finish(status))
 
-/* check_allocation - die() if @memory is NULL. Return: @memory */
+/* check_allocation - die() if @memory is NULL. Return: @memory. */
 void *check_allocation(void *memory);
 
 /* finish - flush standard output and exit; with EXIT_OUTPUT if the output could not be written */

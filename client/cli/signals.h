@@ -34,7 +34,7 @@ int signals_open(void);
  */
 int signals_next(void);
 
-/* signals_take - the next signal of @source that needs an action. Return: as signals_next() */
+/* signals_take - the next signal of @source that needs an action. Return: as signals_next(). */
 int signals_take(const struct signal_source *source);
 
 /* signals_stop_set - the signals by which a terminal stops a process */

@@ -62,7 +62,7 @@ NORETURN static void exit_with_help(const struct invocation *inv)
 	finish(EXIT_DONE);
 }
 
-/* Return: the URL in --url or -s; NULL: none. */
+/* Return: the URL in --url or -s, or NULL if there is none. */
 static const char *url_in_options(const struct invocation *inv)
 {
 	const struct connection *conn = &inv->conn;

@@ -51,7 +51,7 @@ void table_add_remark(struct text_table *table, const char *remark)
 
 /* ---- the layout ---- */
 
-/* Return: the width of the widest cell or the heading; 0: the column is hidden. */
+/* Return: the width of the widest cell or the heading, or 0 if the column is hidden. */
 static int natural_width(const struct text_table *table, size_t column)
 {
 	const int heading = display_width(table->columns[column].heading);

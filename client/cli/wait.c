@@ -28,7 +28,7 @@ enum {
 
 /* ---- the state of the lock ---- */
 
-/* Return: what the line says instead of describing the holder; NULL: nothing. */
+/* Return: what the line says instead of describing the holder, or NULL if there is no such text. */
 static const char *blocker_of(const struct redmutex_info *info)
 {
 	if (info->blocker == REDMUTEX_BLOCKER_ANCESTOR)

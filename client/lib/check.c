@@ -16,7 +16,9 @@
 #include "client/lib/watch.h"
 #include "proto/basics.h"
 
-/* Return: the rest of a lease in ms; 0: the lock is not held any more, or this is not known. */
+/*
+ * Return: the rest of a lease in ms, or 0 if the lock is not held any more, or this is not known.
+ */
 static int64_t left_of(const struct rm_lease *lease)
 {
 	if (lease == NULL || lease->releasing || lease->guessed)

@@ -162,7 +162,7 @@ static int connect_until(struct redmutex *rm, int64_t until_us)
 	return error;
 }
 
-/* Copies the caller's options over the defaults. Return: false: they are not valid. */
+/* Copies the caller's options over the defaults. Return: false if they are not valid. */
 static bool options_copy(const struct redmutex_connect_options *given,
 			 struct redmutex_connect_options *options)
 {
@@ -181,7 +181,9 @@ static int64_t time_or(int64_t ms, int64_t default_ms)
 	return ms != 0 ? min_i64(ms, PROTO_TTL_MAX_MS) : default_ms;
 }
 
-/* Return: the variable that selects another daemon than the system service; NULL: none does. */
+/*
+ * Return: the variable that selects another daemon than the system service, or NULL if none does.
+ */
 static const char *selecting_variable(void)
 {
 	const char *socket = getenv("REDMUTEX_SOCKET");
@@ -213,7 +215,10 @@ static void warn_of_ignored_variable(void)
 	rm_warning_print(text, NULL);
 }
 
-/* The arguments come first, then REDMUTEX_URL, then REDMUTEX_SOCKET. Return: false: no memory. */
+/*
+ * The arguments come first, then REDMUTEX_URL, then REDMUTEX_SOCKET.
+ * Return: false if memory runs out.
+ */
 static bool choose_daemon(struct redmutex *rm, const char *path,
 			  const struct redmutex_connect_options *options)
 {

@@ -9,7 +9,7 @@
  * back.
  * @block: if the user daemon has to be started, wait until it serves
  *
- * Return: have requests ended?
+ * Return: true if any request has ended.
  */
 bool rm_retry(struct redmutex *rm, bool block);
 

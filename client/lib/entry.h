@@ -11,8 +11,8 @@ bool rm_is_forked(struct redmutex *rm);
 /*
  * Locks rm->mutex, at the beginning of a public call.
  *
- * Return: 0; REDMUTEX_EINVAL: rm is NULL or closed; REDMUTEX_EFORKED: this is a child of the
- * process that connected, and its copies of the descriptors were closed.
+ * Return: 0, or REDMUTEX_EINVAL if rm is NULL or closed. A child of the process that connected gets
+ * REDMUTEX_EFORKED, and its copies of the descriptors are closed.
  */
 int rm_enter(struct redmutex *rm);
 
@@ -22,7 +22,7 @@ void rm_leave(struct redmutex *rm);
 /* Frees a connection that no thread uses any more. */
 void rm_destroy(struct redmutex *rm);
 
-/* Return: false: a callback had closed the connection, which is freed now. */
+/* Return: false if a callback had closed the connection, which is freed now. */
 bool rm_reader_leave(struct redmutex *rm);
 
 #endif

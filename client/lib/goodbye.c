@@ -40,7 +40,7 @@ static _Atomic int64_t hurry_until_us;
 
 /* ---- the exchange ---- */
 
-/* Drops complete lines from the input, up to the reply. Return: false: it has not come yet. */
+/* Drops complete lines from the input, up to the reply. Return: false if it has not come yet. */
 static bool find_reply(struct redmutex *rm, struct reply *reply)
 {
 	struct span bytes = {rm->in + rm->in_start, rm->in_end - rm->in_start}, line;

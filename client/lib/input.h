@@ -21,7 +21,7 @@ bool rm_receive(struct redmutex *rm, bool block, int64_t deadline_us);
  * Handles all lines that have arrived, without blocking. Calls back. While another thread
  * reads, it only sends the output.
  *
- * Return: false: a callback closed the connection, which is freed.
+ * Return: false if a callback closed the connection, which is freed.
  */
 bool rm_read(struct redmutex *rm);
 

@@ -31,13 +31,13 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 /* Notes the new lease after an EXTEND. */
 void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms);
 
-/* Return: NULL: the connection does not know of a loss */
+/* Return: the lost lease, or NULL if the connection does not know of a loss. */
 const struct rm_lease *rm_lease_find_lost(struct redmutex *rm, const char *token);
 
-/* Describes a loss, with its reason and cause. Return: @text */
+/* Describes a loss, with its reason and cause. Return: @text. */
 const char *rm_lease_loss_text(const struct rm_lease *lease, char text[RM_TEXT_SIZE]);
 
-/* Notes the loss as the error of the current call. Return: REDMUTEX_EUNLOCK_FAIL */
+/* Notes the loss as the error of the current call. Return: REDMUTEX_EUNLOCK_FAIL. */
 int rm_lease_loss_error(const struct redmutex *rm, const struct rm_lease *lease);
 
 /* True if no loss is known, and the lease has certainly not ended. */
@@ -63,8 +63,8 @@ bool rm_lease_is_absent(struct redmutex *rm, const char *token);
  * when its proof is closed, which is not before all other absent locks are resumed or gone.
  * @error: why no daemon could be asked
  *
- * Return: the result of the release. 0: the proof is closed; REDMUTEX_EUNLOCK_FAIL: the lease may
- * have ended before the release; otherwise @error.
+ * Return: the result of the release, which is 0 if the proof is closed, REDMUTEX_EUNLOCK_FAIL if
+ * the lease may have ended before the release, and otherwise @error.
  */
 int rm_lease_abandon(struct redmutex *rm, const char *token, int error);
 
@@ -96,7 +96,7 @@ void rm_leases_note_unreachable(struct redmutex *rm, const char *text);
 void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 		       const struct redmutex_result *result);
 
-/* Handles an EVENT line. Calls back. Return: 0; -1: the line is malformed. */
+/* Handles an EVENT line. Calls back. Return: 0, or -1 if the line is malformed. */
 int rm_lease_event(struct redmutex *rm, const struct reply *reply);
 
 #endif

@@ -14,7 +14,7 @@ int rm_grow_output(struct redmutex *rm);
  * Sends a descriptor of a process with the next request, if the daemon is in another
  * pid namespace, where @pid would mean a different process.
  *
- * Return: 1: the descriptor will be sent; 0: the pid can be sent as it is; or an error.
+ * Return: 1 if the descriptor will be sent, 0 if the pid can be sent as it is, or an error.
  */
 int rm_pass_owner(struct redmutex *rm, int64_t pid);
 

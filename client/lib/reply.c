@@ -64,7 +64,7 @@ static bool read_count(const struct reply *reply, struct redmutex_result *result
 	return reply->n_words > 0 && number_parse(reply->words[0], 0, INT64_MAX, &result->count);
 }
 
-/* Fills in the result from a final reply. Return: false: the reply is malformed. */
+/* Fills in the result from a final reply. Return: false if the reply is malformed. */
 static bool read_result(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
 			struct redmutex_result *result, struct redmutex_lock *lock,
 			struct redmutex_info *info)

@@ -49,7 +49,7 @@ void rm_call_free(struct rm_call *call)
 	free(call);
 }
 
-/* Return: until when the call waits for its lock; 0: it does not wait. */
+/* Return: until when the call waits for its lock, or 0 if it does not wait. */
 static int64_t wanted_us(const struct rm_call *call)
 {
 	const struct redmutex_acquire_options *options = &call->ask.options;
@@ -100,7 +100,7 @@ static void take_unsent(struct redmutex *rm, struct rm_call *call)
 	call->unsent = false;
 }
 
-/* Copies a string of the caller's into the call. Return: false: it is too long. */
+/* Copies a string of the caller's into the call. Return: false if it is too long. */
 static bool keep(const char **string, char *room, size_t size)
 {
 	if (*string == NULL)
@@ -153,7 +153,7 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 	return NULL;
 }
 
-/* Allocates a call with the next id, and for ACQUIRE its lease. Return: NULL: out of memory. */
+/* Allocates a call with the next id, and for ACQUIRE its lease. Return: NULL if memory runs out. */
 static struct rm_call *call_new(struct redmutex *rm, enum verb verb)
 {
 	struct rm_call *call = calloc(1, sizeof(*call));

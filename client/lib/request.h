@@ -7,7 +7,7 @@
 /* The bucket of rm->sent for a call. */
 struct rm_call_list *rm_sent_list(struct redmutex *rm, uint64_t id);
 
-/* Finds a sent or unsent call. Return: NULL: none has that id. */
+/* Finds a sent or unsent call. Return: the call with that id, or NULL if there is none. */
 struct rm_call *rm_call_find(struct redmutex *rm, uint64_t id);
 
 /* Frees a call that is in no list. */
@@ -45,12 +45,13 @@ bool rm_call_may_send_again(const struct redmutex *rm, struct rm_call *call);
 
 /*
  * Sends the requests that wait for a connection. Without a connection, ends the
- * calls that are past give_up_us with @error. Calls back. Return: has any call ended?
+ * calls that are past give_up_us with @error. Calls back.
+ * Return: true if any call has ended.
  */
 bool rm_calls_unsent(struct redmutex *rm, int error, const char *text);
 /* Moves the time at which each unsent call gives up into this range. */
 void rm_calls_clamp_patience(struct redmutex *rm, int64_t earliest_us, int64_t latest_us);
-/* Return: until when any unsent call waits for its lock; 0: none waits. */
+/* Return: until when any unsent call waits for its lock, or 0 if none waits. */
 int64_t rm_calls_wanted_us(const struct redmutex *rm);
 /* Lets each unsent call wait for a connection for as long as it would wait for its lock. */
 void rm_calls_prolong_waiters(struct redmutex *rm);

@@ -27,7 +27,10 @@
 
 /* ---- which program ---- */
 
-/* Return: the path of the running program, even if its file was replaced; false: unknown. */
+/*
+ * Return: false if the path of the running program is unknown. It is found even if the file was
+ * replaced.
+ */
 static bool find_self(char path[PATH_MAX])
 {
 	static const char mark[] = " (deleted)";

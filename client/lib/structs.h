@@ -9,7 +9,7 @@
  * @known: the size of the struct in this version; the caller's may be shorter or longer
  * @least: the size that the struct had in the first version
  *
- * Return: false: `given` is shorter than @least, or sets a field that this version does not know.
+ * Return: false if `given` is shorter than @least, or sets a field that this version does not know.
  */
 bool rm_struct_in(void *ours, size_t known, const void *given, size_t least);
 

@@ -60,7 +60,7 @@ static bool is_delay(const struct redmutex *rm, int error, bool is_bound)
  * Warns of the release that has just failed. Callbacks run only in the reading thread, so standard
  * error gets the warning while another thread reads.
  *
- * Return: false: the callback closed the connection, which is freed.
+ * Return: false if the callback closed the connection, which is freed.
  */
 static bool warn_of_delay(struct redmutex *rm, bool is_done)
 {

@@ -4,7 +4,10 @@
 /* A connection that was opened with a URL, and so uses the URL daemon. */
 #include "client/lib/internal.h"
 
-/* Sets rm->url, and rm->path to a buffer for the daemon's socket. Return: false: out of memory. */
+/*
+ * Sets rm->url, and rm->path to a buffer for the daemon's socket.
+ * Return: false if memory runs out.
+ */
 bool rm_url_init(struct redmutex *rm, const char *url,
 		 const struct redmutex_connect_options *options);
 /* Frees rm->url, which may be NULL. */
@@ -24,7 +27,7 @@ bool rm_url_is_overdue(const struct redmutex *rm);
 /* Stops waiting for the login, if there is any. */
 void rm_url_give_up(struct redmutex *rm);
 
-/* Return: the lines for redmutex_warnings(), to be freed; NULL: there are no new ones. */
+/* Return: the lines for redmutex_warnings(), to be freed, or NULL if there are no new ones. */
 char *rm_url_take_warnings(struct redmutex *rm);
 
 #endif

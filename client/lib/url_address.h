@@ -18,11 +18,15 @@ uint64_t rm_url_daemon_scope(void);
 /*
  * rm_url_daemon_prefix - the path of the control sockets that may serve a URL, without a number
  *
- * Creates the directory if necessary. Return: false: there is no writable place for it.
+ * Creates the directory if necessary.
+ * Return: false if there is no writable place for it.
  */
 bool rm_url_daemon_prefix(uint64_t scope, const char *url, char prefix[URL_DAEMON_PATH_SIZE]);
 
-/* The control socket of the daemon of an enclosing `redmutex run`. Return: false: there is none. */
+/*
+ * The control socket of the daemon of an enclosing `redmutex run`.
+ * Return: false if there is none.
+ */
 bool rm_url_daemon_of_job(char path[URL_DAEMON_PATH_SIZE]);
 
 #endif

@@ -166,7 +166,8 @@ static void leave_daemon(struct rm_search *search, bool is_silent)
 
 /*
  * Tries to connect again, since poll(2) does not show when a backlog has room. This wait counts
- * towards REPLY_MS. Return: false: the backlog is still full.
+ * towards REPLY_MS.
+ * Return: false if the backlog is still full.
  */
 static bool await_room(struct rm_search *search, bool block)
 {
@@ -179,7 +180,7 @@ static bool await_room(struct rm_search *search, bool block)
 	return !search->awaits_room;
 }
 
-/* Reads the reply or a notice. Return: false: nothing has come. */
+/* Reads the reply or a notice. Return: false if nothing has come. */
 static bool read_reply(struct rm_search *search, bool block)
 {
 	struct pollfd input = {.fd = search->fd, .events = POLLIN};
@@ -201,7 +202,7 @@ static bool read_reply(struct rm_search *search, bool block)
 	return true;
 }
 
-/* Return: false: nothing has happened. */
+/* Return: false if nothing has happened. */
 static bool await_daemon(struct rm_search *search, bool block)
 {
 	return search->awaits_room ? await_room(search, block) : read_reply(search, block);
@@ -244,7 +245,10 @@ static bool ask_first(struct rm_search *search, int fd, const struct sockaddr_un
 	return rename(hidden.sun_path, address->sun_path) == 0;
 }
 
-/* Creates a control socket, whose first request is ours. Return: the socket; -1 with errno set. */
+/*
+ * Creates a control socket, whose first request is ours.
+ * Return: the socket, or -1 with errno set.
+ */
 static int create_control(struct rm_search *search, const struct sockaddr_un *address)
 {
 	int fd = control_socket();

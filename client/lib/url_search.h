@@ -13,7 +13,7 @@
 
 struct rm_search;
 
-/* Return: NULL: out of memory. */
+/* Return: NULL if memory runs out. */
 struct rm_search *rm_search_new(const char *url);
 /* Accepts NULL. */
 void rm_search_free(struct rm_search *search);
@@ -22,8 +22,9 @@ void rm_search_free(struct rm_search *search);
  * rm_search_run - continue a search
  * @block: wait for the final reply, or for the next notice
  *
- * Return: the final reply, which belongs to the search and is never URL_DAEMON_OTHER; NULL: call
- * again. After URL_DAEMON_DELAYED or URL_DAEMON_FAILING, the caller may also call again.
+ * Return: the final reply, or NULL if the caller has to call again. The reply belongs to the
+ * search, and is never URL_DAEMON_OTHER. After URL_DAEMON_DELAYED or URL_DAEMON_FAILING, the caller
+ * may also call again.
  */
 const struct url_daemon_reply *rm_search_run(struct rm_search *search, bool block);
 

@@ -25,7 +25,7 @@ static int spawn_daemon(int out_fd, pid_t *pid)
 	return rm_spawn_daemon(&(struct rm_spawn){argv, environ, -1, out_fd}, pid);
 }
 
-/* Return: @error */
+/* Return: @error. */
 static int explain_spawn(int error, char *why, size_t size)
 {
 	rm_spawn_explain(error, USER_START_HINT, why, size);

@@ -140,7 +140,7 @@ bool conf_same_file(const char *a, const char *b);
  * @path: the file that is read. Nothing is found unless it is some etc/redmutexd.ini.
  * @conf: for its included files; may be NULL
  *
- * Return: a constant; NULL: there is none
+ * Return: its path as a constant string, or NULL if there is none.
  */
 const char *conf_find_unread(const char *path, const struct conf *conf);
 /* Adds a warning that --strict ignores. @file: must outlive @conf. @text: taken over */
@@ -161,7 +161,7 @@ char *conf_summary(const struct conf *conf);
 /*
  * The text of conf_dump(), for loading it again: with passwords, and without the defaults that
  * would set `sets_lease` or `sets_wait_replicas`.
- * Return: to be wiped and freed; NULL: out of memory.
+ * Return: the text, to be wiped and freed, or NULL if memory runs out.
  */
 char *conf_text(const struct conf *conf);
 
@@ -175,7 +175,7 @@ void conf_frozen_changes(const struct conf *old, const struct conf *new,
 /*
  * conf_unknown_names - names of users and groups that the system did not know
  *
- * Return: lines such as "group ops", to be freed; NULL: there are none.
+ * Return: lines such as "group ops", to be freed, or NULL if there are none.
  */
 char *conf_unknown_names(const struct conf *conf);
 

@@ -160,7 +160,9 @@ static bool aspect_check(const struct conf_load *load, const struct conf_section
 	return store_settings_check(&store, why, size);
 }
 
-/* Return: the key of this section that has the error; NULL: the error is in an inherited key. */
+/*
+ * Return: the key of this section that has the error, or NULL if the error is in an inherited key.
+ */
 static const char *key_to_blame(const struct conf_load *load, const struct conf_section *section,
 				enum aspect aspect)
 {

@@ -129,7 +129,7 @@ static void check_taken(struct reader *r)
 	r->entry = NULL;
 }
 
-/* Reads the next line. Return: its text, which is writable; NULL: the end. */
+/* Reads the next line. Return: its text, which is writable, or NULL after the last line. */
 static char *next_line(struct reader *r)
 {
 	const ssize_t got = getline(&r->line, &r->size, r->file);

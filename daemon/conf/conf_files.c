@@ -37,7 +37,7 @@ static void report_unopened(struct conf_load *load, const char *why, const char 
 			   load->conf->files[load->now.file], why, detail);
 }
 
-/* @why: as for trusted_file_open(). Return: a descriptor; -1 with errno set. */
+/* @why: as for trusted_file_open(). Return: a descriptor, or -1 with errno set. */
 static int open_if_trusted(const struct conf_load *load, const char *path,
 			   char why[TRUSTED_WHY_SIZE])
 {

@@ -37,7 +37,10 @@ struct conf_type {
 	 * found. On success it is unchanged, or has a warning about a doubtful text.
 	 */
 	bool (*parse)(const struct conf_row *row, const char *text, void *field, char *why);
-	/* Makes a text of the field. Return: to be freed; NULL: not given. */
+	/*
+	 * Makes a text of the field.
+	 * Return: the text, to be freed, or NULL if the value was not given.
+	 */
 	char *(*format)(const struct conf_row *row, const void *field);
 };
 
@@ -74,8 +77,8 @@ extern const size_t conf_n_rows;
 /* Return: the row of a key, or NULL. */
 const struct conf_row *conf_row_find(enum conf_kind kind, const char *key);
 /*
- * Return: the text of a row's field, to be freed; NULL: not given.
- * @base: the struct conf or struct conf_mutex that has the field
+ * Return: the text of a row's field, to be freed, or NULL if it was not given. @base is the struct
+ * conf or struct conf_mutex that has the field.
  */
 char *conf_row_format(const struct conf_row *row, const void *base);
 

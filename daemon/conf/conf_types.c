@@ -380,7 +380,10 @@ const struct conf_type conf_type_url = {CONF_LIST, urls_parse, text_format};
 /* The parameter `what` below is one of these two strings. Messages print it, too. */
 static const char user[] = "user", group[] = "group";
 
-/* Finds the id for a name or a number. Return: 0; ENOENT: no such name; or the lookup's errno. */
+/*
+ * Finds the id for a name or a number.
+ * Return: 0, ENOENT if there is no such name, or the lookup's errno.
+ */
 static int id_read(const char *what, const char *text, int64_t *id)
 {
 	const struct passwd *found_user;
@@ -399,7 +402,7 @@ static int id_read(const char *what, const char *text, int64_t *id)
 	return 0;
 }
 
-/* @error: of id_read(). Return: false. */
+/* @error: of id_read(). Return: always false. */
 static bool id_refuse(const char *what, const char *text, int error, char *why)
 {
 	if (error != ENOENT)
@@ -452,7 +455,7 @@ const struct conf_type conf_type_group = {CONF_PLAIN, group_parse, group_format}
 _Static_assert(sizeof(uid_t) == sizeof(uint32_t) && sizeof(gid_t) == sizeof(uint32_t),
 	       "uid_t and gid_t must be 32 bits wide");
 
-/* Return: the next name of a list, without spaces and quotes; NULL: there are no more. */
+/* Return: the next name of a list, without spaces and quotes, or NULL if there are no more. */
 static char *name_next(char **rest, const char *separators)
 {
 	static const char around[] = " \t\"'";
@@ -485,7 +488,7 @@ static void ids_add_unknown(struct conf_ids *ids, const char *name)
 
 /*
  * Adds names that are separated only by spaces, like the last two in `root, daemon bin`.
- * Return: false: there is no space, or a name is unknown; then nothing is added.
+ * Return: false if there is no space or a name is unknown. Nothing is added in that case.
  */
 static bool ids_add_words(struct conf_ids *ids, const char *what, const char *name)
 {

@@ -94,7 +94,7 @@ static bool is_for_daemon(const char *name)
 	       strcmp(name, "log_file") == 0;
 }
 
-/* Return: to be freed; NULL: the encoding is invalid. */
+/* Return: the decoded text, to be freed, or NULL if the encoding is invalid. */
 static char *decode(const char *text, size_t len)
 {
 	char *decoded = xcalloc(len + 1, 1);
@@ -125,7 +125,7 @@ static void add_parameter(struct url_reader *r, const char *name, const char *va
 	}
 }
 
-/* Takes NAME=VALUE if it is meant for the daemon. Return: false: it stays in the URL. */
+/* Takes NAME=VALUE if it is meant for the daemon. Return: false if it stays in the URL. */
 static bool take_parameter(struct url_reader *r, const char *text)
 {
 	const size_t name_len = strcspn(text, "=");
@@ -168,7 +168,7 @@ static char *copy_url(struct url_reader *r, char *url, char *out)
 
 /* ------------------------------------------------------------------ mistakes */
 
-/* Return: "?NAME=VALUE" for the parameter at @text, to be freed; NULL: it may be a secret. */
+/* Return: "?NAME=VALUE" for the parameter at @text, to be freed, or NULL if it may be a secret. */
 static char *harmless_parameter(const char *text)
 {
 	char *name = xstrndup(text, strcspn(text, "=&?"));

@@ -34,7 +34,10 @@ struct value {
 
 /* ------------------------------------------------------------------ quotes and comments */
 
-/* Finds a # behind a space, which begins a comment in other programs. Return: NULL: none. */
+/*
+ * Finds a # behind a space, which begins a comment in other programs.
+ * Return: NULL if there is none.
+ */
 static char *find_comment(char *text)
 {
 	for (char *at = text; (at = strchr(at, '#')); at++) {
@@ -290,7 +293,9 @@ static bool is_variable(const char *text)
 	       text[strspn(text, "${}_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ")] == '\0';
 }
 
-/* Return: the value of the variable that all of @text names; NULL: it names none, or is unset. */
+/*
+ * Return: the value of the variable that all of @text names, or NULL if it names none, or is unset.
+ */
 static const char *url_from_environment(const char *text)
 {
 	char *name = variable_name(text, strlen(text));

@@ -17,8 +17,8 @@ struct backlog;
  * If other keys are configured now, the mutex changes to them when it is free, as after a reload.
  * If no section covers the name any more, the mutex ends when it is free.
  *
- * Return: the mutex, for table_remove_claim() or table_adopt(); NULL: no section has this store any
- * more, or clients of this process use the mutex already, with other keys
+ * Return: the mutex, for table_remove_claim() or table_adopt(). It is NULL if no section has this
+ * store any more, or if clients of this process already use the mutex with other keys.
  */
 struct mutex *table_recall(struct table *table, const char *name, size_t len,
 			   const struct store *store, const char *key, unsigned n_slots);
@@ -51,7 +51,8 @@ void table_remove_later(struct table *table, struct backlog *removals,
  * @lock: copied; the strings remain the caller's
  * @claim: the claim in the store under which the lock was granted
  *
- * The lock is compared with the store at once. Return: the lock; NULL: the mutex is in use already
+ * The lock is compared with the store at once.
+ * Return: the lock, or NULL if the mutex is in use already.
  */
 struct lock *table_adopt(struct table *table, struct mutex *mutex, const struct lock *lock,
 			 const struct claim *claim);

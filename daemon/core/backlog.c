@@ -134,7 +134,10 @@ struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number)
 	return range;
 }
 
-/* Removes the entry and calls take_over(). Return: false: it was removed already, or is a link */
+/*
+ * Removes the entry and calls take_over().
+ * Return: false if it was removed already, or is a link.
+ */
 static bool take(struct backlog *backlog, uint32_t number)
 {
 	if (backlog->entries[number].range.len == 0)

@@ -43,24 +43,25 @@ struct backlog {
 size_t backlog_bytes(uint32_t n);
 /* Makes an empty backlog. @memory: borrowed; backlog_bytes(n) zeroed bytes */
 void backlog_init(struct backlog *backlog, void *memory, uint32_t n);
-/* Uses an index that another process has made. Return: false: it is of another format */
+/* Uses an index that another process has made. Return: false if it is of another format. */
 bool backlog_open(struct backlog *backlog, void *memory, size_t size);
 /* The number of entries that can still be added. */
 uint32_t backlog_room(const struct backlog *backlog);
 /* The number of the newest entry. */
 uint32_t backlog_n_added(const struct backlog *backlog);
 
-/* Adds an entry to a backlog that has room. Return: its number, from 1 on */
+/* Adds an entry to a backlog that has room. Return: its number, from 1 on. */
 uint32_t backlog_add(struct backlog *backlog, enum backlog_kind kind, struct span name,
 		     struct backlog_range range);
 /*
  * backlog_link - link a holder to the entry with this number
  *
  * A link needs as much room in the index as an entry. An entry can have many holders. The caller
- * decrements `of_holder->n` when the entry is taken or removed. Return: the number of the link
+ * decrements `of_holder->n` when the entry is taken or removed.
+ * Return: the number of the link.
  */
 uint32_t backlog_link(struct backlog *backlog, uint32_t number, struct holder_backlog *of_holder);
-/* Removes an entry without calling take_over(). Return: its range */
+/* Removes an entry without calling take_over(). Return: its range. */
 struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number);
 
 /*
@@ -71,9 +72,9 @@ void backlog_take_name(struct backlog *backlog, enum backlog_kind kind, struct s
 /* Removes the same entries as backlog_take_name(), but calls note() for each. */
 void backlog_remove_name(struct backlog *backlog, enum backlog_kind kind, struct span name,
 			 void (*note)(struct backlog *backlog, struct backlog_range range));
-/* Removes one entry linked to the holder, and calls take_over(). Return: false: none was left */
+/* Removes one entry linked to the holder, and calls take_over(). Return: false if none was left. */
 bool backlog_take_linked(struct backlog *backlog, struct holder_backlog *of_holder);
-/* Removes at most n entries, and calls take_over() for each. Return: whether more are left */
+/* Removes at most n entries, and calls take_over() for each. Return: whether more are left. */
 bool backlog_take(struct backlog *backlog, size_t n);
 
 #endif

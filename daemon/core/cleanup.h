@@ -36,7 +36,7 @@ void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request);
 bool cleanup_replied(struct task *task);
 /*
  * Makes the cleanup of this value repeat its open command, if that was sent before since_us.
- * Return: false: the value has no cleanup
+ * Return: false if the value has no cleanup.
  */
 bool cleanup_repeat(struct mutex *mutex, const char *value, int64_t since_us);
 /* Remembers the token of a lost lock until until_us, so its RELEASE fails without a command. */

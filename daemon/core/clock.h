@@ -33,8 +33,9 @@ static inline int64_t clock_now_us(struct clock *clock)
 
 /*
  * Stops the clock while one event is handled: a request line, an answer or a timer. So all
- * functions agree on whether a lease is over, and reading the clock costs little. Return: true:
- * call clock_continue() afterwards; false: the clock was stopped already
+ * functions agree on whether a lease is over, and reading the clock costs little.
+ * Return: true if the caller has to call clock_continue(), or false if the clock was already
+ * stopped.
  */
 static inline bool clock_stop(struct clock *clock)
 {

@@ -8,8 +8,8 @@
 #include "core/state.h"
 
 /*
- * A shared lock closes to new clients for a while, so that other hosts can get the mutex. Return:
- * when it opens again; CLOCK_NEVER: it is not closed, or no client waits to join it
+ * A shared lock closes to new clients for a while, so that other hosts can get the mutex.
+ * Return: when it opens again, or CLOCK_NEVER if it is not closed, or no client waits to join it.
  */
 int64_t slot_reopens_us(const struct slot *slot);
 /* Would the lease that the request asks for end later than the lease of the shared claim? */

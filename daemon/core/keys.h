@@ -57,7 +57,10 @@ char *store_key_auxiliary(const struct store_key *key, enum store_auxiliary auxi
 
 /* Replaces each {name} in the key of a family by the name. Return: to be freed. */
 char *store_key_expand(const char *template, const char *name);
-/* The name for which store_key_expand() gives this key. Return: to be freed; NULL: none */
+/*
+ * The name for which store_key_expand() gives this key.
+ * Return: the name, to be freed, or NULL if there is none.
+ */
 char *store_key_name(const char *template, const char *key);
 
 /*
@@ -77,7 +80,8 @@ enum { STORE_HOSTS_MAX = 2 };
  *
  * A mutex with the key K keeps its fence counter at {K}:fence. So no mutex may have its lock there:
  * it would mistake the counter for a lock. {K} collides with K, too, since both have the same
- * auxiliary keys. Return: number of keys
+ * auxiliary keys.
+ * Return: number of keys.
  */
 unsigned store_key_hosts(const char *key, char *hosts[STORE_HOSTS_MAX]);
 

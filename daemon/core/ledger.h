@@ -25,10 +25,10 @@ struct ledger;
 
 struct ledger_class {
 	/*
-	 * Charges a lock or a command. Return: false: a limit refuses it, and nothing was charged.
-	 *
-	 * @why: out, names that limit, REQUEST_TEXT_SIZE bytes. NULL: charge in any case, since the
-	 * lock or command exists already
+	 * Charges a lock or a command.
+	 * Return: false if a limit refuses it. Nothing is charged then, and the limit is named in
+	 * @why, which has REQUEST_TEXT_SIZE bytes. Pass NULL as @why to charge in any case, for a
+	 * lock or command that already exists.
 	 */
 	bool (*charge)(struct ledger *ledger, const struct credentials *credentials,
 		       enum charge what, char *why);

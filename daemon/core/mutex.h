@@ -23,7 +23,7 @@ struct table;
  */
 void mutex_request(struct mutex *mutex, struct lock_request *request, enum request_kind kind);
 
-/* Cancels a waiting ACQUIRE or WAIT. Return: false: too late, it is not waiting. */
+/* Cancels a waiting ACQUIRE or WAIT. Return: false if the request is no longer waiting. */
 bool request_cancel(struct lock_request *request);
 /*
  * request_dequeue - remove a waiter or a kept place, on behalf of another client
@@ -55,7 +55,8 @@ void mutex_note_idle(struct mutex *mutex);
 /*
  * Makes an unused mutex use the keys that it had before a crash, in the section's store. The mutex
  * returns to the configured keys when the locks at the old keys are gone.
- * @n_slots: minimum number of slots. Return: false: the mutex is in use
+ * @n_slots: minimum number of slots.
+ * Return: false if the mutex is in use.
  */
 bool mutex_put_back(struct mutex *mutex, struct section *section, const char *key,
 		    unsigned n_slots);

@@ -21,13 +21,13 @@ enum { NEST_DEPTH_MAX = 32 };
  * nest_take_request - handle a new ACQUIRE or WAIT that comes from inside other locks
  *
  * Grants a child lock, queues the request for one, or refuses a wait that could never end.
- * Return: false: it is an ordinary request, which the caller handles
+ * Return: false if it is an ordinary request, which the caller handles.
  */
 bool nest_take_request(struct lock_request *request);
 /*
  * nest_time_out - answer a request whose time is up, if it has waited for its own enclosing lock
  *
- * Return: false: it is an ordinary timeout, which the caller handles
+ * Return: false if it is an ordinary timeout, which the caller handles.
  */
 bool nest_time_out(struct lock_request *request);
 /*

@@ -39,12 +39,15 @@ void placeholder_leave(struct lock_request *waiter);
 /*
  * placeholder_relieve - add the request at the place of its placeholder, and free the placeholder
  *
- * Return: the placeholder's reservation, which the caller releases; NULL: it has none
+ * Return: the placeholder's reservation, which the caller releases, or NULL if it has none.
  */
 struct lock *placeholder_relieve(struct placeholder *placeholder, struct lock_request *request);
 /* Handles the answer to a placeholder that has left the queue. Frees it, unless it got a lock. */
 void placeholder_answered(struct lock_request *request, enum outcome outcome);
-/* Makes the first request dormant if it is a placeholder that may not reserve. Return: did it? */
+/*
+ * Makes the first request dormant if it is a placeholder that may not reserve.
+ * Return: true if it did.
+ */
 bool placeholder_skip(struct lock_request *first);
 
 /* The next two functions take a lock whose `placeholder` is set. */

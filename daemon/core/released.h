@@ -34,7 +34,10 @@ struct released_list {
 
 /* Notes that a store has removed the value of this claim. */
 void released_note(struct released_list *list, const char *mutex, const struct claim *claim);
-/* Return: value number i; NULL: not noted, or overwritten. Valid until the next released_note(). */
+/*
+ * Return: value number i, or NULL if it was never noted or has been overwritten. It is valid until
+ * the next released_note().
+ */
 const struct released *released_at(const struct released_list *list, uint64_t i);
 void released_deinit(struct released_list *list);
 

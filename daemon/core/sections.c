@@ -152,7 +152,8 @@ struct section *sections_cover(const struct sections *sections, const char *name
 
 /*
  * Finds the mutex of a family that has this key. Among several, the family with the highest rank
- * wins. @name: out, the mutex's name, to be freed. Return: its family; NULL: none
+ * wins. @name: out, the mutex's name, to be freed.
+ * Return: its family, or NULL if there is none.
  */
 static const struct section *member_at(const struct sections *sections,
 				       const struct section *section, const char *key, char **name)

@@ -26,7 +26,10 @@ struct sections *sections_new(struct section *const *all, size_t n);
 void sections_free(struct sections *sections);
 /* The section whose name or pattern fits best; NULL: none. */
 struct section *sections_cover(const struct sections *sections, const char *name, size_t len);
-/* The name of the mutex with that key in the section's store. Return: to be freed; NULL: none */
+/*
+ * The name of the mutex with that key in the section's store.
+ * Return: the name, to be freed, or NULL if there is none.
+ */
 char *sections_user(const struct sections *sections, const struct section *section,
 		    const char *key);
 /*

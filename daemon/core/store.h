@@ -566,16 +566,17 @@ struct store_class {
 	void (*unwatch)(struct store *store, struct store_watch *watch);
 	/*
 	 * Called at the end of each iteration of the event loop: sends the submitted commands, and
-	 * completes those that need no server. May call done() and other callbacks. Return: whether
-	 * it called any
+	 * completes those that need no server. May call done() and other callbacks.
+	 * Return: whether it called any.
 	 */
 	bool (*flush)(struct store *store);
 	/* Frees a store that has no subscriptions. Open commands first get REFUSED or UNKNOWN. */
 	void (*free)(struct store *store);
 	/*
 	 * Takes over the user and password of `other`, a store with the same servers, as soon as
-	 * `other` has logged in with them. Open commands continue. Return: false: not yet, so call
-	 * again. The function is NULL if the store has no login.
+	 * `other` has logged in with them. Open commands continue.
+	 * Return: false if the caller has to try again later. The function is NULL if the store has
+	 * no login.
 	 */
 	bool (*take_login)(struct store *store, const struct store *other);
 	/* See store_warnings(). NULL: the store never has any. */

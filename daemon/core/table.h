@@ -42,8 +42,8 @@ void table_configure(struct table *table, struct section **sections, size_t n_se
 /*
  * table_find - the mutex of that name, created if a pattern covers it
  *
- * The pointer is valid until the next table_deliver(), or for as long as a request is open. Return:
- * NULL: no section covers the name
+ * The pointer is valid until the next table_deliver(), or for as long as a request is open.
+ * Return: NULL if no section covers the name.
  */
 struct mutex *table_find(struct table *table, const char *name, size_t len);
 /* Creates a mutex that exists for as long as its section. */
@@ -67,18 +67,22 @@ struct section *table_covers(const struct table *table, const char *name, size_t
  * table_tick - run a batch of the timers that are due
  *
  * Call it first in each iteration of the event loop. The remaining due timers can safely wait,
- * since no function relies on a timer to know that a lease is over. Return: the present time
+ * since no function relies on a timer to know that a lease is over.
+ * Return: the present time.
  */
 int64_t table_tick(struct table *table);
 /*
  * table_deliver - call done() of a batch of the answered requests, in order, and run due timers
  *
- * Return: false: nothing was left to do
+ * Return: false if nothing was left to do.
  */
 bool table_deliver(struct table *table);
 /* True if answers wait for table_deliver(). The table cannot be saved until then. */
 bool table_has_answers(const struct table *table);
-/* Calls the request's done() now, ahead of other answers. Return: false: not answered yet */
+/*
+ * Calls the request's done() now, ahead of other answers.
+ * Return: false if the request has no answer yet.
+ */
 bool table_deliver_request(struct table *table, struct lock_request *request);
 /* When table_tick() is needed next, or CLOCK_NEVER. */
 int64_t table_next_us(struct table *table);
@@ -88,8 +92,8 @@ int64_t table_next_us(struct table *table);
  *
  * Releases the locks of holders that have ended, loads the backlog, and applies a reload or an
  * event of a store to each mutex. When a client names a mutex, the lookup brings that mutex up to
- * date at once. Call this function at the end of each iteration of the event loop. Return: was
- * there anything to do?
+ * date at once. Call this function at the end of each iteration of the event loop.
+ * Return: true if there was anything to do.
  */
 bool table_continue(struct table *table);
 
@@ -100,15 +104,18 @@ void table_store_event(struct table *table, struct store *store, enum store_even
  * table_take_over - load mutexes of the previous process that are not loaded yet, see backlog.h
  * @n: the maximum number of mutexes
  *
- * Return: whether more are left
+ * Return: whether more are left.
  */
 bool table_take_over(struct table *table, size_t n);
 /* Are all locks of the previous process loaded, or adopted? */
 bool table_is_whole(const struct table *table);
 size_t table_n_mutexes(const struct table *table);
-/* Handles at most n urgent entries of table_remove_later(). Return: whether more are left */
+/* Handles at most n urgent entries of table_remove_later(). Return: whether more are left. */
 bool table_recover_urgent(struct table *table, size_t n);
-/* Begins at most n removals that table_remove_later() has put off. Return: whether more are left */
+/*
+ * Begins at most n removals that table_remove_later() has put off.
+ * Return: whether more are left.
+ */
 bool table_begin_removals(struct table *table, size_t n);
 /*
  * When the last comparison after an upgrade is due; 0: nothing was loaded; CLOCK_NEVER: removals
@@ -119,8 +126,9 @@ int64_t table_recovered_us(const struct table *table);
 /*
  * table_drop_holder - release the locks of a holder that has ended
  *
- * The holder gets no more notifications. Return: false: table_continue() releases the rest, and the
- * holder has to exist until another call returns true
+ * The holder gets no more notifications.
+ * Return: false if table_continue() has to release the rest. The holder must then exist until
+ * another call returns true.
  */
 bool table_drop_holder(struct table *table, struct holder *holder);
 /* The first lock that this holder owns; NULL: none. */
@@ -163,7 +171,7 @@ struct table_cursor {
 };
 
 void table_cursor_open(struct table *table, struct table_cursor *cursor);
-/* Return: the next mutex, valid until the next call; NULL: the walk is over */
+/* Return: the next mutex, valid until the next call, or NULL if the walk is over. */
 struct mutex *table_cursor_next(struct table_cursor *cursor);
 void table_cursor_close(struct table_cursor *cursor);
 /* Sets the mutex that the cursor visits next; NULL ends the walk. */

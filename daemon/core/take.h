@@ -22,7 +22,7 @@ unsigned take_n_held(const struct mutex *mutex);
  * take_first_fits - check whether this daemon's claims leave enough slots for the first request
  *
  * If holders block the first request, nothing after it may be served, so the tries are refused.
- * Return: false: no attempt is of use now, or the queue is empty
+ * Return: false if no attempt is of use now, or the queue is empty.
  */
 bool take_first_fits(struct mutex *mutex);
 /* Answers jobs that wait for another slot with DEADLOCK, if the first request needs their own. */

@@ -22,7 +22,7 @@ void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE]);
  */
 void token_make_mark(struct entropy *entropy, int64_t period, char out[TOKEN_SIZE]);
 
-/* Return: the period in any value of a key; 0: not a mark, or a mark without a period. */
+/* Return: the period in any value of a key, or 0 unless the value is a mark with a period. */
 int64_t token_period(const char *value);
 
 /* True if token_make() could have written this text. */

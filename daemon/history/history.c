@@ -90,7 +90,7 @@ uint64_t history_take_lock_id(struct span *line, const char *word)
 	return strtoull(digits, NULL, 16);
 }
 
-/* @line: an ITEM, BEGIN or LAST line without its LF. Return: NULL if the line is damaged */
+/* @line: an ITEM, BEGIN or LAST line without its LF. Return: NULL if the line is damaged. */
 static struct history_entry *entry_parse(struct span line)
 {
 	struct span item = line, text, name, command;
@@ -186,7 +186,7 @@ static struct history_user *largest_user(const struct history *history)
 	return largest;
 }
 
-/* Return: the next entry to evict to make room for @entry; NULL: there is room */
+/* Return: the next entry to evict to make room for @entry, or NULL if there is room. */
 static struct history_entry *next_to_evict(const struct history *history,
 					   const struct history_entry *entry)
 {
@@ -531,7 +531,7 @@ void history_write_public(struct reply_writer *w, char *line, size_t size,
 	write_text(w, MEMBER_NOTE, record->note);
 }
 
-/* Writes an ITEM line. Return: its length, with the LF */
+/* Writes an ITEM line. Return: its length, with the LF. */
 static size_t write_item(char *line, size_t size, const struct history_record *record,
 			 const struct history_entry *begun)
 {

@@ -113,7 +113,7 @@ void history_move(const char *from, const char *to, bool keep);
 /* Identifies a lock across restarts, without revealing its token. Return: never 0. */
 uint64_t history_lock_id(const char *token);
 
-/* Removes the word and the id after it from the line. Return: the id; 0: the line is another one */
+/* Removes the word and the id after it from the line. Return: the id, or 0 for any other line. */
 uint64_t history_take_lock_id(struct span *line, const char *word);
 /* Begins an ITEM line with the members that other users may see. */
 void history_write_public(struct reply_writer *w, char *line, size_t size,
@@ -134,7 +134,10 @@ bool history_has_begun(const struct history *history, const char *token);
 /* Sets the state of an inherited entry. Does nothing if the lock has no such entry. */
 void history_settle(struct history *history, uint64_t lock_id, enum history_state state);
 
-/* The entries from the newest to the oldest. @newer: NULL for the first. Return: NULL at the end */
+/*
+ * The entries from the newest to the oldest. @newer: NULL for the first.
+ * Return: NULL at the end.
+ */
 const struct history_entry *history_next(const struct history *history,
 					 const struct history_entry *newer);
 

@@ -42,7 +42,7 @@ struct history_file {
 
 /* ------------------------------------------------------------------ I/O */
 
-/* Return: a descriptor, or a negative errno */
+/* Return: a descriptor, or a negative errno. */
 static int open_private(const char *path, int flags, struct stat *st)
 {
 	const int fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY, 0600);
@@ -56,7 +56,7 @@ static int open_private(const char *path, int flags, struct stat *st)
 	return -EPERM;
 }
 
-/* Appends all bytes or none, so that a full disk leaves no partial line. Return: 0, or an errno */
+/* Appends all bytes or none, so that a full disk leaves no partial line. Return: 0, or an errno. */
 static int append_to(const char *path, int flags, const struct history_batch *batch)
 {
 	struct stat st = {0};
@@ -79,7 +79,7 @@ static int append_to(const char *path, int flags, const struct history_batch *ba
 	return error;
 }
 
-/* Return: 0, or an errno */
+/* Return: 0, or an errno. */
 static int write_batch(const struct history_file *file, const struct history_batch *batch)
 {
 	int error;

@@ -37,9 +37,9 @@ struct shared_entries {
 	int64_t dropped_ms; /* entries that ended until then may be missing; 0: none is */
 };
 
-/* Writes a line for the store, without the command line. Return: its length, with the LF */
+/* Writes a line for the store, without the command line. Return: its length, with the LF. */
 size_t shared_entry_format(const struct history_record *record, char line[PROTO_REPLY_MAX]);
-/* Return: the name as it appears in a line, to be freed */
+/* Return: the name as it appears in a line, to be freed. */
 char *shared_entry_encode_name(struct span name);
 
 /* Adds the entries of stored lines, and skips damaged ones. */
@@ -59,7 +59,8 @@ bool shared_entry_may_be_holder(const struct shared_entry *entry, const char *an
 
 /*
  * Cuts a string of whole lines that is longer than @max_len bytes. Drops ordinary lines before
- * failures, and older ones first, and adds a line that notes the gap. Return: the new length
+ * failures, and older ones first, and adds a line that notes the gap.
+ * Return: the new length.
  */
 size_t shared_lines_trim(char *lines, size_t max_len);
 

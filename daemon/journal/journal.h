@@ -58,7 +58,7 @@ void journal_boot_id(struct entropy *entropy, unsigned char boot[JOURNAL_BOOT_SI
  * have changed is not used. A damaged file of this daemon is renamed to "<path>.bad" and replaced.
  * If another process has locked the file, that process gets half a second to end.
  *
- * Return: 0; JOURNAL_E_BUSY; or a negative errno, whose reason was logged.
+ * Return: 0, JOURNAL_E_BUSY, or a negative errno after logging the reason.
  */
 int journal_open(const struct journal_env *env, struct journal_file **out);
 /*
@@ -98,7 +98,7 @@ bool journal_merge(struct journal_file *to, const struct journal_file *from);
 /* Closes the file. Its entries stay for the next start. Accepts NULL. */
 void journal_close(struct journal_file *file);
 
-/* Finds the holder of a lock from before the crash. Return: NULL: it has ended. */
+/* Finds the holder of a lock from before the crash. Return: NULL if the holder has ended. */
 typedef struct holder *journal_owner_fn(void *arg, const struct journal_entry *entry);
 
 /*

@@ -376,7 +376,7 @@ static bool grant_valid(const struct journal_cell *cell, const char *text)
 
 /*
  * Computes the offset that converts the times of an entry to this boot's clock.
- * Return: false: they can't be converted, for example since the wall clock was set back.
+ * Return: false if they can't be converted, for example since the wall clock was set back.
  */
 static bool time_shift(const struct journal_now *now, const struct journal_grant *grant,
 		       bool same_boot, int64_t *shift_us)

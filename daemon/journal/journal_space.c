@@ -211,7 +211,7 @@ void space_shrink(struct journal_space *space)
 /*
  * Finds the byte at offset `at` in an entry's text, which may continue in other cells.
  * @len: in: how many bytes are wanted; out: how many of them are in the same cell
- * Return: NULL: the entry has no cell for that offset.
+ * Return: NULL if the entry has no cell for that offset.
  */
 static char *piece_at(const struct journal_space *space, uint32_t number, size_t at, size_t *len)
 {
@@ -251,7 +251,7 @@ static void write_text(struct journal_space *space, uint32_t number, size_t at, 
 	}
 }
 
-/* Reads the first `len` bytes of an entry's text. Return: false: it has fewer. */
+/* Reads the first `len` bytes of an entry's text. Return: false if the text is shorter. */
 static bool read_text(const struct journal_space *space, uint32_t number, char *out, size_t len)
 {
 	for (size_t at = 0; at < len;) {
@@ -266,7 +266,7 @@ static bool read_text(const struct journal_space *space, uint32_t number, char *
 	return true;
 }
 
-/* Gives the entry enough cells for a text of that length. Return: false: too few are free. */
+/* Gives the entry enough cells for a text of that length. Return: false if too few are free. */
 static bool make_room(struct journal_space *space, uint32_t number, size_t len)
 {
 	size_t room = sizeof(cell_at(space, number)->text);

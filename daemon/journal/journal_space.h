@@ -75,11 +75,11 @@ int space_reserve(struct journal_space *space, uint32_t n_cells);
  */
 void space_shrink(struct journal_space *space);
 
-/* Reserves a free cell, until space_drop(). Return: its number; 0: there is no free cell. */
+/* Reserves a free cell, until space_drop(). Return: its number, or 0 if there is no free cell. */
 uint32_t space_take(struct journal_space *space);
 /*
- * Writes a claim into a cell from space_take(). Return: false: no room for the claim's text; the
- * caller has to call space_drop().
+ * Writes a claim into a cell from space_take().
+ * Return: false if there is no room for the claim's text. The caller must then call space_drop().
  */
 bool space_put_claim(struct journal_space *space, uint32_t number,
 		     const struct journal_claim *claim, const char *text);
@@ -94,7 +94,10 @@ void space_revoke(struct journal_space *space, uint32_t number);
 /* Frees the cell, even if it has no entry yet. */
 void space_drop(struct journal_space *space, uint32_t number);
 
-/* Copies the entry in a cell of @from, unless it is empty or damaged. Return: false: no room. */
+/*
+ * Copies the entry in a cell of @from, unless it is empty or damaged.
+ * Return: false if there is no room.
+ */
 bool space_copy_entry(struct journal_space *to, const struct journal_space *from, uint32_t number);
 
 /* Return: false when the cell is empty, or its entry damaged. */

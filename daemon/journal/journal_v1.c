@@ -141,7 +141,7 @@ static void put_grant(struct journal_space *space, uint32_t number, const struct
 	space_put_grant(space, number, &grant, old->note);
 }
 
-/* Converts a cell. Return: false: its entry is damaged. */
+/* Converts a cell. Return: false if its entry is damaged. */
 static bool put_cell(struct journal_space *space, const char *file, uint32_t cell)
 {
 	const struct v1_claim *claim = part_at(file, cell, 0);

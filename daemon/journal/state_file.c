@@ -33,7 +33,7 @@ struct header {
 	uint32_t cell_size;
 };
 
-/* Return: 0, or a negative errno; -EWOULDBLOCK: another process keeps the file locked. */
+/* Return: 0 or a negative errno, which is -EWOULDBLOCK if another process keeps the file locked. */
 static int lock_file(int fd)
 {
 	for (int i = 0; i < BUSY_TRIES; i++) {

@@ -50,7 +50,7 @@ int state_file_install(struct state_file_draft *draft, const char *path);
 /* Closes the draft, and removes it unless it was installed. */
 void state_file_end(struct state_file_draft *draft);
 
-/* Return: the version of the file's format, 1 or 2; 0: it is no state file. */
+/* Return: the version of the file's format (1 or 2), or 0 if it is not a state file. */
 int state_file_version(int fd);
 
 #endif

@@ -21,7 +21,10 @@
 
 enum { VALUE_SIZE = 4096, GROUPS_MAX = 256 };
 
-/* Asks systemd for a setting of the service, with its drop-ins. Return: @value; "": unknown. */
+/*
+ * Asks systemd for a setting of the service, with its drop-ins.
+ * Return: @value, which is empty if the setting is unknown.
+ */
 static char *property(const char *name, char value[VALUE_SIZE])
 {
 	FILE *answer;

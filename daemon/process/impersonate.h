@@ -8,7 +8,8 @@
  *
  * Without this, root's `redmutexd -t` would accept files that the service can't read. Does nothing
  * if the caller is not root, if the configuration is not the service's, or if systemd does not know
- * the service. Return: the name of the service's user; NULL: this process has kept its user.
+ * the service.
+ * Return: the name of the service's user, or NULL if this process has kept its user.
  */
 const char *impersonate_service(const char **conf_path);
 

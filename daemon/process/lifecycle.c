@@ -30,8 +30,9 @@
 #include "util/log.h"
 
 /*
- * Opens the journal. Return: false: the daemon must not run, since another daemon has the file, or
- * since --user needs the file and cannot open it. Otherwise a daemon runs without a journal.
+ * Opens the journal.
+ * Return: false if the daemon must not run, since another daemon has the file, or since --user
+ * needs the file and cannot open it. Otherwise a daemon runs without a journal.
  */
 static bool open_journal(struct program *program, struct conf *conf, struct journal_file **journal)
 {

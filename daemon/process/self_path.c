@@ -11,7 +11,7 @@
 #include "conf/conf.h"
 #include "util/alloc.h"
 
-/* Return: @path made absolute, to be freed; NULL: it does not lead to the running program. */
+/* Return: @path made absolute, to be freed, or NULL if it does not lead to the running program. */
 static char *running_path(const char *path)
 {
 	char *cwd, *absolute;

@@ -8,7 +8,8 @@
  * @name: argv[0]
  *
  * This is the path by which the program was started, so that a symbolic link is followed again; if
- * that is unknown, the target of /proc/self/exe. Return: to be freed
+ * that is unknown, the target of /proc/self/exe.
+ * Return: to be freed.
  */
 char *self_path(const char *name);
 

@@ -13,7 +13,10 @@ void service_notify_stopping(void);
 void service_watchdog_start(struct program *program);
 void service_watchdog_feed(const struct program *program);
 
-/* Return: the socket that the service manager has passed; -1: none; -2: unusable (logged). */
+/*
+ * Return: the socket that the service manager has passed, -1 if there is none, or -2 after logging
+ * why it is unusable.
+ */
 int service_socket_take(void);
 /* Warns if that socket's mode or group differs from the configuration. */
 void service_socket_check(int fd, const struct conf *conf);

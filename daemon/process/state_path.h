@@ -13,7 +13,7 @@
  * that directory. A file beside the socket takes precedence while it lists locks; otherwise it is
  * removed.
  *
- * Return: a constant, or conf->state_file
+ * Return: a constant, or conf->state_file.
  */
 const char *state_path_choose(const struct conf *conf, const struct journal_now *now);
 

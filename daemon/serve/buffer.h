@@ -26,7 +26,7 @@ static inline const char *buffer_bytes(const struct buffer *buffer)
 
 /* Return: false when memory is out; nothing was added then. */
 bool buffer_append(struct spares *pool, struct buffer *buffer, const char *bytes, size_t len);
-/* Appends `len` bytes of a file. Return: false: memory is out, or the file can't be read. */
+/* Appends `len` bytes of a file. Return: false if memory runs out or the file can't be read. */
 bool buffer_append_file(struct spares *pool, struct buffer *buffer, int fd, int64_t at, size_t len);
 /* Removes the first `len` bytes. Frees the memory if no bytes are left. */
 void buffer_consume(struct spares *pool, struct buffer *buffer, size_t len);

@@ -18,7 +18,7 @@ struct call *call_new_silent(struct session *session);
 void call_answered(struct call *call);
 /* Frees a call that is answered, and that the core has finished. */
 void call_free(struct call *call);
-/* Finds the unanswered call with that tag. Return: NULL: there is none. */
+/* Finds the unanswered call with that tag. Return: NULL if there is none. */
 struct call *call_find(struct session *session, struct span tag);
 
 #endif

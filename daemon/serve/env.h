@@ -38,12 +38,13 @@ struct server_env {
 	struct server_user *user; /* NULL: this is not a user daemon */
 	/*
 	 * Called before clients are accepted; may reload the configuration. NULL: not needed.
-	 * Return: NULL: serve the clients; otherwise the error text with which they are refused.
+	 * Return: NULL to serve the clients, or the error text with which to refuse them.
 	 */
 	const char *(*before_accept)(void *arg);
 	/*
 	 * Sets the number of slots of a mutex, and reloads the configuration. NULL: only the
-	 * configuration sets slots. Return: false: it is refused; `why` has the reason.
+	 * configuration sets slots.
+	 * Return: false if it is refused, with the reason in `why`.
 	 */
 	bool (*set_slots)(void *arg, const char *name, unsigned n_slots, char *why, size_t size);
 	/* Writes the state file again if it is gone. May be NULL. Return: false if that fails. */

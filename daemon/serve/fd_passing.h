@@ -36,14 +36,17 @@ void fd_passing_forbid(int listen_fd);
  * @had_any: out: a descriptor came, whether it was kept or not. The kernel ends a read after the
  * bytes with a descriptor, so a short read does not mean that the socket is empty.
  *
- * Return: as recv(2). ETOOMANYREFS: a descriptor came, but too many of this user are being closed.
+ * Return: the same as recv(2). It fails with ETOOMANYREFS if a descriptor came while too many of
+ * this user's are being closed.
  */
 ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, bool *had_any);
 
 /* Sends bytes, and a copy of @passed_fd with the first of them. Return: as send(2). */
 ssize_t fd_passing_send(int fd, const void *buf, size_t size, int passed_fd);
 
-/* Return: the descriptor for the line that begins at byte `at`, taken over; -1: none. */
+/*
+ * Return: the descriptor for the line that begins at byte `at`, taken over, or -1 if there is none.
+ */
 int fd_passing_take(struct passed *passed, uint64_t at);
 /* Closes the unused descriptors that came with the first `before` bytes of the client's input. */
 void fd_passing_drop(struct passed *passed, uint64_t before);

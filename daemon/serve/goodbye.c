@@ -90,7 +90,7 @@ static bool is_confirmed(struct session *session)
 	return !unconfirmed_first(session) && !shared_history_delays_exit(session);
 }
 
-/* Writes the warning for the user. Return: false: no lock may stay */
+/* Writes the warning for the user. Return: false if no lock may stay. */
 static bool describe_unconfirmed(struct session *session, char *text, size_t size)
 {
 	const struct unconfirmed_value *first;

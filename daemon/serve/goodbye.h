@@ -8,7 +8,7 @@
 #include "serve/state.h"
 
 void command_goodbye(struct session *session, const struct request *request);
-/* Answers each GOODBYE that is confirmed or has timed out. Return: whether there was one */
+/* Answers each GOODBYE that is confirmed or has timed out. Return: whether there was one. */
 bool goodbyes_answer(struct server *server);
 /* When the next GOODBYE times out; CLOCK_NEVER: none is open. */
 int64_t goodbyes_due_us(const struct server *server);

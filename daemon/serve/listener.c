@@ -333,7 +333,7 @@ static mode_t initial_mode(const struct conf *conf)
 	return conf->socket_group.is_known ? 0600 : conf->socket_mode;
 }
 
-/* Gives the socket file its configured group and mode, and listens. Return: as listener_bind() */
+/* Gives the socket file its configured group and mode, and listens. Return: as listener_bind(). */
 static int socket_listen(int fd, const char *path, const struct conf *conf)
 {
 	if (conf->socket_group.is_known && lchown(path, (uid_t)-1, conf->socket_group.id) < 0) {

@@ -17,14 +17,15 @@ struct listener *listener_new(struct server *server);
  * listener_bind - create the socket at the configured path
  *
  * Replaces an old socket there, if no daemon holds the lock file and nobody listens on the socket.
- * Return: 0; or a negative errno, and the reason was logged. -EADDRINUSE: another daemon runs there
+ * Return: 0, or a negative errno after logging the reason. -EADDRINUSE means that another daemon
+ * runs there.
  */
 int listener_bind(struct listener *listener, const struct conf *conf);
 /* True if the socket file at the configured path has been removed, as by a cleanup of /tmp. */
 bool listener_lacks_file(const struct listener *listener, const struct conf *conf);
-/* Creates that file again. Return: as listener_bind() */
+/* Creates that file again. Return: as listener_bind(). */
 int listener_rebind(struct listener *listener, const struct conf *conf);
-/* Takes over a socket that listens already. Return: 0; or a negative errno, which was logged. */
+/* Takes over a socket that listens already. Return: 0, or a negative errno after logging it. */
 int listener_adopt(struct listener *listener, int fd);
 /* Takes over a listening socket that does not block, in place of the present socket file. */
 void listener_replace(struct listener *listener, int fd);

@@ -53,7 +53,10 @@ void scheduler_remove(struct server *server, struct session *session);
 bool scheduler_have_time(const struct server *server);
 /* Must a session with new input wait in the run queue, instead of running at once? */
 bool scheduler_must_wait(struct server *server, const struct session *session);
-/* Dequeues the next session to run. Return: NULL: none, or this tick has no time left. */
+/*
+ * Dequeues the next session to run.
+ * Return: NULL if there is none, or if this tick has no time left.
+ */
 struct session *scheduler_next(struct server *server);
 /* Is a session queued, and time left in this tick? */
 bool scheduler_continue(const struct server *server);

@@ -75,7 +75,8 @@ struct server_store *server_use_store(struct server *server, const struct store_
 
 /*
  * Tries a new login on separate connections, so that the store stays usable if the password is
- * wrong. Return: false: the settings are for another store.
+ * wrong.
+ * Return: false if the settings are for another store.
  */
 static bool store_log_in(struct server_store *store, const struct store_settings *settings)
 {
@@ -181,7 +182,8 @@ static void keep_store(struct server_store *store, const struct conf *old)
 
 /*
  * The keys of the shared history are auxiliary keys of a name that no lock can have. So the ACL
- * rule of the locks covers them, and no release lists them as locks. Return: to be freed
+ * rule of the locks covers them, and no release lists them as locks.
+ * Return: to be freed.
  */
 static char *history_stem(const char *key_text)
 {

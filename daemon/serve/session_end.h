@@ -19,7 +19,10 @@ void session_gone(struct session *session);
 void session_look_for_hang_up(struct session *session);
 /* Begins a QUIT, and cancels waiting requests. The answer comes when the locks are released. */
 void session_quit(struct session *session, struct call *call);
-/* Releases the connection's locks for QUIT. Return: false: time slice over, call it again */
+/*
+ * Releases the connection's locks for QUIT.
+ * Return: false if the time slice is over. The caller must then call it again.
+ */
 bool session_release(struct session *session);
 /* Ends the open GOODBYE, if there is one, without a reply. */
 void session_end_goodbye(struct session *session);
@@ -29,7 +32,7 @@ void session_finish(struct session *session);
 void session_close(struct session *session);
 /* Closes the session at once, even with open requests. Must not be called from inside the core. */
 void session_kill(struct session *session);
-/* Frees a closed session. Return: false: the core has not finished all of its calls. */
+/* Frees a closed session. Return: false if the core has not finished all of its calls. */
 bool session_reap(struct session *session);
 
 #endif

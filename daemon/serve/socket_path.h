@@ -8,8 +8,9 @@
  * socket_path_bind - bind a socket to a path
  * @mode: the file is created with it; a default ACL may restrict it further
  *
- * Replaces an old socket only if nobody listens there. Return: a descriptor, or a negative errno.
- * EADDRINUSE: somebody listens there. EEXIST: there is a file that is no socket.
+ * Replaces an old socket only if nobody listens there.
+ * Return: a descriptor or a negative errno. That is -EADDRINUSE if somebody listens there, and
+ * -EEXIST for a file that is not a socket.
  */
 int socket_path_bind(const char *path, mode_t mode);
 

@@ -25,9 +25,9 @@ void unconfirmed_track_mutex(struct session *session, const struct mutex *mutex)
 void unconfirmed_track_answer(const struct call *call);
 /* Tracks the value of a lock that is lost, or whose lease is cut. Does not call the core. */
 void unconfirmed_track_lock(struct session *session, const struct lock *lock);
-/* Return: the oldest value that is still unconfirmed; NULL: none. */
+/* Return: the oldest value that is still unconfirmed, or NULL if there is none. */
 const struct unconfirmed_value *unconfirmed_first(struct session *session);
-/* Forgets the values that are confirmed or have expired. Return: how many are left */
+/* Forgets the values that are confirmed or have expired. Return: how many are left. */
 unsigned unconfirmed_sweep(struct session *session);
 /* Sweeps if the number of values has doubled since the last sweep. */
 void unconfirmed_limit(struct session *session);

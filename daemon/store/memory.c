@@ -174,7 +174,7 @@ static int64_t memory_left_ms(const struct memory_key *entry, int64_t now_us)
 
 /* ------------------------------------------------------------------ writers */
 
-/* Return: the key that exists while a writer waits; NULL: no writer waits. */
+/* Return: the key that exists while a writer waits, or NULL if no writer waits. */
 static struct memory_key *memory_find_writer(struct memory *memory, const struct store_op *op,
 					     int64_t now_us)
 {
@@ -201,7 +201,7 @@ static void memory_note_writer(struct memory *memory, struct store_op *op, int64
 /*
  * Puts the entries at the command's keys into memory->found. Sets the status to OK if a key has the
  * command's value, to HELD if there are only other values, and otherwise to GONE.
- * Return: the index of the first key with the command's value; -1: none has it
+ * Return: the index of the first key with the command's value, or -1 if none has it.
  */
 static int memory_find_all(struct memory *memory, struct store_op *op, int64_t now_us)
 {
@@ -259,7 +259,7 @@ static void memory_put(struct memory_key *entry, struct store_op *op, const char
 	op->status = STORE_OK;
 }
 
-/* Adds the key for the lowest free slots, which memory_report() has found. Return: its index */
+/* Adds the key for the lowest free slots, which memory_report() has found. Return: its index. */
 static int memory_take_slots(struct memory *memory, const struct store_op *op)
 {
 	uint64_t free_slots = slots_of(op).selected & ~op->look.taken;

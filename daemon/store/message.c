@@ -18,7 +18,7 @@ static void elide(char *at, size_t n)
 	memset(at, '.', N_DOTS);
 }
 
-/* Shortens the longest word by at most @excess bytes. Return: by how many */
+/* Shortens the longest word by at most @excess bytes. Return: by how many. */
 static size_t shorten_longest_word(char *text, size_t excess)
 {
 	size_t longest_len = SHORT_WORD_LEN, n;

@@ -37,7 +37,7 @@ static bool is_relative(const char *path)
 	return path && *path != '/';
 }
 
-/* Return: a message about contradictory or incomplete settings; NULL: they are consistent. */
+/* Return: a message about contradictory or incomplete settings, or NULL if they are consistent. */
 static const char *find_clash(const struct store_settings *settings, const struct url *url)
 {
 	const struct url_tls *given = &url->tls_parameters;

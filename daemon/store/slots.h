@@ -22,7 +22,7 @@ static inline unsigned slots_wanted(const struct store_op *op)
 
 /*
  * Sets look.taken, look.cooling, kind and pttl_ms of a cleared answer from the state of each slot.
- * Return: GONE if an ACQUIRE could take its slots, otherwise HELD
+ * Return: GONE if an ACQUIRE could take its slots, otherwise HELD.
  */
 enum store_status slots_sum_up(struct store_op *op, const struct store_slot *found);
 

@@ -111,7 +111,7 @@ struct parser {
 	size_t size; /* of `why` */
 };
 
-/* Writes the error message to p->why. Return: false */
+/* Writes the error message to p->why. Return: always false. */
 #define invalid(p, ...) refuse((p)->why, (p)->size, __VA_ARGS__)
 
 void url_take_login(struct url *to, const struct url *from)
@@ -556,7 +556,7 @@ static bool parse_address(struct parser *p)
 
 /* ------------------------------------------------------------------ a whole url */
 
-/* Return: ",password=" in a connection string such as Azure's, host:6380,password=...,ssl=True */
+/* Return: ",password=" in a connection string such as Azure's, host:6380,password=...,ssl=True. */
 static const char *find_connection_password(const char *text, const char *end)
 {
 	static const char mark[] = ",password=";
@@ -601,7 +601,7 @@ static bool refuse_scheme(struct parser *p)
 		       login, len, host);
 }
 
-/* Return: the kind of url that is the same as @kind, but with TLS; NULL: there is none. */
+/* Return: the kind of url that is the same as @kind, but with TLS, or NULL if there is none. */
 static const struct kind *kind_with_tls(const struct kind *kind)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {

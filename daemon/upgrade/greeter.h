@@ -18,7 +18,10 @@ struct server;
  */
 enum { GREETER_MUTEXES_MIN = 10000 };
 
-/* @n_mutexes: about how many are saved or loaded. Return: NULL: below GREETER_MUTEXES_MIN */
+/*
+ * @n_mutexes: about how many are saved or loaded.
+ * Return: NULL if that is below GREETER_MUTEXES_MIN.
+ */
 struct greeter *greeter_new(struct server *server, size_t n_mutexes);
 void greeter_free(struct greeter *greeter); /* accepts NULL */
 /*

@@ -118,7 +118,10 @@ static void enter_writing(struct upgrade *upgrade, enum upgrade_state state)
 	upgrade->until_us = CLOCK_NEVER;
 }
 
-/* Writes a batch of the mutexes ahead. Return: true: call this again in the next tick */
+/*
+ * Writes a batch of the mutexes ahead.
+ * Return: true if it has to be called again in the next tick.
+ */
 static bool state_continue(struct upgrade *upgrade)
 {
 	if (!saver_presave(upgrade->saver))
@@ -131,7 +134,10 @@ static bool state_continue(struct upgrade *upgrade)
 	return true;
 }
 
-/* Completes the state with saver_finish(). Return: its descriptor, borrowed; -1: error, logged */
+/*
+ * Completes the state with saver_finish().
+ * Return: its descriptor, borrowed, or -1 after logging an error.
+ */
 static int state_finish(struct upgrade *upgrade, int64_t since_us)
 {
 	char why[128];

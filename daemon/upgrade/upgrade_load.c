@@ -90,7 +90,7 @@ void records_unmap(char *data, size_t len)
 		munmap(data, len);
 }
 
-/* Writes the reason why the state can't be loaded. Return: false. */
+/* Writes the reason why the state can't be loaded. Return: always false. */
 __attribute__((format(printf, 2, 3))) static bool refuse(struct load *load, const char *format, ...)
 {
 	va_list args;
@@ -111,7 +111,7 @@ static bool flag(const struct load *load, const char *key)
 	return record_number(&load->record, key) != 0;
 }
 
-/* Adds the current record's object to @names. Return: false: the record's `id` is not n + 1. */
+/* Adds the current record's object to @names. Return: false if the record's `id` is not n + 1. */
 static bool names_add(struct load *load, struct names *names, void *thing)
 {
 	if ((uint64_t)record_number(&load->record, "id") != names->n + 1)
@@ -162,7 +162,10 @@ int record_fd(const struct record *record, const char *key)
 	return (int)record_number_within(record, key, STDERR_FILENO + 1, INT32_MAX, -1);
 }
 
-/* Return: the descriptor in a field of the record, or a dummy with --upgrade-check; -1: none. */
+/*
+ * Return: the descriptor in a field of the record, or -1 if there is none. With --upgrade-check, it
+ * is a dummy.
+ */
 static int load_fd(struct load *load, const char *key)
 {
 	if (load->rehearse && record_has(&load->record, key))
@@ -654,8 +657,8 @@ struct layout {
 };
 
 /*
- * Return: the line whose offset is in the field @key; NULL: no line begins there between @from and
- * @to.
+ * Return: the line whose offset is in the field @key, or NULL if no line begins there between @from
+ * and @to.
  */
 static const char *find_part(const char *data, const struct record *record, const char *key,
 			     const char *from, const char *to)

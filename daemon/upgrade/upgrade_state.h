@@ -14,7 +14,7 @@ struct server;
 /* Makes execve(2) close all descriptors but the standard ones. */
 void upgrade_close_on_exec(void);
 
-/* Maps a file with records. Return: its text, for records_unmap(); NULL: errno says why */
+/* Maps a file with records. Return: its text, for records_unmap(), or NULL with errno set. */
 char *records_map(int fd, size_t *len);
 void records_unmap(char *data, size_t len); /* accepts NULL */
 
@@ -30,7 +30,7 @@ void records_unmap(char *data, size_t len); /* accepts NULL */
 /* Begins to save a server. @w: has written only the header; borrowed until saver_free() */
 struct saver *saver_new(struct server *server, struct record_writer *w);
 void saver_free(struct saver *saver); /* accepts NULL */
-/* Writes a batch of the quiet mutexes that have no up-to-date record. Return: more are left */
+/* Writes a batch of the quiet mutexes that have no up-to-date record. Return: more are left. */
 bool saver_presave(struct saver *saver);
 /* The most calls of saver_presave() that are needed to write everything once. */
 size_t saver_n_batches(const struct saver *saver);
@@ -50,11 +50,11 @@ void saver_pass_fds(const struct saver *saver);
  * Undoes saver_finish() after --upgrade-check, so that more can be written ahead. From then until
  * saver_free(), the sockets of clients may lack FD_CLOEXEC.
  * @knows_index: the new program can load keys of an in-process store that are written ahead
- * Return: false: the state can't be continued, and has to be begun anew
+ * Return: false if the state can't be continued, and has to be begun anew.
  */
 bool saver_reopen(struct saver *saver, bool knows_index);
 
-/* Return: the inherited descriptor that a field names; -1: none. */
+/* Return: the inherited descriptor that a field names, or -1 if there is none. */
 int record_fd(const struct record *record, const char *key);
 
 /* A record in the head of the state, and the mapped file into which it points. */

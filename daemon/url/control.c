@@ -30,7 +30,7 @@ struct starter {
 	int64_t since_us; /* if is_waiting */
 };
 
-/* Return: the next connection of this daemon's user; -1 with errno set. */
+/* Return: the next connection of this daemon's user, or -1 with errno set. */
 static int accept_own(int listen_fd)
 {
 	const int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);

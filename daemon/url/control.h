@@ -25,9 +25,9 @@ struct control {
 	TAILQ_HEAD(, starter) starters;
 };
 
-/* Takes over the listening socket. Return: false: @fd is not one. */
+/* Takes over the listening socket. Return: false if @fd is not one. */
 bool control_init(struct control *control, int fd);
-/* Reads the request that the starter has sent in advance. Return: false: there is none. */
+/* Reads the request that the starter has sent in advance. Return: false if there is none. */
 bool control_read_first(struct control *control);
 /* Begins to accept further starters, and to send them notices about @login. */
 void control_start(struct control *control, struct server *server, const struct first_login *login);

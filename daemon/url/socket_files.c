@@ -53,7 +53,9 @@ int socket_listen_at(const struct sockaddr_un *address, socklen_t size, int type
 	return -error;
 }
 
-/* @path: has this daemon's random part, so no other daemon uses it. Return: as socket_listen_at()
+/*
+ * @path: has this daemon's random part, so no other daemon uses it.
+ * Return: as socket_listen_at().
  */
 static int listen_at_path(const char *path, int type)
 {

@@ -14,7 +14,7 @@ struct socket_files {
 	char clients[URL_DAEMON_PATH_SIZE]; /* empty: not created, or removed */
 };
 
-/* Return: false: @control_fd is not a control socket. */
+/* Return: false if @control_fd is not a control socket. */
 bool socket_files_init(struct socket_files *files, int control_fd);
 /* Creates the socket for clients. Return: the listening socket, or a negative errno. */
 int socket_files_listen(struct socket_files *files, struct entropy *entropy);

@@ -168,7 +168,9 @@ static void signal_cb(evutil_socket_t fd, short what, void *arg)
 		daemon->is_terminating = true;
 }
 
-/* Return: a signalfd; -1 with errno set. SIGUSR1 and SIGUSR2 stay blocked, and have no effect. */
+/*
+ * Return: a signalfd, or -1 with errno set. SIGUSR1 and SIGUSR2 stay blocked, and have no effect.
+ */
 static int open_signals(void)
 {
 	sigset_t set;
@@ -358,7 +360,7 @@ static void open_log(struct url_daemon *daemon, const char *path)
 		log_set_level(LOG_LEVEL_INFO);
 }
 
-/* Return: the exit status */
+/* Return: the exit status. */
 static int configure_and_serve(struct url_daemon *daemon, int signal_fd)
 {
 	struct control *control = &daemon->control;

@@ -9,7 +9,7 @@
  * signal never takes a lock away, but makes the daemon exit once it is no longer needed.
  */
 
-/* Detaches, and serves until the daemon is no longer needed. Return: the exit status */
+/* Detaches, and serves until the daemon is no longer needed. Return: the exit status. */
 int url_daemon_run(void);
 
 #endif

@@ -21,7 +21,7 @@ static const char reason[] =
 	"may\nhold locks that 0.3.0 cannot see. To downgrade, release all locks and run\n'redmutex "
 	"--user stop' with the newer version, or remove this directory.\n";
 
-/* Return: the path of the barrier with @suffix, to be freed; NULL: there is no socket file. */
+/* Return: the path of the barrier with @suffix, to be freed, or NULL if there is no socket file. */
 static char *barrier_path(const char *suffix)
 {
 	char socket_path[USER_SOCKET_SIZE];

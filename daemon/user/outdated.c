@@ -32,7 +32,7 @@ static const char *proc_path(pid_t pid, const char *name, char path[PROC_PATH_SI
 	return path;
 }
 
-/* Reads a list of strings from /proc, each ending in a NUL. Return: the length */
+/* Reads a list of strings from /proc, each ending in a NUL. Return: the length. */
 static size_t read_strings(pid_t pid, const char *name, char *text, size_t size)
 {
 	char path[PROC_PATH_SIZE];
@@ -109,7 +109,8 @@ static bool is_interchangeable(pid_t pid)
 
 /*
  * Finds a failed check that cannot be the answer to a request for an upgrade. A check that has not
- * been reaped can, because the daemon ignores requests until then. Return: its pid; 0: none
+ * been reaped can, because the daemon ignores requests until then.
+ * Return: its pid, or 0 if there is none.
  */
 static pid_t find_past_check(void)
 {

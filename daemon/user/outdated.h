@@ -13,13 +13,14 @@
  * If a new program was installed over the daemon's, the daemon executes it. A daemon of another
  * installation can only be stopped, which is done when no other client would notice.
  *
- * Return: true: it has exited, and the caller takes over; false: it still serves, upgraded or not.
+ * Return: true if it has exited and the caller takes over, or false if it still serves, upgraded or
+ * not.
  */
 bool outdated_replace(struct user_client *client);
 
 /*
  * Finds a daemon of release 0.3.0 by its process, since its socket may be in any runtime directory.
- * Return: its pid; 0: there is none.
+ * Return: its pid, or 0 if there is none.
  */
 pid_t outdated_find_hidden(void);
 

@@ -24,7 +24,7 @@ enum {
 	TRIES = 100, /* to bind, while another process has the socket and does not listen */
 };
 
-/* Makes the address of the abstract socket. Return: its length */
+/* Makes the address of the abstract socket. Return: its length. */
 static socklen_t singleton_address(struct sockaddr_un *address)
 {
 	*address = (struct sockaddr_un){.sun_family = AF_UNIX};

@@ -7,7 +7,7 @@
  */
 #include <stdbool.h>
 
-/* Binds the abstract socket. Return: the socket, which listens; or -1 with errno */
+/* Binds the abstract socket. Return: the socket, which listens; or -1 with errno. */
 int singleton_bind(void);
 
 /*

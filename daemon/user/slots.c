@@ -21,7 +21,7 @@
 
 enum { NUMBERS_MAX = 1000 };
 
-/* Reads the next valid line. @in: may be NULL. Return: false: there is none. */
+/* Reads the next valid line. @in: may be NULL. Return: false if there is none. */
 static bool read_line(FILE *in, unsigned *n_slots, char name[PROTO_LINE_MAX])
 {
 	char line[PROTO_LINE_MAX], *end;
@@ -155,7 +155,7 @@ void user_slots_apply(struct conf *conf)
 	free(path);
 }
 
-/* Copies the file @path to @out, with @n_slots as the number for @name. Return: 0 or an errno */
+/* Copies the file @path to @out, with @n_slots as the number for @name. Return: 0 or an errno. */
 static int copy_changed(const char *path, FILE *out, const char *name, unsigned n_slots)
 {
 	FILE *in = fopen(path, "re");

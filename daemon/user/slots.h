@@ -16,8 +16,8 @@ void user_slots_apply(struct conf *conf);
  * user_slots_set - keep the number of slots of a mutex, for the next user_slots_apply()
  * @n_slots: 1 removes the mutex from the file
  *
- * Return: false: only the configuration may set these slots, or the file can't be written; `why`
- * says which.
+ * Return: false if only the configuration may set these slots, or if the file can't be written.
+ * `why` says which.
  */
 bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots, char *why,
 		    size_t size);

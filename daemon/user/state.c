@@ -117,7 +117,10 @@ static bool is_own_file(const char *path, struct stat *st)
 	return lstat(path, st) == 0 && S_ISREG(st->st_mode) && st->st_uid == geteuid();
 }
 
-/* Release 0.4.0 kept the slots beside the socket if the user had no home. Return: NULL: no file */
+/*
+ * Release 0.4.0 kept the slots beside the socket if the user had no home.
+ * Return: NULL if there is no such file.
+ */
 static char *find_slots_beside_socket(void)
 {
 	char socket_path[USER_SOCKET_SIZE], *path;

@@ -38,7 +38,7 @@ bool user_state_is_writable(void);
  * @conf: its state_file is updated
  * @warning: out: to be freed and shown to the user; NULL: none
  *
- * Return: NULL: the daemon must not start; the reason was logged.
+ * Return: NULL if the daemon must not start. The reason is logged.
  */
 struct journal_file *user_state_open(struct conf *conf, const struct journal_now *now,
 				     char **warning);

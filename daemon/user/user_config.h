@@ -8,8 +8,9 @@
 #include "conf/conf.h"
 
 /*
- * For -t and --dump-config, which change nothing. Return: the file that the daemon would read if
- * this process started it, to be freed; NULL: none
+ * For -t and --dump-config, which change nothing.
+ * Return: the file that the daemon would read if this process started it, to be freed, or NULL if
+ * there is none.
  */
 char *user_config_preview(void);
 
@@ -18,14 +19,14 @@ char *user_config_preview(void);
  * @path: from -c; NULL: the user's file. Without one, every name is a local lock, unless the file
  *	has named a Redis server.
  *
- * Return: to be freed; NULL after an error, which was passed to @report.
+ * Return: the configuration, to be freed, or NULL after passing an error to @report.
  */
 struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg);
 
 /* To be called when the daemon uses the user's file: records whether that names a Redis server. */
 void user_config_remember(const struct conf *conf);
 
-/* The file of the last load. Return: NULL if there was none. @id: out, as from user_file_id() */
+/* The file of the last load. Return: NULL if there was none. @id is set as by user_file_id(). */
 const char *user_config_file(char id[USER_FILE_ID_SIZE]);
 
 /* True if a load would find something else than the last one did. @path: as above */

@@ -97,7 +97,7 @@ int log_to_file(const char *path)
 	return 0;
 }
 
-/* Return: the length */
+/* Return: the length. */
 static size_t stamp_write(char out[STAMP_MAX])
 {
 	const time_t now = time(NULL);
@@ -172,7 +172,7 @@ static void stderr_write(enum log_level level, const char *text, size_t len)
  * Sends a datagram of journald's native protocol (https://systemd.io/JOURNAL_NATIVE_PROTOCOL/).
  * sd_journal_sendv(3) is not used, since it blocks if journald hangs.
  *
- * Return: false: the datagram could not be sent.
+ * Return: false if the datagram could not be sent.
  */
 static bool journal_write(enum log_level level, const struct log_about *about, const char *text,
 			  size_t len)

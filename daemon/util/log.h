@@ -16,7 +16,7 @@ void log_open(void);
 void log_to_journal(void);
 /* Sends lines both to journald and to standard error, until log_to_journal() is called. */
 void log_to_both(void);
-/* Appends all further lines to a file, each with the time. Return: 0, or a negative errno */
+/* Appends all further lines to a file, each with the time. Return: 0, or a negative errno. */
 int log_to_file(const char *path);
 /*
  * Call it before the daemon serves clients. From then on, a line that standard error can't take at

@@ -47,7 +47,7 @@ static void name_group(gid_t gid, char *name, size_t size)
 		fclose(file);
 }
 
-/* Return: the row of `hidden` that covers the path; -1: none */
+/* Return: the row of `hidden` that covers the path, or -1 if there is none. */
 static int find_hidden(const char *path)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(hidden); i++)

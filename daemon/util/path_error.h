@@ -11,7 +11,7 @@
  *
  * A service may see other files than its administrator does. So if systemd has started this
  * process, the text also names the setting of the unit that may be the cause, such as ProtectHome=.
- * Return: @text
+ * Return: @text.
  */
 const char *path_error(const char *path, int error, char *text, size_t size);
 

@@ -25,7 +25,7 @@ static const char end_type[] = "end";
 
 /* ------------------------------------------------------------------ writing */
 
-/* Makes room for len more bytes. Return: where to write them; NULL: memory is out. */
+/* Makes room for len more bytes. Return: where to write them, or NULL if memory runs out. */
 static char *grow(struct record_writer *w, size_t len)
 {
 	size_t size = w->size ? w->size : 65536;
@@ -262,7 +262,7 @@ static inline const char *skip(const char *at, unsigned char class)
 	return at;
 }
 
-/* Parses the field at `at`. Return: what follows it; NULL: it is malformed. */
+/* Parses the field at `at`. Return: what follows it, or NULL if it is malformed. */
 static inline const char *parse_field(const char *at, struct record *record)
 {
 	const char *equals = skip(at, IN_WORD), *end;
@@ -281,7 +281,10 @@ static inline const char *parse_field(const char *at, struct record *record)
 	return end;
 }
 
-/* Parses a line, which must end with a newline. Return: that newline; NULL: malformed line. */
+/*
+ * Parses a line, which must end with a newline.
+ * Return: that newline, or NULL if the line is malformed.
+ */
 static const char *parse_line(const char *line, struct record *record)
 {
 	const char *at = skip(line, IN_WORD);
@@ -301,10 +304,10 @@ static const char *line_end(const struct record_reader *reader)
 	return memchr(reader->at, '\n', (size_t)(reader->end - reader->at));
 }
 
-/* Sets reader->why. Return: false. */
+/* Sets reader->why. Return: always false. */
 #define fail(reader, ...) refuse((reader)->why, sizeof((reader)->why), __VA_ARGS__)
 
-/* Return: false at the end of the text, and for a malformed line: see reader->why. */
+/* Return: false at the end of the text, and for a malformed line (see reader->why). */
 static bool next_line(struct record_reader *reader, struct record *record)
 {
 	const char *end;

@@ -98,8 +98,9 @@ static inline size_t record_offset(const struct record_writer *w)
 /* Makes all readers skip the records in this range: their types begin with `_` from now on. */
 void record_void(struct record_writer *w, size_t offset, size_t len);
 /*
- * Truncates the text to `offset` bytes, which hold its first n_records. Return: false: another
- * process has changed the file, or the file can't be cut. The writer has failed then.
+ * Truncates the text to `offset` bytes, which hold its first n_records.
+ * Return: false if another process has changed the file, or the file can't be cut. The writer has
+ * failed then.
  */
 bool record_rewind(struct record_writer *w, size_t offset, uint64_t n_records);
 
@@ -166,13 +167,18 @@ static inline int64_t record_number(const struct record *record, const char *key
 }
 /* Reads up to n numbers, and sets the others to 0. Return: how many there were. */
 size_t record_numbers(const struct record *record, const char *key, uint64_t *values, size_t n);
-/* Return: the decoded bytes and a NUL, to be freed; NULL: missing, malformed, or no memory. */
+/*
+ * Return: the decoded bytes and a NUL, to be freed. It is NULL if the field is missing or
+ * malformed, or if memory runs out.
+ */
 char *record_bytes(const struct record *record, const char *key, size_t *len);
 /* As record_bytes(), but a value with a NUL byte in it is malformed. */
 char *record_text(const struct record *record, const char *key);
-/* Decodes a text into `out`, "" if it is missing. Return: false: it is malformed or too long. */
+/* Decodes a text into `out`, "" if it is missing. Return: false if it is malformed or too long. */
 bool record_copy_text(const struct record *record, const char *key, char *out, size_t size);
-/* Return: the index of the value among n words, some of which may be NULL; -1: none. */
+/*
+ * Return: the index of the value among n words, some of which may be NULL, or -1 if there is none.
+ */
 int record_word(const struct record *record, const char *key, const char *const *words, int n);
 
 #endif

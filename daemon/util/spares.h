@@ -24,7 +24,10 @@ struct spares {
 	unsigned n;
 };
 
-/* Return: a kept object with any content, or NULL. @size: always the same, at least a pointer's */
+/*
+ * Return: a kept object with any content, or NULL. @size must always be the same, and at least that
+ * of a pointer.
+ */
 static inline void *spares_take(struct spares *spares, size_t size)
 {
 	void *object = spares->first;

@@ -12,7 +12,7 @@ bool refuse(char *why, size_t size, const char *format, ...) __attribute__((form
  * text_strip - skip a leading UTF-8 byte order mark, and drop trailing CRs and LFs
  * @len: in and out
  *
- * Return: where the text begins. No NUL is written: the text ends after *len bytes.
+ * Return: where the text begins. It ends after *len bytes, and no NUL is written.
  */
 const char *text_strip(const char *text, size_t *len);
 
@@ -21,7 +21,8 @@ bool text_is_utf16(const char *text, size_t len);
 
 /*
  * Finds a password that a wrong separator has made a part of another value, as in
- * `pool_size=5?password=X`. Return: its first byte; NULL: there is none before @end.
+ * `pool_size=5?password=X`.
+ * Return: its first byte, or NULL if there is none before @end.
  */
 const char *text_find_password(const char *text, const char *end);
 /* Copies [text, end), with `***` for such a password and all that follows. Return: to be freed. */

@@ -5,7 +5,10 @@
 #include <pthread.h>
 #include <signal.h>
 
-/* Starts a detached thread. It blocks all signals: the loop handles them. Return: 0, or an errno */
+/*
+ * Starts a detached thread. It blocks all signals: the loop handles them.
+ * Return: 0, or an errno.
+ */
 static inline int thread_start(void *(*run)(void *arg), void *arg)
 {
 	pthread_attr_t attr;

@@ -49,7 +49,7 @@ static void relink(struct tree *tree, const struct tree_node *old, struct tree_n
 		node->parent = parent;
 }
 
-/* Lifts the child on this side above the node. Return: that child */
+/* Lifts the child on this side above the node. Return: that child. */
 static struct tree_node *rotate(struct tree *tree, struct tree_node *node, int side)
 {
 	struct tree_node *child = node->child[side];

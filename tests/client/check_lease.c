@@ -233,7 +233,7 @@ END_TEST
 /* The steps of an ACQUIRE that waits for more than a sixteenth of its lease. */
 #define WAITED_FOR(ttl_ms) "< ACQUIRE a wait=forever", "SLEEP", "> $1 OK " LOCK_A " ttl=" #ttl_ms
 
-/* Return: the time before the request */
+/* Return: the time before the request. */
 static int64_t acquire_waiting(redmutex_t *rm)
 {
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;

@@ -437,7 +437,7 @@ static struct service service_start(const char *program, const char *a, const ch
 	return service;
 }
 
-/* Reads output of the service. Return: the number of lines; -1: the service has ended. */
+/* Reads output of the service. Return: the number of lines, or -1 if the service has ended. */
 static int read_lines(const struct service *service)
 {
 	struct pollfd poll_fd = {.fd = service->out, .events = POLLIN};

@@ -46,7 +46,7 @@ static void send_bytes(struct state *state, const char *bytes, size_t len)
 	}
 }
 
-/* Return: number of bytes; 0: end of the connection; -1: timeout */
+/* Return: the number of bytes, 0 at the end of the connection, or -1 after a timeout. */
 static ssize_t read_more(struct state *state)
 {
 	struct pollfd poll_fd = {.fd = state->fd, .events = POLLIN};
@@ -62,7 +62,7 @@ static ssize_t read_more(struct state *state)
 	return n < 0 ? 0 : n;
 }
 
-/* Removes the first line from the input. Return: false: there is no complete line */
+/* Removes the first line from the input. Return: false if there is no complete line. */
 static bool take_line(struct state *state, char *line, size_t size)
 {
 	char *lf = memchr(state->in, '\n', state->in_len);
@@ -77,7 +77,7 @@ static bool take_line(struct state *state, char *line, size_t size)
 	return true;
 }
 
-/* Removes the tag from a request, and remembers it. Return: the rest of the line */
+/* Removes the tag from a request, and remembers it. Return: the rest of the line. */
 static char *take_tag(struct state *state, char *line)
 {
 	char *space = strchr(line, ' ');

@@ -22,10 +22,10 @@ void shell_teardown(void);
 /* Replaces this process by a shell. In the text, $X is redmutex, and $R is `exec` redmutex. */
 void exec_shell(const char *text) __attribute__((noreturn));
 pid_t start(const char *text);
-/* Waits for the end of the process. Return: the exit status; 1000 + N after signal N */
+/* Waits for the end of the process. Return: the exit status; 1000 + N after signal N. */
 int status_of(pid_t pid);
 int sh(const char *text);
-/* Return: all output of a shell command, without the last LF; valid until the next call */
+/* Return: all output of a shell command, without the last LF; valid until the next call. */
 const char *output_of(const char *text);
 
 /* The beginning of a shell command that waits until the test creates the file $D/go. */

@@ -35,7 +35,7 @@ static void on_lost(redmutex_t *connection, const struct redmutex_event *event, 
 	worker->lost = true;
 }
 
-/* Return: 0; REDMUTEX_EUNLOCK_FAIL: the lock was lost meanwhile; or another error */
+/* Return: 0, REDMUTEX_EUNLOCK_FAIL if the lock was lost meanwhile, or another error. */
 static int work_on(struct worker *worker, const char *order)
 {
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;

@@ -21,7 +21,7 @@ void setup(void);
 void teardown(void);
 void write_bytes(const char *name, const void *bytes, size_t len);
 void write_text(const char *name, const char *text);
-/* Return: NULL if there was an error */
+/* Return: NULL if there was an error. */
 struct conf *load_path(const char *path);
 struct conf *load_main(void);
 struct conf *load_text(const char *text);
@@ -32,7 +32,7 @@ void expect_faults(const char *text, const char *expected);
 char *warnings_of(const struct conf *conf);
 /* Copies the text, and replaces `{}/` by the temporary directory and a slash. */
 void with_directory(const char *text, char *out);
-/* Return: the output of --dump-config; the caller frees it */
+/* Return: the output of --dump-config; the caller frees it. */
 char *dump(const struct conf *conf);
 
 #endif

@@ -23,7 +23,7 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 	fflush(stdout);
 }
 
-/* Return: the value of an option; NULL: it is not there */
+/* Return: the value of an option, or NULL if it is not there. */
 static const char *option(char **words, const char *key)
 {
 	size_t len = strlen(key);
@@ -39,7 +39,7 @@ static int64_t number(const char *value)
 	return value == NULL ? 0 : strtoll(value, NULL, 10);
 }
 
-/* Return: the wait in milliseconds; 0: none */
+/* Return: the wait in milliseconds, or 0 if there is none. */
 static int64_t wait_of(char **words)
 {
 	const char *wait = option(words, "wait");

@@ -55,7 +55,7 @@ static void hold_many(enum holder_kind kind)
 	ck_assert_uint_eq(a.holder.n_owned, MANY);
 }
 
-/* Answers all open RELEASEs. Return: their number */
+/* Answers all open RELEASEs. Return: their number. */
 static unsigned answer_releases(void)
 {
 	unsigned n = 0;

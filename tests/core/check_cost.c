@@ -153,7 +153,7 @@ static const struct scenario {
 
 enum { N_SCENARIOS = ARRAY_SIZE(scenarios) };
 
-/* Runs the scenario while the mutex is held, and then serves all waiters. Return: the steps */
+/* Runs the scenario while the mutex is held, and then serves all waiters. Return: the steps. */
 static uint64_t count_steps(const struct scenario *scenario, enum turns turns, unsigned n)
 {
 	uint64_t counted;

@@ -35,7 +35,7 @@ static void begin_with_much(struct record_writer *writer)
 	upgrade_save(writer);
 }
 
-/* Loads records of another process. Return: false: they are invalid, see `why` */
+/* Loads records of another process. Return: false if they are invalid, with the reason in `why`. */
 static bool load_records(const char *records, char *why, size_t size)
 {
 	int n = 1;

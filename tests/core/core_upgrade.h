@@ -30,11 +30,11 @@ void upgrade_to(const char *key);
 void upgrade_save(struct record_writer *writer);
 /* Begins the records, and writes all that can be written ahead. upgrade_save_rest() ends them. */
 void upgrade_save_ahead(struct record_writer *writer, void *index, uint32_t n_entries);
-/* Return: the offset of the first record that was not written ahead */
+/* Return: the offset of the first record that was not written ahead. */
 size_t upgrade_save_rest(struct record_writer *writer);
 /* Ends the writing ahead. */
 void upgrade_give_up(void);
-/* Finds text in the saved records, which do not end with a NUL. Return: NULL: not found */
+/* Finds text in the saved records, which do not end with a NUL. Return: NULL if it is not found. */
 char *upgrade_find(const struct record_writer *writer, const char *text);
 /* Ends the old process as execve(2) does: clients get no answers. Frees the table. */
 void upgrade_end_process(void);

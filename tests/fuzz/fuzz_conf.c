@@ -51,7 +51,7 @@ static void count_fault(void *arg, const char *file, int line, const char *text)
 	++*n;
 }
 
-/* Return: NULL if there were faults */
+/* Return: NULL if there were faults. */
 static struct conf *load(const char *text, size_t len)
 {
 	unsigned n_errors = 0;

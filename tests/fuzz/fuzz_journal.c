@@ -59,7 +59,7 @@ static void put_right(struct journal_cell *cell)
 	}
 }
 
-/* Return: a state file with this data, and room for more cells */
+/* Return: a state file with this data, and room for more cells. */
 static int write_file(const uint8_t *data, size_t size, struct journal_cell *first)
 {
 	static char header[HEADER_SIZE];

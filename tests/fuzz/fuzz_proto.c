@@ -72,7 +72,7 @@ static void try_request(struct span line)
 	CHECK(memcmp(out, twice, (size_t)len) == 0);
 }
 
-/* Return: false: a value can't be decoded, so the reply can't be written again */
+/* Return: false if a value can't be decoded, so the reply can't be written again. */
 static bool write_again(const struct reply *reply, struct reply_writer *w, char *out, size_t size)
 {
 	static const char *const kinds[] = {

@@ -393,7 +393,7 @@ static void act(char what, const char *text, size_t len)
 	}
 }
 
-/* Handles the next line. Return: whether the ticks before the one after it */
+/* Handles the next line. Return: whether the ticks before the one after it. */
 static bool next_line(void)
 {
 	const char *end = memchr(input.at, '\n', input.len);

@@ -31,7 +31,7 @@ static void span_to_text(char *out, size_t size, struct span span)
 	out[len] = '\0';
 }
 
-/* Reads each field in every way. Return: false: a field is malformed, or its name is too long */
+/* Reads each field in every way. Return: false if a field is malformed, or its name is too long. */
 static bool read_fields(const struct record *record, struct record_writer *w)
 {
 	char key[128], type[128], copy[16];

@@ -72,7 +72,7 @@ static void read_inputs(const char *directory)
 	free(entries);
 }
 
-/* Inserts a part of `from` at a random position. Return: the new length */
+/* Inserts a part of `from` at a random position. Return: the new length. */
 static size_t splice(uint8_t *to, size_t len, const struct input *from)
 {
 	size_t at = below(len + 1);

@@ -11,7 +11,7 @@
 #include "tests/support/harness.h"
 #include "tests/support/stopwatch.h"
 
-/* Sends a line and reads the reply. Return: false: the reply is not OK */
+/* Sends a line and reads the reply. Return: false if the reply is not OK. */
 static bool ask(struct bystander *bystander, const char *line)
 {
 	char *const heard = bystander->heard;

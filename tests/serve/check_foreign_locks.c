@@ -45,7 +45,7 @@ static void teardown(void)
 	redis_server_stop(&redis);
 }
 
-/* Runs a shell command. Return: its output without the last newline, valid until the next call */
+/* Runs a shell command. Return: its output without the last newline, valid until the next call. */
 static const char *output_of(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 static const char *output_of(const char *format, ...)

@@ -159,7 +159,7 @@ static void leave(void)
 	}
 }
 
-/* Root connects and breaks a lock of the user. Return: how long that took */
+/* Root connects and breaks a lock of the user. Return: how long that took. */
 static long long break_ms(struct daemon *daemon, const char *name)
 {
 	struct stopwatch watch;

@@ -105,7 +105,7 @@ static void release(struct client *client, const char *name, const char *lock, c
 	expect(client, "OK");
 }
 
-/* Asserts that INFO reports a rest. Return: how long it still takes */
+/* Asserts that INFO reports a rest. Return: how long it still takes. */
 static long long cooldown_ms(struct client *client, const char *name)
 {
 	const char *reply;

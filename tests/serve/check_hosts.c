@@ -89,7 +89,7 @@ static void release(struct client *client, const char *name, char *lock)
 	free(lock);
 }
 
-/* Reads the reply to an ACQUIRE with the tag @w. Return: the token */
+/* Reads the reply to an ACQUIRE with the tag @w. Return: the token. */
 static char *granted(struct client *client)
 {
 	const char *line = expect(client, "@w OK *") + strlen("@w OK ");

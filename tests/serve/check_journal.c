@@ -94,7 +94,7 @@ static void teardown(void)
 	ck_assert_int_eq(rmdir(dir), 0);
 }
 
-/* Asserts that there is one entry. Return: that entry */
+/* Asserts that there is one entry. Return: that entry. */
 static struct journal_entry only_entry(void)
 {
 	struct journal_entry entry, found = {0};

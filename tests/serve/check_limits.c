@@ -46,7 +46,7 @@ static void say_many(struct client *client, const char *format, int from, int n)
 	free(text);
 }
 
-/* Reads n replies. Return: how many refuse a request for this limit */
+/* Reads n replies. Return: how many refuse a request for this limit. */
 static int hear_many(struct client *client, int n, const char *limit)
 {
 	int n_refused = 0;
@@ -570,7 +570,7 @@ static const struct limit {
 enum { FIRST_CROWD = 18 };
 
 /* ------------------------------------------------------------------ the tests */
-/* Reaches a limit. Return: the longest time that the bystander had to wait */
+/* Reaches a limit. Return: the longest time that the bystander had to wait. */
 static long long longest_wait_us(const struct limit *limit, const char *sections)
 {
 	struct daemon *daemon = daemon_spawn(limit->settings, sections);

@@ -85,7 +85,7 @@ static void read_page(int fd, int wait_ms)
 	body = body ? body + 4 : page + len;
 }
 
-/* Return: the HTTP status */
+/* Return: the HTTP status. */
 static int ask(int fd, const char *request)
 {
 	int status = 0;
@@ -141,7 +141,7 @@ static void check_name(const char *name, const char *type)
 
 /*
  * Checks the labels: name="value" with commas between, and escaped `"`, `\` and line ends.
- * Return: the text behind them
+ * Return: the text behind them.
  */
 static const char *check_labels(const char *at)
 {

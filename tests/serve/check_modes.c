@@ -125,7 +125,7 @@ struct holder {
 	char lock[64];
 };
 
-/* Waits for a line to any client. Return: index of the client; -1: timeout */
+/* Waits for a line to any client. Return: the index of the client, or -1 after a timeout. */
 static int await_any(long long until_ms)
 {
 	struct pollfd fds[N_DAEMONS];
@@ -152,7 +152,10 @@ static bool is_released(const char *line)
 	return strncmp(line, "@r", 2) == 0 && end && strcmp(end, " OK") == 0;
 }
 
-/* Reads replies up to the next grant of a lock. Return: index of the client; -1: timeout */
+/*
+ * Reads replies up to the next grant of a lock.
+ * Return: the index of the client, or -1 after a timeout.
+ */
 static int hear_grant(long long until_ms, struct holder *holder, int *slot)
 {
 	for (;;) {

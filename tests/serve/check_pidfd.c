@@ -121,7 +121,9 @@ START_TEST(a_descriptor_that_is_not_a_live_pidfd_is_denied)
 }
 END_TEST
 
-/* Return: the bytes that the daemon has read from files; 0: this kernel does not count them */
+/*
+ * Return: the bytes that the daemon has read from files, or 0 if this kernel does not count them.
+ */
 static long long n_bytes_read(void)
 {
 	char path[64];

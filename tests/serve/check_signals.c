@@ -75,7 +75,7 @@ static void await_stat(const char *name, long long number)
 	ck_assert_msg(found == number, "%s is %lld, and %lld was to come", name, found, number);
 }
 
-/* Upgrades the daemon. Return: the time until the new program answers */
+/* Upgrades the daemon. Return: the time until the new program answers. */
 static long long upgrade_us(void)
 {
 	const long long from_us = now_us(), n = stat_of("redmutexd_upgrades_total");

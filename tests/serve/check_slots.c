@@ -105,7 +105,7 @@ static long long option_of(const char *line, const char *option)
 	return value;
 }
 
-/* Acquires a slot. Return: the token; the caller frees it. @slot: out, its number */
+/* Acquires a slot. Return: the token, to be freed. *slot is set to the slot's number. */
 static char *take(struct client *client, const char *what, int *slot)
 {
 	char *lock = acquire(client, "%s", what);

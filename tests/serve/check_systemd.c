@@ -46,7 +46,7 @@ static void teardown(void)
 	unsetenv("WATCHDOG_USEC");
 }
 
-/* Return: the next message; NULL: timeout */
+/* Return: the next message, or NULL after a timeout. */
 static const char *told(int wait_ms)
 {
 	struct pollfd poll_fd = {.fd = fd, .events = POLLIN};

@@ -351,7 +351,7 @@ START_TEST(locks_and_waiters_go_to_an_earlier_release_and_come_back)
 }
 END_TEST
 
-/* Starts an upgrade to this program. Return: the trial waits until this pipe is closed */
+/* Starts an upgrade to this program. Return: the trial waits until this pipe is closed. */
 static FILE *hold_trial(const char *next)
 {
 	char *fifo, *script;

@@ -85,7 +85,7 @@ static bool send_all(int fd, const char *bytes, size_t len)
 	return true;
 }
 
-/* Reads from the client. Return: false: the connection is over */
+/* Reads from the client. Return: false if the connection is over. */
 static bool relay_forth(struct relay *relay, struct proxy_orders *orders)
 {
 	static char bytes[CHUNK_SIZE];

@@ -27,7 +27,10 @@ void copy_program(void);
 void upgrade(void);
 /* What the log says after each upgrade, before the length of the pause in microseconds. */
 extern const char pause_text[];
-/* Return: number of log lines with this text. @most: out, the largest number after it */
+/*
+ * Return: the number of log lines with this text. *most is set to the largest number that follows
+ * it.
+ */
 unsigned count_log(const char *text, long *most);
 /* Waits until the log has n lines with this text. */
 void await_log_count(const char *text, unsigned n);

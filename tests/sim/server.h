@@ -43,10 +43,10 @@ void server_execute(struct sim_server *server, struct server_call *call);
 /* Completes the answer of an op whose status is set. The answer points into the call. */
 void server_call_answer(struct server_call *call, struct store_op *op);
 
-/* Sends a message to all subscribers except the daemon `from`. Return: how many get it */
+/* Sends a message to all subscribers except the daemon `from`. Return: how many get it. */
 int64_t server_publish(struct sim_server *server, int key, enum store_message what, int from);
 bool server_listens(const struct sim_server *server, int key, const struct sim_host *host);
-/* Sends a message to one host. Return: whether it listens */
+/* Sends a message to one host. Return: whether it listens. */
 bool server_tell(struct sim_server *server, int key, enum store_message what,
 		 const struct sim_host *to);
 

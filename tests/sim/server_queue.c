@@ -28,7 +28,7 @@ static bool is_sender(const struct sim_host *host, const struct server_call *cal
 	return host->daemon == call->daemon && host->born == call->born;
 }
 
-/* Return: the index of the sender's entry; queue->n: it has none. */
+/* Return: the index of the sender's entry, or queue->n if it has none. */
 static unsigned find(const struct sim_queue *queue, const struct server_call *call)
 {
 	unsigned i = 0;
@@ -195,7 +195,7 @@ static void note_served(struct server_call *call, int64_t ms)
 	call->queued.served_ms = (uint16_t)max_i64(call->queued.served_ms, ms);
 }
 
-/* Notes a turn of the first host in the answer. Return: its length in ms */
+/* Notes a turn of the first host in the answer. Return: its length in ms. */
 static int64_t begin_turn(struct server_call *call, const struct sim_queue *queue)
 {
 	const int64_t ms = max_i64(queue->hosts[0].turn_ms, STORE_TURN_MS);
@@ -313,7 +313,7 @@ static void give_advised_turn(struct sim_server *server, struct server_call *cal
 	}
 }
 
-/* Enters the queue. Return: whether the sender may try to acquire the lock */
+/* Enters the queue. Return: whether the sender may try to acquire the lock. */
 static bool ask(struct sim_server *server, struct server_call *call, bool is_free)
 {
 	const struct sim_queue *queue = queue_of(server, call);

@@ -28,7 +28,7 @@ bool hosts_tell_first(struct sim_server *server, const struct server_call *call,
 		      enum store_message message);
 /* Gives the free key of the command, or each of its free slots, to the first host. */
 void hosts_serve(struct sim_server *server, struct server_call *call);
-/* Gives a turn as hand_over.lua does, without hosts_open(). Return: whether that was possible */
+/* Gives a turn as hand_over.lua does, without hosts_open(). Return: whether that was possible. */
 bool hosts_hand_over(struct sim_server *server, struct server_call *call);
 /* Lets a queue without hosts expire soon. */
 void hosts_expire_if_empty(struct sim_server *server, const struct server_call *call);

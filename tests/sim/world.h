@@ -68,7 +68,7 @@ struct event_queue {
 /* Queues an event, or moves it. An event of a busy daemon waits in the daemon's inbox. */
 void event_set(struct world *world, struct event *event, int64_t at_us);
 void event_cancel(struct world *world, struct event *event);
-/* Removes the next event from the queue. Return: NULL: the queue is empty */
+/* Removes the next event from the queue. Return: NULL if the queue is empty. */
 struct event *event_pop(struct world *world);
 
 /* ------------------------------------------------------------------ trace */
@@ -542,7 +542,8 @@ struct world {
 /*
  * Runs one simulation for this number of steps, and then until everything is at rest.
  *
- * @nodes: size of the quorum; 0: a single server. Return: number of steps that it took
+ * @nodes: size of the quorum; 0: a single server.
+ * Return: number of steps that it took.
  */
 uint64_t world_run(struct world *world, uint64_t seed, uint64_t steps, int nodes);
 

@@ -390,7 +390,7 @@ static void daemon_ask(struct daemon *daemon, enum phase phase, enum store_verb 
 	store_submit(daemon->quorum, &daemon->op);
 }
 
-/* The lease starts again with the last command. Return: false: it is over already */
+/* The lease starts again with the last command. Return: false if it is over already. */
 static bool daemon_prolong(struct daemon *daemon)
 {
 	daemon->end_us = daemon->sent_us + TTL_MS * 1000 - TTL_MS * 10 - 2000;

@@ -85,7 +85,7 @@ static void await_standing(unsigned n)
 	}
 }
 
-/* Sends one thorough RELEASE, as the core does. Return: whether no server has a leftover */
+/* Sends one thorough RELEASE, as the core does. Return: whether no server has a leftover. */
 static bool remove_once(char value)
 {
 	struct answer answer;
@@ -295,7 +295,7 @@ struct memory {
 	uint32_t origin;
 };
 
-/* Takes and releases a lock, and waits until each server has answered. Return: the fence */
+/* Takes and releases a lock, and waits until each server has answered. Return: the fence. */
 static int64_t cycle(const struct store_key *of, struct memory *memory)
 {
 	struct answer answer;

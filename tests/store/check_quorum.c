@@ -118,7 +118,7 @@ static const struct outcome {
 	{STORE_RAISE, "ORR", 'U', false, "..."},
 };
 
-/* The next permutation of [0, n) in lexicographic order. Return: false: that was the last one */
+/* The next permutation of [0, n) in lexicographic order. Return: false if that was the last one. */
 static bool permute(unsigned *order, unsigned n)
 {
 	unsigned i = n - 1, j = n - 1, swap;

@@ -43,7 +43,7 @@ static long long ask_number(const char *command)
 	return (long long)strtod(redis_server_ask(&server, command), NULL);
 }
 
-/* Takes and releases a lock whose fence is FENCE. Return: the counter */
+/* Takes and releases a lock whose fence is FENCE. Return: the counter. */
 static long long counter_after_release(void)
 {
 	fixture_do(&fixture, STORE_ACQUIRE, &key, 'a');
@@ -64,7 +64,7 @@ START_TEST(a_release_restores_a_lost_counter_and_lowers_none)
 }
 END_TEST
 
-/* Return: the remaining time of a counter that had @ttl_ms before the renewal */
+/* Return: the remaining time of a counter that had @ttl_ms before the renewal. */
 static long long counter_ttl_after_renewal(long long ttl_ms)
 {
 	redis_server_ask(&server, "SET {k}:fence %lld PX %lld", FENCE, ttl_ms);
@@ -98,7 +98,7 @@ START_TEST(a_gap_ends_when_the_clock_is_set_back)
 }
 END_TEST
 
-/* Reports a success of this age. Return: the time of the last success, as stored */
+/* Reports a success of this age. Return: the time of the last success, as stored. */
 static long long report_success(int64_t age_ms)
 {
 	static struct store_history history = {.added = "0 job\n", .is_successes = true};

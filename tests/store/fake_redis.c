@@ -215,7 +215,7 @@ static bool fake_is_probe(const redisReply *command)
 	       (fake_is(command, "EVAL") || fake_is(command, "EVALSHA"));
 }
 
-/* Return: false: the connection was closed */
+/* Return: false if the connection was closed. */
 static bool fake_command(struct fake_client *client, const redisReply *command)
 {
 	struct fake_redis *fake = client->fake;

@@ -18,7 +18,7 @@ extern const char fake_usual[];	  /* the answer of a new, empty server */
 extern const char fake_silence[]; /* no answer */
 extern const char fake_drop[];	  /* close the connection */
 
-/* Return: the answer to a command in RESP, or one of the above */
+/* Return: the answer to a command in RESP, or one of the above. */
 typedef const char *fake_answer_fn(struct fake_redis *fake, const redisReply *command);
 
 struct fake_redis {

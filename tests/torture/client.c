@@ -133,7 +133,7 @@ static void write_grant(struct client *client, const char *name, long long asked
 		(long long)lock->ttl_ms * MS_NS);
 }
 
-/* Return: the outcome for history.py, valid until the next call of the library */
+/* Return: the outcome for history.py, valid until the next call of the library. */
 static const char *let_go(struct client *client, const char *name, const struct redmutex_lock *lock)
 {
 	static const char lost[] = "the lock was lost: ";

@@ -13,7 +13,7 @@
 #include "proto/basics.h"
 #include "proto/error_texts.h"
 
-/* Explains REDMUTEX_EUNLOCK_FAIL. Return: the exit status */
+/* Explains REDMUTEX_EUNLOCK_FAIL. Return: the exit status. */
 static int report_not_broken(const struct invocation *inv, bool force)
 {
 	struct text text = text_of("%s", redmutex_error_text(NULL));

@@ -54,7 +54,10 @@ static struct tm midnight(time_t now)
 	return tm;
 }
 
-/* Parses the value of --since. Return: ms since the Unix epoch; -1: invalid */
+/*
+ * Parses the value of --since.
+ * Return: milliseconds since the Unix epoch, or -1 if the text is invalid.
+ */
 static int64_t parse_since(const char *text, time_t now)
 {
 	static const char *const formats[] = {

@@ -29,7 +29,10 @@ struct verdict {
 	struct text text;
 };
 
-/* Prints the status line, with / for each |: monitoring expects numbers after |. Return: @status */
+/*
+ * Prints the status line, with / for each |: monitoring expects numbers after |.
+ * Return: @status.
+ */
 static int print_verdict(enum check_status status, const char *name, const char *text)
 {
 	static const char *const words[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};

@@ -112,7 +112,7 @@ static void execute(char **argv)
 	errno = ENOEXEC;
 }
 
-/* Reports why the command cannot be executed. Return: the exit status */
+/* Reports why the command cannot be executed. Return: the exit status. */
 static int report_failure(const struct run *run, int error)
 {
 	const char *name = run->locks[0].name, *command = run->argv[0];

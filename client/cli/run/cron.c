@@ -166,7 +166,7 @@ static void add_words(struct cron_words *words, const char *text)
 	}
 }
 
-/* Splits @text, and replaces `@daily` by its fields. Return: false: there is no such nickname. */
+/* Splits @text, and replaces `@daily` by its fields. Return: false if there is no such nickname. */
 static bool split(const char *text, struct cron_words *words)
 {
 	const char *first = text + strspn(text, BLANKS);

@@ -30,7 +30,7 @@ static int write_slot(char *out, const struct redmutex_lock *lock)
 	return lock->slot > 0 ? sprintf(out, "%jd", (intmax_t)lock->slot) : 0;
 }
 
-/* Sets the variable to a list with an item for each lock. Return: false: all items are empty. */
+/* Sets the variable to a list with an item for each lock. Return: false if all items are empty. */
 static bool set_list(const struct run *run, const char *variable, item_writer *write_item)
 {
 	char list[RUN_NAMES_MAX * REDMUTEX_LOCK_SIZE + 1], *at = list;

@@ -113,7 +113,10 @@ static void flush_signals(struct front *front)
 	raise(SIGCHLD); /* relay_signals() may have taken the one for the guard's last report */
 }
 
-/* Return: true if the guard has ended. A stopped guard is continued: it has to watch the leases. */
+/*
+ * Return: true if the guard has ended. A stopped guard is continued, since it has to watch the
+ * leases.
+ */
 static bool reap_guard(pid_t guard, int *status)
 {
 	if (waitpid(guard, status, WNOHANG | WUNTRACED) != guard)

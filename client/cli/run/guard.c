@@ -226,7 +226,10 @@ static void watch_leases(struct guard *guard)
 
 /* ---- signals ---- */
 
-/* Reads a signal from the front. Return: as signals_next(); SIGKILL: the front is dead. */
+/*
+ * Reads a signal from the front.
+ * Return: the same as signals_next(), or SIGKILL if the front is dead.
+ */
 static int read_signal(int front_fd)
 {
 	int signo;
@@ -257,7 +260,9 @@ static void signal_children(struct guard *guard, int signo)
 		tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
 }
 
-/* Return: the process group that the command has made, as timeout(1) does; 0: none. */
+/*
+ * Return: the process group that the command has made, as timeout(1) does, or 0 if there is none.
+ */
 static pid_t own_group(const struct run *run)
 {
 	const pid_t group = getpgid(run->command);

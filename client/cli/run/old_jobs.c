@@ -64,7 +64,10 @@ bool old_job_encloses(const char *name)
 	return find_job(name, &job);
 }
 
-/* The guard whose file a nested command of release 0.4.0 would lock here. Return: 0: none */
+/*
+ * The guard whose file a nested command of release 0.4.0 would lock here.
+ * Return: its pid, or 0 if there is none.
+ */
 static pid_t find_outer_guard(const char *name)
 {
 	struct process process = {.parent = getppid()};

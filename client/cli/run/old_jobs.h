@@ -15,7 +15,7 @@
 /* True if this process runs under a lock of this name that a `run` of release 0.4.0 has taken. */
 bool old_job_encloses(const char *name);
 
-/* Locks the byte until this process exits. Return: false: a command of release 0.4.0 has it. */
+/* Locks the byte until this process exits. Return: false if a command of release 0.4.0 has it. */
 bool old_job_take_turn(const char *name);
 
 /*

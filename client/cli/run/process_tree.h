@@ -36,7 +36,9 @@ void tree_leave_detached(pid_t command, enum tree_look look);
 size_t tree_find_detached(struct process *first);
 /* tree_find - the living descendants of this process, parents before their children. A process that
  * is forked meanwhile may be missed.
- * @processes: out: borrowed until the next call; NULL: not asked for. Return: how many there are */
+ * @processes: out: borrowed until the next call; NULL: not asked for.
+ * Return: how many there are.
+ */
 size_t tree_find(const struct process **processes);
 /*
  * tree_signal - send a signal to all processes that tree_find() finds. Return: how many there were.

@@ -53,7 +53,7 @@ const char *record_default_note(const char *program, const char *shell_text)
 
 /* ---- the command line ---- */
 
-/* Return: the words, quoted for a shell, to be freed; NULL: out of memory. */
+/* Return: the words, quoted for a shell, to be freed, or NULL if memory runs out. */
 static char *join_words(char *const *argv)
 {
 	char *line = NULL;

@@ -76,7 +76,7 @@ static bool is_expanded_star(const glob_t *files, const char *first, char *const
 
 /*
  * Return: the five fields as they were before the shell replaced each `*` by the names of files.
- * @rest: the words after @first; out: those after the fields
+ * @rest points to the words after @first, and is advanced past the fields.
  */
 static struct text restore_fields(const char *first, char *const **rest)
 {

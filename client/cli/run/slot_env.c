@@ -25,7 +25,7 @@ static const char *list_of(const char *argument)
 	return equals != NULL ? equals + 1 : NULL;
 }
 
-/* Return: the item after this one; NULL: it is the last. */
+/* Return: the item after this one, or NULL if this is the last. */
 static const char *next_item(const char *item)
 {
 	const char *comma = strchr(item, ',');

@@ -59,7 +59,7 @@ static bool is_token(const char *token)
 	return !*token || strlen(token) == TOKEN_LEN;
 }
 
-/* Reads a token. Return: false: it is missing or malformed */
+/* Reads a token. Return: false if it is missing or malformed. */
 static bool get_token(const struct table_loader *load, const char *key, char out[TOKEN_SIZE])
 {
 	return record_copy_text(load->record, key, out, TOKEN_SIZE) && strlen(out) == TOKEN_LEN;
@@ -77,7 +77,10 @@ static struct section *get_section(const struct table_loader *load, const char *
 	return load->finder->section(load->finder, (uint64_t)loader_number(load, key, INT64_MAX));
 }
 
-/* The keys in the record. Release 0.1.0 wrote only the section. Return: NULL: unknown section */
+/*
+ * The keys in the record. Release 0.1.0 wrote only the section.
+ * Return: NULL if the section is unknown.
+ */
 static struct key_set *get_key_set(const struct table_loader *load)
 {
 	struct section *section = get_section(load, "place");
@@ -257,7 +260,10 @@ static void set_key_set(struct table_loader *load, struct key_set *key_set)
 	}
 }
 
-/* Return: the state in this field; MUTEX_FREE: no such field; -1: no state that is ever saved */
+/*
+ * Return: the state in this field, MUTEX_FREE if the field is missing, or -1 if it is not a state
+ * that is ever saved.
+ */
 static int get_state(const struct table_loader *load, const char *key)
 {
 	const char *words[N_MUTEX_STATES];
@@ -539,7 +545,8 @@ static bool load_dead(struct table_loader *load)
 
 /*
  * Checks the state of the loaded mutex, and applies a configuration that may have changed. Harmless
- * when it is called again. Return: false: the state is not legal
+ * when it is called again.
+ * Return: false if the state is not legal.
  */
 static bool meet_configuration(struct table_loader *load)
 {

@@ -34,7 +34,7 @@ static inline struct holder *loader_holder(const struct table_loader *load, cons
 	return load->finder->holder(load->finder, (uint64_t)loader_number(load, key, INT64_MAX));
 }
 
-/* Notes why the records are invalid. Return: always false */
+/* Notes why the records are invalid. Return: always false. */
 __attribute__((format(printf, 2, 3))) bool loader_refuse(struct table_loader *load,
 							 const char *format, ...);
 

@@ -28,10 +28,10 @@ void presave_deinit(struct presave *presave);
 
 /* Is there room for more records, and for n_entries more entries or links in the index? */
 bool presave_has_room(const struct presave *presave, uint32_t n_entries);
-/* Adds an entry for the records that were written from offset @at on. Return: its number */
+/* Adds an entry for the records that were written from offset @at on. Return: its number. */
 uint32_t presave_add(struct presave *presave, enum backlog_kind kind, const char *name, size_t at);
 void presave_outdate(struct presave *presave, uint32_t number);
-/* Makes readers skip the records of at most n outdated entries. Return: whether more are left */
+/* Makes readers skip the records of at most n outdated entries. Return: whether more are left. */
 bool presave_void(struct presave *presave, size_t n);
 
 #endif

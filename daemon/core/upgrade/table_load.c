@@ -97,7 +97,8 @@ static struct credentials credentials_in(struct span records)
 
 /*
  * Adds the next mutex to the backlog if its record begins with the field "quiet". Such a mutex has
- * exactly two records: its own, and that of its only lock. Return: whether it was added
+ * exactly two records: its own, and that of its only lock.
+ * Return: whether it was added.
  */
 static bool add_to_backlog(struct saved_backlog *later, struct record_reader *reader)
 {

@@ -182,7 +182,7 @@ static bool has_room(const struct presave *presave, const struct mutex *mutex)
 	return presave_has_room(presave, 1 + 2 * mutex->n_locks + n_unchanged);
 }
 
-/* Writes the mutex if it is quiet. Return: the cost, which is 1 for a mutex with one lock */
+/* Writes the mutex if it is quiet. Return: the cost, which is 1 for a mutex with one lock. */
 static unsigned write_mutex(struct tracker *tracker, struct mutex *mutex)
 {
 	const size_t at = record_offset(tracker->save.w);

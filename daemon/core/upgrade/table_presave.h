@@ -15,7 +15,7 @@
  * stay the same: see table_presave_rename()
  */
 void table_presave_begin(struct table *table, struct presave *presave, struct table_namer *namer);
-/* Writes the records of a batch of the mutexes. Return: whether more are left */
+/* Writes the records of a batch of the mutexes. Return: whether more are left. */
 bool table_presave(struct table *table);
 /* Has table_presave() seen each mutex once? table_presave_finish() requires that. */
 bool table_presave_has_all(const struct table *table);

@@ -66,7 +66,7 @@ static void put_request(struct table_saver *save, const char *key,
 				  (int64_t)save->namer->request(save->namer, request));
 }
 
-/* Begins the record of a request. Return: false: its client is gone, so it is not saved */
+/* Begins the record of a request. Return: false if its client is gone, so it is not saved. */
 static bool begin_request(struct table_saver *save, const char *type,
 			  const struct lock_request *request)
 {

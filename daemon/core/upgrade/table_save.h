@@ -85,8 +85,8 @@ bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event);
  * @reader: records of other types are skipped
  * @why: out, the reason for a failure
  *
- * Return: false: the records are invalid. The caller must then call table_abandon(), which answers
- * the requests that were already loaded.
+ * Return: false if the records are invalid. The caller must then call table_abandon(), which
+ * answers the requests that were already loaded.
  */
 bool table_load(struct table *table, struct record_reader reader, struct table_finder *finder,
 		char *why, size_t size);

@@ -62,7 +62,10 @@ static enum nest_policy policy_of(const struct session *session, const struct re
 	return session->server->env.is_single_user ? NEST_IN_JOBS : NEST_NEVER;
 }
 
-/* Removes the locks of jobs that don't wait for the client. Return: the first one; NULL: none. */
+/*
+ * Removes the locks of jobs that don't wait for the client.
+ * Return: the first one, or NULL if there is none.
+ */
 static const struct lock *remove_outside(struct enclosing_locks *enclosing,
 					 const struct server *server, const struct lineage *lineage)
 {

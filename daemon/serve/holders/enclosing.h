@@ -15,7 +15,7 @@
  * client
  * @enclosing: room for them, which has to stay valid until the core has the request
  *
- * Return: the lock of a job from which the client has detached itself; NULL: there is none.
+ * Return: the lock of a job from which the client has detached itself, or NULL if there is none.
  */
 const struct lock *enclosing_locks_find(struct call *call, const struct request *request,
 					struct enclosing_locks *enclosing);

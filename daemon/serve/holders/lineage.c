@@ -48,7 +48,7 @@ static bool is_holder(const struct process *process, const struct lock *lock)
 	return process->pid == client->pid || user_may_name_process(client->uid, process->pid);
 }
 
-/* Return: the position of the lock's holder in the lineage; -1: it is not there. */
+/* Return: the position of the lock's holder in the lineage, or -1 if it is not there. */
 static int find_holder(const struct lineage *lineage, const struct lock *lock)
 {
 	for (unsigned i = 0; i < lineage->n; i++)

@@ -38,8 +38,8 @@ struct owner {
  * owner_get - find or make the owner for a process, on behalf of a session
  * @error, @why: out, on failure: the reason
  *
- * Return: borrowed; freed at the end of this tick unless a call or lock is added. NULL: the
- * session may not bind a lock to that process.
+ * Return: the owner, or NULL if the session may not bind a lock to that process. The owner is
+ * borrowed, and is freed at the end of this tick unless a call or lock is added.
  */
 struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *error,
 			const char **why);
@@ -60,7 +60,8 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
  * @born: when the process was started: see process_born()
  * @uid: the process's user if /proc does not show it (hidepid=)
  *
- * Return: borrowed, see owner_get(); NULL: there is no such process, or it can't be watched.
+ * Return: the owner, borrowed as from owner_get(), or NULL if the process does not exist or can't
+ * be watched.
  */
 struct owner *owner_find(struct server *server, pid_t pid, uint64_t born, uid_t uid);
 
@@ -77,7 +78,10 @@ void owner_forget_session(struct session *session);
 void owner_reap(struct server *server);
 void owner_free_all(struct server *server);
 
-/* Return: the pid of the pidfd's process; 0: the daemon can't see it; -1: it is no pidfd. */
+/*
+ * Return: the pid of the pidfd's process, 0 if the daemon can't see it, or -1 if the descriptor is
+ * not a pidfd.
+ */
 pid_t pidfd_pid(int pidfd);
 
 #endif

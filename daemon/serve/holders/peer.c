@@ -98,7 +98,7 @@ static char *proc_read(pid_t pid, const char *file)
 	return text;
 }
 
-/* Return: the namespace's inode number; 0: not known. */
+/* Return: the namespace's inode number, or 0 if that is not known. */
 static uint64_t pid_namespace_of(pid_t pid)
 {
 	struct stat status;

@@ -10,7 +10,7 @@
  */
 #include "serve/state.h"
 
-/* Takes over the socket of a session that is being closed. Return: false: that is not needed. */
+/* Takes over the socket of a session that is being closed. Return: false if that is not needed. */
 bool unread_proof_keep(struct session *session);
 void unread_proofs_close(struct server *server);
 

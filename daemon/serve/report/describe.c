@@ -119,7 +119,8 @@ static void write_owner(struct reply_writer *w, const struct holder *owner)
 
 /*
  * The command name of the client's process. It is read at most once a second, since a LIST may need
- * it for each of many locks. Return: borrowed; NULL: not known.
+ * it for each of many locks.
+ * Return: the name, borrowed, or NULL if it is not known.
  */
 static const char *comm_of(struct session *session)
 {

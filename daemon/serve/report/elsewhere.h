@@ -16,7 +16,9 @@ struct remote_host {
 	struct span announced; /* describes its first waiter; may be empty */
 };
 
-/* Reads the next host from @text, and advances it. Skips malformed lines. Return: false at the end
+/*
+ * Reads the next host from @text, and advances it. Skips malformed lines.
+ * Return: false at the end.
  */
 bool remote_host_next(struct span *text, struct remote_host *host);
 /* How long its waiter @index (from 0) has waited. Untimed ones count like the last timed one. */

@@ -94,7 +94,7 @@ static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 	gauges_count_kept(gauges, mutex);
 }
 
-/* Counts up to n mutexes. Return: true: more are left */
+/* Counts up to n mutexes. Return: true if more are left. */
 static bool count(struct server *server, unsigned n)
 {
 	const struct mutex *mutex;

@@ -15,7 +15,10 @@ enum { GAUGES_AT_ONCE = 1000, GAUGES_BATCH = 500, GAUGES_US_PER_MUTEX = 25 };
 
 /* Brings the gauges up to date if there are few mutexes. To be called before they are read. */
 void gauges_update(struct server *server);
-/* Continues the background count, or begins one that is due. Return: true: call it again soon */
+/*
+ * Continues the background count, or begins one that is due.
+ * Return: true if it has to be called again soon.
+ */
 bool gauges_continue(struct server *server);
 /* Stops an unfinished count. To be called before the sections change or the table is freed. */
 void gauges_stop(struct server *server);

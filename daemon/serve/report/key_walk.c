@@ -72,7 +72,10 @@ enum name_state key_walk_note(struct key_walk *walk, const char *name, enum name
 	return before;
 }
 
-/* The name of the mutex that has this lock key or auxiliary key. Return: to be freed; or NULL */
+/*
+ * The name of the mutex that has this lock key or auxiliary key.
+ * Return: a string to be freed, or NULL.
+ */
 static char *name_of_key(const char *template, const char *key, enum key_kind *kind)
 {
 	char *locks[STORE_HOSTS_MAX], *name = NULL;

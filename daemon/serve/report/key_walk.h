@@ -22,14 +22,17 @@ enum name_state { NAME_NEW, NAME_COUNTED, NAME_LISTED };
 struct key_walk *key_walk_new(bool needs_hosts);
 /* Accepts NULL. */
 void key_walk_free(struct key_walk *walk);
-/* Advances a name to this state, unless it is further already. Return: its state before */
+/* Advances a name to this state, unless it is further already. Return: its state before. */
 enum name_state key_walk_note(struct key_walk *walk, const char *name, enum name_state state);
-/* The name for the next key of the batch. Return: to be freed; NULL: the batch is used up */
+/*
+ * The name for the next key of the batch.
+ * Return: the name, to be freed, or NULL if the batch is used up.
+ */
 char *key_walk_next(struct key_walk *walk, enum key_kind *kind);
 /*
  * key_walk_prepare - fill in the request for the next batch
  *
- * Return: the mutex to which the caller sends it as an INFO; NULL: the walk is complete
+ * Return: the mutex to which the caller sends it as an INFO, or NULL if the walk is complete.
  */
 struct mutex *key_walk_prepare(struct key_walk *walk, struct table *table,
 			       struct lock_request *request);

@@ -251,7 +251,8 @@ static void command_done(struct store_op *op)
 
 /*
  * Finds one section for each history that may have entries of the name. @name: empty for all
- * @found: out; has room for all sections. Return: their number
+ * @found: out; has room for all sections.
+ * Return: their number.
  */
 static size_t find_histories(struct session *session, struct span name,
 			     const struct section **found)

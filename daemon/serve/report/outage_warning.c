@@ -13,7 +13,7 @@
 #define CHECK_US (5 * SECOND_US)
 #define FIRST_WARNING_US (30 * SECOND_US)
 
-/* Return: a mutex for which the session waits in vain; NULL: none. */
+/* Return: a mutex for which the session waits in vain, or NULL if there is none. */
 static const struct mutex *find_failing_mutex(const struct session *session)
 {
 	const struct call *call;

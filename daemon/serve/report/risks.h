@@ -10,7 +10,7 @@
  */
 #include "serve/state.h"
 
-/* Return: the warning if a failover of the store can lose locks, to be freed; NULL: none. */
+/* Return: a warning, to be freed, if a failover of the store can lose locks; otherwise NULL. */
 char *risk_of_failover(const struct server_store *store);
 
 /* The sections whose locks a dead host keeps for an hour, although nobody has chosen that. */
@@ -21,7 +21,7 @@ struct long_leases {
 
 /* Counts the section, if it is one of those. */
 void long_leases_add(struct long_leases *leases, const struct section *section);
-/* Return: one warning for all of them, to be freed; NULL: there are none. */
+/* Return: one warning for all of them, to be freed, or NULL if there are none. */
 char *risk_of_long_leases(const struct long_leases *leases);
 
 /* To be called when the table has got new sections. */

@@ -23,7 +23,7 @@ static inline bool shared_history_covers(const struct section *section)
 
 /* True if two sections that have a shared history have the same one. */
 bool shared_history_is_same(const struct section *a, const struct section *b);
-/* The key of a part of the section's history. Return: for key_set_unref() */
+/* The key of a part of the section's history. Return: for key_set_unref(). */
 struct key_set *shared_history_key(const struct section *section, enum shared_history_part part);
 /* Notes why the section's history cannot be written. @text: NULL: it can */
 void shared_history_note_failure(const struct section *section, const char *text);

@@ -268,7 +268,8 @@ static void walk_loop(struct walk *walk)
 
 /*
  * Adds up the counters of all stores with the url of `first`, and sets the label store="url": no
- * two numbers may have the same label. Return: false: an earlier store has this url, so skip it.
+ * two numbers may have the same label.
+ * Return: false if an earlier store has this url, so that the caller skips it.
  */
 static bool sum_url(struct walk *walk, const struct server_store *first, struct store_stats *sum)
 {

@@ -143,7 +143,7 @@ void hash_slot_assign(struct cluster *cluster, struct hash_slot *hash_slot, stru
 void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node);
 /*
  * Return: false if a late command for this hash slot may still be carried out. @node is the node
- * that has answered the op; NULL: no node has, the op is refused here.
+ * that has answered the op, or NULL if the op is refused here.
  */
 bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 			  const struct node *node);

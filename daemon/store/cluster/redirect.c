@@ -181,8 +181,9 @@ static bool redirect_refuse_late(struct cluster *cluster, struct redirect *redir
 }
 
 /*
- * Return: the node to which an op with this `how` is sent; NULL: not known. LINK_LOCATING goes to
- * the node that answered ASK, since only that node knows which keys have moved away.
+ * Return: the node to which an op with this `how` is sent, or NULL if that is not known.
+ * LINK_LOCATING goes to the node that answered ASK, since only that node knows which keys have
+ * moved away.
  */
 static struct node *redirect_node(const struct redirect *redirect, enum link_how how)
 {

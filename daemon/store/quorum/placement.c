@@ -140,7 +140,7 @@ static bool removes(enum store_verb verb)
 	return verb == STORE_RELEASE || replaces(verb);
 }
 
-/* Return: the placement of the value that a command of the round sets; NULL: none. */
+/* Return: the placement of the value that a command of the round sets, or NULL if there is none. */
 static struct placement *placement_set_by(const struct round *round, enum store_verb verb)
 {
 	if (verb != STORE_ACQUIRE && !replaces(verb))

@@ -64,7 +64,10 @@ static void slots_ask(struct slots *slots, enum store_verb verb)
 	quorum_submit_round(slots->quorum, sub);
 }
 
-/* Return: the index of a slot where an earlier ACQUIRE may have set the value; -1: none. */
+/*
+ * Return: the index of a slot where an earlier ACQUIRE may have set the value, or -1 if there is
+ * none.
+ */
 static int slot_of_placement(const struct slots *slots)
 {
 	const struct placement *placement = placement_find(slots->quorum, slots->op->value);

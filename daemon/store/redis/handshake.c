@@ -183,7 +183,7 @@ static void handshake_read_save(struct handshake *shake, const redisReply *reply
 		shake->has_snapshots = reply->element[1]->len > 0;
 }
 
-/* Return: the id of the master of a range in CLUSTER SLOTS; NULL: the range is malformed. */
+/* Return: the id of the master of a range in CLUSTER SLOTS, or NULL if the range is malformed. */
 static const char *master_id(const redisReply *range)
 {
 	const redisReply *master =

@@ -72,8 +72,8 @@ struct link_class {
 	void (*done)(struct link *link, struct store_op *op);
 	/*
 	 * Called before each attempt to connect.
-	 * Return: the address, borrowed until the next call; NULL: not known. Then @why is set to
-	 * the reason, or to NULL if the address will be known in a moment.
+	 * Return: the address, borrowed until the next call, or NULL if it is not known. In that
+	 * case @why is set to the reason, or to NULL if the address will be known in a moment.
 	 */
 	const struct conn_address *(*where)(const struct link_setup *setup, const char **why);
 	/* Is any link to the server up? */

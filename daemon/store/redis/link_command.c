@@ -660,8 +660,8 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 }
 
 /*
- * Return: how many of n subscribers are other daemons; -1: there may be one, or none.
- * @before, @now: whether this daemon subscribed when the op was written, and when it was answered
+ * Return: how many of n subscribers are other daemons, or -1 if it may be one or none. @before and
+ * @now say whether this daemon subscribed when the op was written, and when it was answered.
  */
 static int64_t link_others(int64_t n, enum link_listens before, enum link_listens now)
 {

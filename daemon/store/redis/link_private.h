@@ -31,7 +31,10 @@ void link_drain(struct link *link, const char *why);
 void link_end_drained(struct link *link);
 
 /* ------------------------------------------------------------------ link_command.c */
-/* Answers all ops of a list, but none that done() submits meanwhile. Return: were there any? */
+/*
+ * Answers all ops of a list, but none that done() submits meanwhile.
+ * Return: true if there were any.
+ */
 bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status status,
 		     bool lasting, const char *why);
 /* Callback of deadline_timer. Fails expired ops; a timeout in flight closes the connection. */

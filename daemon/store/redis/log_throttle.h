@@ -14,7 +14,10 @@ struct log_throttle {
 	int64_t told_us;
 };
 
-/* Return: whether to log the reason: it is a new one, and not too many were logged lately. */
+/*
+ * Return: true if the reason should be logged, because it is new and not too many were logged
+ * lately.
+ */
 bool log_throttle_note(struct log_throttle *log_throttle, const char *text, int64_t now_us);
 /* Notes that the server can be used. If it fails again, the reason is logged in any case. */
 void log_throttle_end(struct log_throttle *log_throttle);

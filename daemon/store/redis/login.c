@@ -78,8 +78,8 @@ bool password_file_check(const char *path, char *why, size_t size)
 }
 
 /*
- * Finds the password. @from_file: room for a password from a file, which the caller wipes. Return:
- * the password's length; -1: there is none, or the file can't be read.
+ * Finds the password. @from_file: room for a password from a file, which the caller wipes.
+ * Return: the password's length, or -1 if there is none, or the file can't be read.
  */
 static ssize_t login_password(const struct login *login, char from_file[PASSWORD_MAX + 1],
 			      const char **password, char *why, size_t size)

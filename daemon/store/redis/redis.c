@@ -39,7 +39,7 @@ static struct redis *redis_of_link(struct link *link)
 
 /* ------------------------------------------------------------------ links */
 
-/* Return: a link without ops that is up; NULL: none. */
+/* Return: a link without ops that is up, or NULL if there is none. */
 static struct link *redis_find_quiet(const struct redis *redis)
 {
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {

@@ -57,7 +57,10 @@ void redis_detect_cluster(struct store *store, redis_cluster_fn *open_cluster);
 /* Submits an op that was parked or redirected. Its deadline and op->link are set already. */
 void redis_submit_again(struct store *store, struct store_op *op);
 bool redis_is_up(const struct store *store);
-/* Return: how many clients the server had when the daemon last connected; 0: not known. */
+/*
+ * Return: how many clients the server had when the daemon last connected, or 0 if that is not
+ * known.
+ */
 int64_t redis_n_clients(struct store *store);
 /* Can no command that was lost on any link still be carried out? See link_is_settled(). */
 bool redis_is_settled(struct store *store);

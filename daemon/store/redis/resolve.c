@@ -154,7 +154,7 @@ static void *lookup_run(void *arg)
 
 /* ------------------------------------------------------------------ failures */
 
-/* Return: the host's element of failed_hosts; NULL: none. */
+/* Return: the host's element of failed_hosts, or NULL if there is none. */
 static char **failure_find(const char *host)
 {
 	for (size_t i = 0; i < LOOKUPS_MAX; i++)
@@ -311,7 +311,7 @@ void resolver_cancel(struct resolver *resolver)
 	resolver->lookup = NULL;
 }
 
-/* Return: false: the host is not a numeric address. Otherwise done() was called. */
+/* Return: false if the host is not a numeric address. Otherwise done() was called. */
 static bool resolve_number(struct resolver *resolver, const char *host, int port)
 {
 	struct addresses *found = addresses_new(1);

@@ -124,7 +124,9 @@ enum script_form {
 void script_write(struct resp *out, const struct store_op *op, const struct script_caller *caller,
 		  enum script_form form);
 
-/* Return: the script's own reply. @reply: the reply to EXEC of a script with caller->probes_write
+/*
+ * Return: the script's own reply within @reply, which answers the EXEC of a script with
+ * caller->probes_write.
  */
 const redisReply *script_probed_reply(const redisReply *reply);
 

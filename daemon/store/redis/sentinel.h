@@ -31,8 +31,8 @@ void sentinel_free(struct sentinel *sentinel);
 /*
  * sentinel_where - the address of the master
  *
- * Return: borrowed until the next tick; NULL: not known. Then *why is set to the
- * reason, or to NULL if the address will be known in a moment.
+ * Return: the address, borrowed until the next tick, or NULL if it is not known. In that case *why
+ * is set to the reason, or to NULL if the address will be known in a moment.
  */
 const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why);
 

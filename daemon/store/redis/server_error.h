@@ -55,7 +55,7 @@ void server_error_with_hint(const char *reason, char *text, size_t size);
 /*
  * server_error_refusal - why does a server refuse writes, while it may still answer reads?
  *
- * Return: the value for store= (see PROTOCOL.md), such as "full"; NULL: any other error
+ * Return: the value for store= (see PROTOCOL.md), such as "full", or NULL for any other error.
  */
 const char *server_error_refusal(const char *text);
 

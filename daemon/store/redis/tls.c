@@ -124,7 +124,7 @@ static int no_passphrase(char *buf, int size, int rwflag, void *arg)
 	return -1;
 }
 
-/* Return: SSL_CERT_FILE; NULL: it is not set. */
+/* Return: SSL_CERT_FILE, or NULL if it is not set. */
 static const char *bundle_of_environment(void)
 {
 	const char *path = getenv(X509_get_default_cert_file_env());

@@ -19,17 +19,17 @@ struct hash_slot_range {
 	bool has_replicas;
 };
 
-/* The reply to SENTINEL GET-MASTER-ADDR-BY-NAME. Return: false: it names no server. */
+/* The reply to SENTINEL GET-MASTER-ADDR-BY-NAME. Return: false if it names no server. */
 bool topology_read_master(const redisReply *reply, struct named_server *master);
-/* The reply to SENTINEL MASTER. Return: the configuration epoch; 0: it has none. */
+/* The reply to SENTINEL MASTER. Return: the configuration epoch, or 0 if it has none. */
 int64_t topology_read_epoch(const redisReply *reply);
 /* True for a message on a sentinel's subscribed connection. */
 bool topology_is_announcement(const redisReply *reply);
 
-/* One element of the reply to CLUSTER SLOTS. Return: false: it is invalid, or names no server. */
+/* One element of the reply to CLUSTER SLOTS. Return: false if it is invalid, or names no server. */
 bool topology_read_range(const redisReply *reply, unsigned n_hash_slots,
 			 struct hash_slot_range *range);
-/* An error such as "MOVED 3999 host:port". Return: false: it names no server. */
+/* An error such as "MOVED 3999 host:port". Return: false if it names no server. */
 bool topology_read_redirection(const char *error, struct named_server *target);
 
 #endif

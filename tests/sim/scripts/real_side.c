@@ -86,7 +86,7 @@ static redisReply *next_reply(redisContext *context)
 	return reply;
 }
 
-/* Return: the bits of what a message such as "free,want 1.0" tells this subscriber */
+/* Return: the bits of what a message such as "free,want 1.0" tells this subscriber. */
 static unsigned parse_message(const struct subscriber *subscriber, const char *text)
 {
 	static const struct {
@@ -119,7 +119,7 @@ static unsigned parse_message(const struct subscriber *subscriber, const char *t
 	return 0;
 }
 
-/* Reads all that Redis has sent to the subscriber. Return: the bits of the messages */
+/* Reads all that Redis has sent to the subscriber. Return: the bits of the messages. */
 static unsigned catch_up(const struct subscriber *subscriber)
 {
 	unsigned heard = 0;

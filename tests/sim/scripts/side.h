@@ -27,7 +27,7 @@ struct side {
 
 extern const struct side real_side, simulated_side;
 
-/* Starts Redis. Return: false if its clock cannot be set */
+/* Starts Redis. Return: false if its clock cannot be set. */
 bool real_side_start(void);
 void real_side_stop(void);
 

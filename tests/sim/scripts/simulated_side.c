@@ -134,7 +134,7 @@ static void print_expiring(FILE *out, const char *name, const char *value, int64
 		fprintf(out, " %s=%.12s/%" PRId64, name, value, left_ms);
 }
 
-/* Return: the member whose value sorts next after @after; NULL: none */
+/* Return: the member whose value sorts next after @after, or NULL if there is none. */
 static const struct sim_member *next_member(const char *after)
 {
 	const struct sim_member *member, *next = NULL;
