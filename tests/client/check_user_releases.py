@@ -173,27 +173,33 @@ class Release040(Release, User):
 
 
 class Release050(User):
-    """The release that a user can go back to."""
+    RELEASE = "0.5.0"
 
     def test_a_job_survives_going_back_and_forth(self):
-        prefix = releases.prefix("0.5.0")
+        prefix = releases.prefix(self.RELEASE)
         self.install(REDMUTEXD)
         self.run_command("/tmp/rmx/bin/redmutexd", "--user", "--background")
         job = self.hold("gpu")
         self.install(f"{prefix}/bin/redmutex", f"{prefix}/sbin/redmutexd")
         os.kill(daemons()[0], signal.SIGUSR2)
-        until("the downgrade", lambda: "Version: 0.5.0" in self.run_command(INSTALLED, "--user", "status")[0])
+        until("the downgrade", lambda: self.RELEASE in self.run_command(INSTALLED, "--user", "status")[0])
         self.run_command(INSTALLED, "--user", "run", "-n", "gpu", "--", "true", status=1)
         self.install(REDMUTEX, REDMUTEXD)
         self.assert_busy("gpu")
-        self.assertNotIn("0.5.0", self.user("status")[0])
+        self.assertNotIn(self.RELEASE, self.user("status")[0])
         self.assertIsNone(job.poll())
 
     def test_going_back_after_a_crash(self):
-        prefix = releases.prefix("0.5.0")
+        prefix = releases.prefix(self.RELEASE)
         self.user("acquire", "--detach", "gpu")
         end_daemons()
         self.run_command(f"{prefix}/bin/redmutex", "--user", "run", "-n", "gpu", "--", "true", status=1)
+
+
+class LastRelease(Release050):
+    """Its version may differ from this one only in the patch number."""
+
+    RELEASE = releases.last()
 
 
 class FailedUpgrade(User):

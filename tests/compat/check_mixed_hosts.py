@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A daemon of release 0.9.0 and one of this release share every kind of lock, in both directions."""
+"""A daemon of the last release and one of this release share every kind of lock, in both directions."""
 
 import itertools
 import re
@@ -40,7 +40,7 @@ class OneServer(unittest.TestCase):
     STORE = "one"
 
     def setUp(self) -> None:
-        programs = {"old": f"{releases.prefix('0.9.0')}/sbin/redmutexd", "new": world.DAEMON}
+        programs = {"old": f"{releases.prefix(releases.last())}/sbin/redmutexd", "new": world.DAEMON}
         self.addCleanup(world.clean_up)
         sections = SECTIONS.format(url=network.start_store(self.STORE).url)
         self.daemons = {age: world.Daemon(sections, program=program) for age, program in programs.items()}

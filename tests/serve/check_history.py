@@ -190,6 +190,9 @@ class History(unittest.TestCase):
     def test_release_0_8_0_and_this_one_open_each_others_file(self) -> None:
         self.share_the_file_with(releases.prefix("0.8.0"))
 
+    def test_last_release_and_this_one_open_each_others_file(self) -> None:
+        self.share_the_file_with(releases.prefix(releases.last()))
+
     def share_the_file_with(self, prefix: str) -> None:
         self.client.run("a", "new")
         self.daemon.stop()

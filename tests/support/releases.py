@@ -15,6 +15,10 @@ def versions() -> list[str]:
     return [line.split()[0] for line in lines if not line.startswith("#")]
 
 
+def last() -> str:
+    return versions()[-1]
+
+
 def variable(version: str) -> str:
     major, minor, _ = version.split(".")
     return f"REDMUTEX_{major}_{minor}"

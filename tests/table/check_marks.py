@@ -147,7 +147,13 @@ class LocalMarks(MarksCase):
         self.assert_marks_outlast_a_crash()
 
     def test_marks_survive_an_upgrade_from_0_9_and_back(self) -> None:
-        old = f"{releases.prefix('0.9.0')}/sbin/redmutexd"
+        self.upgrade_and_go_back("0.9.0")
+
+    def test_marks_survive_an_upgrade_from_the_last_release_and_back(self) -> None:
+        self.upgrade_and_go_back(releases.last())
+
+    def upgrade_and_go_back(self, version: str) -> None:
+        old = f"{releases.prefix(version)}/sbin/redmutexd"
         self.start(old)
         self.upgrade_to(world.DAEMON)
         self.assertEqual(self.upgrade_to(old), self.COUNT)
