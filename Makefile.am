@@ -197,8 +197,8 @@ check-sanitized: all-am
 	exit $$status
 .PHONY: check-sanitized
 
-# Tests the units under a real systemd. If this machine cannot, it prints the reason and succeeds.
+# Tests the units and scripts/install under a real systemd. If this machine cannot, it prints the reason and succeeds.
 check-systemd: all-am
-	@status=0; $(srcdir)/tests/support/systemd-nspawn.sh || status=$$?; \
-	test $$status = 0 || test $$status = 77 || exit $$status
+	@$(srcdir)/tests/support/systemd-nspawn.sh || test $$? = 77
+	@$(srcdir)/tests/support/systemd-nspawn.sh install || test $$? = 77
 .PHONY: check-systemd

@@ -380,6 +380,7 @@ systemd_tests()
 {
 	cd "$ci/gcc"
 	NSPAWN_CACHE=$cache_dir/nspawn "$src/tests/support/systemd-nspawn.sh"
+	NSPAWN_CACHE=$cache_dir/nspawn "$src/tests/support/systemd-nspawn.sh" install
 }
 
 fuzz()

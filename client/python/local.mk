@@ -20,7 +20,7 @@ install-pythonpackage:
 tell-pythonpath:
 	@test -z "$(pythondir)" || test -n "$(DESTDIR)" || \
 		$(PYTHON) -c 'import sys; sys.exit("$(pythondir)" not in sys.path)' || \
-		echo "To import redmutex in $(PYTHON), run: export PYTHONPATH=$(pythondir)"
+		echo "To import redmutex in $(PYTHON), run: export PYTHONPATH=$(pythondir)" >&2
 
 # An empty directory could still be imported.
 remove-pythonpackagedir:

@@ -337,7 +337,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "it builds, installs or tests": [
         (README, "^scripts/quickstart"),
         (APPLICATION, "^scripts/package"),
-        (SERVICE, "^sudo systemd-sysusers"),
+        (SERVICE, "^scripts/install"),
         (SERVICE, "^cc "),
         (SERVICE, "systemctl reload"),
         (SERVICE, "^sudo apt"),

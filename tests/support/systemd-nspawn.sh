@@ -2,10 +2,13 @@
 # SPDX-License-Identifier: MIT
 #
 # Usage: systemd-nspawn.sh [PART...]
+#        systemd-nspawn.sh install
 #
 # Boots a Debian container and runs the scripts of tests/systemd/ in it. They test the service, the units of
 # examples/systemd and the packages. Run it as root in a build directory after make. Where that is impossible,
 # it is skipped with the reason.
+#
+# The part `install` runs alone: it tests scripts/install, and so needs a container without redmutexd.
 #
 # The container has the Debian release of the host. mmdebstrap makes it once, which needs the network, and it
 # is kept in the build directory or in $NSPAWN_CACHE. That takes two minutes, and the test two or three more,
@@ -47,7 +50,7 @@ clean_up()
 }
 
 [ "$(id -u)" = 0 ] || skip "this needs root"
-for program in systemd-nspawn mmdebstrap nsenter unshare ldd dpkg; do
+for program in systemd-nspawn mmdebstrap nsenter unshare dpkg; do
 	command -v "$program" >/dev/null || skip "$program is not installed"
 done
 [ -n "${DEBS:-}" ] || grep -q HAVE_LIBSYSTEMD\ 1 config.h 2>/dev/null ||
@@ -64,26 +67,29 @@ trap clean_up EXIT
 trap 'exit 1' TERM INT HUP
 
 # ---------------------------------------------------------------------- the root
-# packages of the libraries that the daemon is linked with, or that its package depends on
-libraries()
+# Prints the packages that the daemon's package depends on.
+runtime_packages()
 {
 	local package
 
-	if [ -n "${DEBS:-}" ]; then
-		for package in "$DEBS"/redmutexd_*.deb ${DEBS_BEFORE:+"$DEBS_BEFORE"/redmutexd_*.deb}; do
-			dpkg-deb --field "$package" Depends | tr ',' '\n' | sed 's/^ *//; s/ .*//'
-		done | sort -u | paste -sd,
-		return
-	fi
-	ldd "$build/daemon/redmutexd" | awk '$3 ~ /^\// { print $3 }' | while read -r file; do
-		dpkg -S "$file" 2>/dev/null || dpkg -S "$(readlink -f "$file")" 2>/dev/null ||
-			dpkg -S "/usr$file" 2>/dev/null || true
-	done | cut -d: -f1 | sort -u | paste -sd,
+	for package in "$DEBS"/redmutexd_*.deb ${DEBS_BEFORE:+"$DEBS_BEFORE"/redmutexd_*.deb}; do
+		dpkg-deb --field "$package" Depends | tr ',' '\n' | sed 's/^ *//; s/ .*//'
+	done | sort -u | paste -sd,
+}
+
+# Prints the packages that scripts/install would download. They include the daemon's libraries.
+build_packages()
+{
+	bash -c '. "$1" && echo "$packages_build"' bash "$tests/../scripts/common.sh" | awk 'NF { print $1 }' | paste -sd,
 }
 
 mkdir -p "$cache"
-packages=systemd,systemd-sysv,cron,procps,redis-server,$(libraries)
-[ -z "${DEBS:-}" ] || packages+=,needrestart
+packages=systemd,systemd-sysv,cron,procps,redis-server
+if [ -n "${DEBS:-}" ]; then
+	packages+=,$(runtime_packages),needrestart
+else
+	packages+=,sudo,python3,$(build_packages)
+fi
 # Another list of packages is another root.
 image=$cache/$codename-$(echo "$packages" | cksum | cut -d' ' -f1).tar
 if [ ! -e "$image" ]; then
@@ -139,6 +145,10 @@ if [ -n "${DEBS:-}" ]; then
 	conf=/etc/redmutexd.ini
 	daemon=/usr/sbin/redmutexd
 	redmutex=/usr/bin/redmutex
+elif [ "$*" = install ]; then
+	conf=/usr/local/etc/redmutexd.ini
+	daemon=/usr/local/sbin/redmutexd
+	redmutex=/usr/local/bin/redmutex
 else
 	make -s install DESTDIR="$root" >"$cache/install.log" 2>&1
 	prefix=$(sed -n 's/^prefix = //p' Makefile)

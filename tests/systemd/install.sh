@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: MIT
+# shellcheck shell=bash disable=SC2154
+#
+# Follows a new user from the source to a C program under the service, and through later installations.
+# Sourced by tests/support/systemd-nspawn.sh, in a container without redmutexd.
+
+tree=/home/alice/redmutexd
+output=$root/output
+
+# as_alice SCRIPT: runs it in the tree, as after a new login, and saves what it prints in $output
+as_alice()
+{
+	inside runuser --login alice --command "umask 027 && cd $tree && $1" >"$output" 2>&1
+}
+
+# succeeds SCRIPT
+succeeds()
+{
+	as_alice "$1" || fail "$1: $(cat "$output")"
+}
+
+# has_printed PATTERN
+has_printed()
+{
+	grep -q -- "$1" "$output" || fail "'$1' is not in: $(cat "$output")"
+}
+
+runs_installed_program()
+{
+	[ "$(inside readlink "/proc/$(property MainPID)/exe")" = "$daemon" ]
+}
+
+# install_beside_job SCRIPT
+install_beside_job()
+{
+	begin_job backup
+	pid=$(property MainPID)
+	succeeds "$1"
+	runs_installed_program || fail "$1: the old program keeps running"
+	has_printed '^Upgraded'
+	[ "$(property MainPID)" = "$pid" ] || fail "$1 restarted the daemon"
+	is_held backup || fail "$1 released a lock"
+	end_job "$1"
+}
+
+inside useradd --create-home --shell /bin/bash alice
+printf 'Defaults umask=027, !fqdn\nalice ALL=(ALL) NOPASSWD: ALL\n' >"$root/etc/sudoers.d/alice"
+make -s distdir distdir="$root$tree"
+inside chown -R alice: "$tree"
+
+# ---------------------------------------------------------------------- the first installation
+succeeds 'CFLAGS=-O0 CONFIGURE_ARGS=--disable-static scripts/install'
+[ "$(wc -l <"$output")" -le 24 ] || fail "the output does not fit on a screen: $(cat "$output")"
+for unit in redmutexd.service redmutexd.socket; do
+	is_state "$unit" inactive || fail "$unit was started"
+	inside systemctl --quiet is-enabled "$unit" && fail "$unit was enabled"
+done
+inside find /usr/local ! -perm -o=r | grep . && fail "users cannot read these files"
+ok "install: it starts nothing, and hides nothing under umask 027"
+
+# newgrp starts a shell, which reads the remaining commands.
+commands=$(sed -n 's/^    //p' "$output")
+succeeds 'bash -e' <<<"$commands"
+has_printed '^it works$'
+inside systemctl --quiet is-enabled redmutexd.socket || fail "the socket is not enabled"
+ok "install: the commands that it prints lead to a lock, without a new login"
+
+succeeds "$(grep '^cc examples/backup.c' "$tests/../doc/service.md")"
+has_printed '^backing up$'
+succeeds "python3 -c 'import redmutex; redmutex.exists(\"backup\")'"
+ok "install: programs in C and Python find the library and the service"
+
+# ---------------------------------------------------------------------- later installations
+echo '[mutex edited]' >>"$root$conf"
+install_beside_job scripts/install
+grep -q edited "$root$conf" || fail "the configuration was replaced"
+ok "install again: the service is upgraded, and keeps its job and its configuration"
+
+if [ -n "${REDMUTEX_1_0:-}" ]; then
+	install "$REDMUTEX_1_0/sbin/redmutexd" "$root$daemon"
+	install "$REDMUTEX_1_0/bin/redmutex" "$root$redmutex"
+	inside systemctl restart redmutexd.service
+	install_beside_job 'sudo scripts/install'
+	await "the upgrade is logged" has_journal 'upgrade: from redmutexd 1.0.0 to'
+	ok "install over 1.0.0: its job keeps the lock"
+else
+	echo "SKIP: REDMUTEX_1_0 is not set"
+fi
+
+begin_job backup
+echo 'nonsense = 1' >>"$root$conf"
+as_alice scripts/install && fail "a failed upgrade counts as a success"
+has_printed nonsense
+sed -i /^nonsense/d "$root$conf"
+succeeds "$(sed -n 's/^hint: .* run: //p' "$output")"
+await "the upgrade after the hint" runs_installed_program
+end_job "a failed upgrade"
+ok "install with an error in the configuration: it names the error, and the job continues"
+
+inside cp "$daemon" /usr/sbin/redmutexd
+inside sed -i "s|$daemon|/usr/sbin/redmutexd|" "$(property FragmentPath)"
+inside systemctl daemon-reload
+inside systemctl restart redmutexd.service
+succeeds scripts/install
+has_printed '^warning: .* /usr/sbin/redmutexd'
+ok "install beside another installation's service: it warns"
+
+inside systemctl --quiet stop redmutexd.service 2>/dev/null
+succeeds scripts/install
+is_state redmutexd.service inactive || fail "a stopped service was started"
+ok "install over a stopped service: it stays stopped"
+
+inside systemctl start redmutexd.service
+succeeds "$(sed -n 's/^To uninstall, run: //p' "$output")"
+is_state redmutexd.service inactive || fail "the service runs without its files"
+left=$(inside find /usr/local -name '*redmutex*')
+[ "$left" = "$conf" ] || fail "after make uninstall, there are: $left"
+ok "uninstall: only the edited configuration is left"
