@@ -161,3 +161,47 @@ const struct answer *acquire_fenced(const struct store_key *of, char value)
 	fixture_await(&fixture, &answer);
 	return &answer;
 }
+
+/* ------------------------------------------------------------------ moving hash slots */
+
+void slot_begin_to_move(unsigned slot, int from, int to)
+{
+	ck_assert_str_eq(redis_server_ask(&nodes[to], "CLUSTER SETSLOT %d IMPORTING %s", slot,
+					  node_ids[from]),
+			 "OK");
+	ck_assert_str_eq(redis_server_ask(&nodes[from], "CLUSTER SETSLOT %d MIGRATING %s", slot,
+					  node_ids[to]),
+			 "OK");
+}
+
+void slot_move_key(const char *name, int from, int to)
+{
+	/* The key may expire or be released meanwhile, which is not an error. */
+	const char *answer = redis_server_ask(&nodes[from], "MIGRATE 127.0.0.1 %d %s 0 5000",
+					      nodes[to].port, name);
+
+	ck_assert_msg(!strstr(answer, "error"), "%s: %s", name, answer);
+}
+
+void slot_move_keys(unsigned slot, int from, int to)
+{
+	char one[128];
+
+	for (;;) {
+		snprintf(one, sizeof(one), "%s",
+			 redis_server_ask(&nodes[from], "CLUSTER GETKEYSINSLOT %d 1", slot));
+		if (!*one)
+			return;
+		slot_move_key(one, from, to);
+	}
+}
+
+void slot_end_move(unsigned slot, int from, int to)
+{
+	ck_assert_str_eq(
+		redis_server_ask(&nodes[to], "CLUSTER SETSLOT %d NODE %s", slot, node_ids[to]),
+		"OK");
+	ck_assert_str_eq(
+		redis_server_ask(&nodes[from], "CLUSTER SETSLOT %d NODE %s", slot, node_ids[to]),
+		"OK");
+}

@@ -47,6 +47,12 @@ void await_word(struct redis_server *node, const char *command, const char *word
 /* Waits until the replica of this master confirms writes. */
 void await_replica(struct redis_server *master);
 
+/* The steps in which `redis-cli --cluster reshard` moves a hash slot between two masters. */
+void slot_begin_to_move(unsigned slot, int from, int to);
+void slot_move_key(const char *name, int from, int to);
+void slot_move_keys(unsigned slot, int from, int to);
+void slot_end_move(unsigned slot, int from, int to);
+
 /* Submits a command, and waits for its status. */
 #define ASK(verb, key, value) fixture_do(&fixture, verb, key, value)->op.status
 
