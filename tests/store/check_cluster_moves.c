@@ -32,7 +32,7 @@ static void watch_message(struct store_watch *watch, enum store_message message)
 		n_free++;
 }
 
-/* On a busy machine the map of before may first lead back to where the slot was. */
+/* On a busy machine, an outdated map may first lead the store back to the old master. */
 static void await_listener(struct redis_server *node, const struct store_watch *watch)
 {
 	AWAIT(AWAIT_MS,
@@ -47,7 +47,7 @@ START_TEST(releases_are_heard_before_and_after_the_slot_moves)
 	unsigned slot = hash_slot_of_key(key.key);
 	int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 
-	/* Before anything is known of the cluster. */
+	/* The store has no map of the cluster yet. */
 	store_watch(fixture.store, &watch);
 	fixture_await_count(&fixture, &n_ready, 1);
 	ck_assert_int_eq(
@@ -58,7 +58,7 @@ START_TEST(releases_are_heard_before_and_after_the_slot_moves)
 	}
 	slot_begin_to_move(slot, from, to);
 	slot_end_move(slot, from, to);
-	/* A MOVED tells, then the map. */
+	/* The store learns of the move from a MOVED reply, and then reads the new map. */
 	EXPECT_OK(STORE_ACQUIRE, &key, 'a');
 	fixture_await_count(&fixture, &n_ready, 2);
 	fixture_await_count(&fixture, &fixture.n_changed, 1);
@@ -75,7 +75,7 @@ START_TEST(ask_redirect_is_followed)
 	const struct answer *answer;
 
 	slot_begin_to_move(slot, from, to);
-	/* Nothing was there: it comes to be where the slot goes. */
+	/* The lock has no keys yet, so they are created on the new master. */
 	answer = acquire_fenced(&key, 'a');
 	ck_assert_msg(answer->op.status == STORE_OK, "%s", answer->text);
 	ck_assert_int_eq(redis_server_ask_integer(&nodes[from], "CLUSTER COUNTKEYSINSLOT %d", slot),
@@ -139,7 +139,7 @@ START_TEST(a_shared_lock_survives_the_move_of_its_slot)
 
 	ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'a'), STORE_OK);
 	slot_begin_to_move(slot, from, to);
-	/* Some of its keys are here, others would come to be there: that waits. */
+	/* The old master has only some of the script's keys, so the command may wait. */
 	submit_shared(STORE_EXTEND, 'a');
 	fixture_turn_for(&fixture, 50);
 	slot_move_keys(slot, from, to);
@@ -227,7 +227,7 @@ START_TEST(unmoved_key_is_not_mistaken_for_a_missing_one)
 		to = (from + 1) % N_MASTERS;
 	}
 	free(members);
-	/* The last one leaves before anything has moved. */
+	/* The last member releases the lock before any key has moved. */
 	ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'a'), STORE_OK);
 	slot_begin_to_move(slot, from, to);
 	ck_assert_int_eq(ask_shared(STORE_RELEASE, 'a'), STORE_OK);
@@ -263,7 +263,7 @@ START_TEST(no_counter_is_created_twice_while_the_slot_moves)
 	ck_assert_int_eq(acquire_fenced(&key, 'a')->op.status, STORE_OK);
 	EXPECT_OK(STORE_RELEASE, &key, 'a');
 	slot_begin_to_move(slot, from, to);
-	/* The counter is at the one end, the lock would come to be at the other. */
+	/* The old master has the counter, but only the new master can create the lock. */
 	answer_init(&answer, STORE_ACQUIRE, &key, 'b');
 	answer.op.fence.wanted = true;
 	fixture_submit(&fixture, &answer);
@@ -285,7 +285,7 @@ START_TEST(an_overtaken_command_is_not_carried_out)
 	ck_assert_int_eq(acquire_fenced(&key, 'a')->op.status, STORE_OK);
 	EXPECT_OK(STORE_RELEASE, &key, 'a');
 	slot_begin_to_move(slot, from, to);
-	/* Of the first only the counter is there, which is all that the second needs. */
+	/* The old master has only the counter. That is enough for RAISE, but not for ACQUIRE. */
 	answer_init(&first, STORE_ACQUIRE, &key, 'b');
 	first.op.fence.wanted = true;
 	answer_init(&second, STORE_RAISE, &key, 'b');
@@ -308,8 +308,7 @@ END_TEST
 
 enum { N_WORKERS = 24 };
 
-/* Takes, extends, hands over and gives back a lock again and again; whoever comes between is seen.
- */
+/* Acquires, extends, hands over and releases a lock in a loop. Every command must succeed. */
 struct worker {
 	struct store_key key;
 	struct answer answer;
@@ -357,7 +356,7 @@ static void workers_turn_for(int64_t ms)
 	}
 }
 
-/* Turns until each has finished a round that it has not begun yet. */
+/* Runs the loop until each worker has completed a whole new round. */
 static void workers_turn_a_round(void)
 {
 	unsigned ends[N_WORKERS];
@@ -441,7 +440,7 @@ END_TEST
 
 /* ------------------------------------------------------------------ replicas */
 
-/* Half of the time is for replicas, and passes when they stand still. */
+/* WAIT gets half of the timeout, and uses it up if the replicas are paused. */
 static void with_replicas(struct store_settings *settings)
 {
 	settings->command_timeout_ms = 3000;
@@ -462,7 +461,7 @@ static void setup_with_replicas(void)
 	fixture_init(&fixture);
 	fixture_open(&fixture, url, with_replicas);
 	moving_slot = hash_slot_of_key(key.key);
-	/* So that the slots are known. */
+	/* The first command makes the store read the map. */
 	key_on(&other, 0, "other");
 	EXPECT_OK(STORE_ACQUIRE, &other, 'z');
 	store_key_deinit(&other);
@@ -570,7 +569,7 @@ START_TEST(a_redirected_command_does_not_wait_behind_another)
 	struct answer waits, looks;
 	char prefix[16];
 
-	/* Of two connections one waits; over the loop it is this and that. */
+	/* One of the two connections is blocked by WAIT. The key's name decides which. */
 	snprintf(prefix, sizeof(prefix), "waits%d-", _i);
 	key_on(&other, 1, prefix);
 	slot_begin_to_move(moving_slot, 0, 1);
@@ -602,7 +601,7 @@ START_TEST(slots_move_under_load_and_no_replicated_request_is_lost)
 {
 	fixture_close(&fixture);
 	fixture_open(&fixture, url, with_many_links);
-	/* Between the two that have replicas. */
+	/* Only the first two masters have replicas. */
 	move_slot_under_load(6, 2);
 }
 END_TEST
