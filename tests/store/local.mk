@@ -11,6 +11,7 @@ store_fixture_libs = tests/libstorefixture.a tests/libredisserver.a $(daemon_lib
 store_tests = \
 	tests/store/check_cluster \
 	tests/store/check_cluster_detect \
+	tests/store/check_cluster_divisions \
 	tests/store/check_cluster_lies \
 	tests/store/check_cluster_moves \
 	tests/store/check_liar \
@@ -36,6 +37,8 @@ tests_store_check_cluster_SOURCES = tests/store/check_cluster.c $(cluster_fixtur
 tests_store_check_cluster_LDADD = $(store_fixture_libs)
 tests_store_check_cluster_detect_SOURCES = tests/store/check_cluster_detect.c $(cluster_fixture)
 tests_store_check_cluster_detect_LDADD = $(store_fixture_libs)
+tests_store_check_cluster_divisions_SOURCES = tests/store/check_cluster_divisions.c $(cluster_fixture)
+tests_store_check_cluster_divisions_LDADD = $(store_fixture_libs)
 tests_store_check_cluster_lies_SOURCES = tests/store/check_cluster_lies.c $(cluster_fixture)
 tests_store_check_cluster_lies_LDADD = $(store_fixture_libs)
 tests_store_check_cluster_moves_SOURCES = tests/store/check_cluster_moves.c $(cluster_fixture)
