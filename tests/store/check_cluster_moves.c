@@ -304,6 +304,49 @@ START_TEST(an_overtaken_command_is_not_carried_out)
 }
 END_TEST
 
+START_TEST(ask_from_an_earlier_move_is_not_followed)
+{
+	const unsigned slot = hash_slot_of_key(key.key);
+	const struct store_stats *stats = &fixture.store->stats;
+	char *counter = store_key_auxiliary(&key, STORE_FENCE);
+	struct answer first, second;
+	struct store_key neighbour;
+	uint64_t n_replies;
+	char name[64];
+
+	snprintf(name, sizeof(name), "neighbour{%s}", key.key);
+	store_key_init(&neighbour, name);
+	ck_assert_int_eq(acquire_fenced(&key, 'a')->op.status, STORE_OK);
+	EXPECT_OK(STORE_RELEASE, &key, 'a');
+
+	/* The first command waits for its counter. The second gets ASK, and waits behind it. */
+	slot_begin_to_move(slot, 0, 1);
+	answer_init(&first, STORE_ACQUIRE, &key, 'b');
+	first.op.fence.wanted = true;
+	answer_init(&second, STORE_ACQUIRE, &neighbour, 'b');
+	second.op.acquire.plain = true;
+	n_replies = stats->replies;
+	fixture_submit(&fixture, &first);
+	fixture_submit(&fixture, &second);
+	AWAIT(AWAIT_MS, stats->replies >= n_replies + 2, fixture_turn(&fixture, 20), "no replies");
+
+	/* While the store does not run, another host takes the lock, and the slot moves on. */
+	slot_move_keys(slot, 0, 1);
+	slot_end_move(slot, 0, 1);
+	ck_assert_str_eq(redis_server_ask(&nodes[1], "SET %s other", name), "OK");
+	slot_begin_to_move(slot, 1, 2);
+	slot_move_key(counter, 1, 2);
+
+	fixture_await(&fixture, &first);
+	fixture_await(&fixture, &second);
+	ck_assert_int_eq(second.op.status, STORE_HELD);
+	slot_move_keys(slot, 1, 2);
+	slot_end_move(slot, 1, 2);
+	store_key_deinit(&neighbour);
+	free(counter);
+}
+END_TEST
+
 /* ------------------------------------------------------------------ under load */
 
 enum { N_WORKERS = 24 };
@@ -625,6 +668,7 @@ int main(void)
 	tcase_add_test(moves, a_shared_lock_survives_the_move_of_its_slot);
 	tcase_add_test(moves, lock_slots_survive_the_move_of_their_hash_slot);
 	tcase_add_test(moves, an_overtaken_command_is_not_carried_out);
+	tcase_add_test(moves, ask_from_an_earlier_move_is_not_followed);
 	tcase_add_test(moves, slots_move_under_load_and_no_request_is_lost);
 	tcase_add_test(moves, commands_for_a_closed_slot_are_answered_in_order);
 	suite_add_tcase(suite, moves);

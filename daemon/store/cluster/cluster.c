@@ -276,10 +276,8 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 		cluster_refresh(cluster);
 	} else {
 		how = next_how(op, asked, knows_all, &pause);
-		if (target) {
-			redirect->source = node;
-			redirect->target = target;
-		}
+		if (target)
+			redirect_note_ask(redirect, node, target);
 		/*
 		 * The answer to LINK_LOCATING names no node. If no ASK has named the target before,
 		 * send the op to the hash slot's own node again, after a pause.

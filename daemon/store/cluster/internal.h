@@ -147,6 +147,8 @@ void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struc
  */
 bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 			  const struct node *node);
+/* Notes that @source has answered ASK, and named @target. */
+void redirect_note_ask(struct redirect *redirect, struct node *source, struct node *target);
 /* Parks an op that a node has redirected. op->link.how says how to send it again. */
 void redirect_park_returned(struct redirect *redirect, struct store_op *op);
 /* Refuses all parked ops of a hash slot. Ops that done() submits meanwhile stay parked. */

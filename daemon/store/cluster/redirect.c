@@ -109,6 +109,21 @@ bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 
 /* ------------------------------------------------------------------ parking */
 
+void redirect_note_ask(struct redirect *redirect, struct node *source, struct node *target)
+{
+	struct store_op *op;
+
+	if (redirect->source == source && redirect->target == target)
+		return;
+	redirect->source = source;
+	redirect->target = target;
+	/* An ASK from an earlier move does not show that an op's keys have left this source. */
+	TAILQ_FOREACH (op, &redirect->parked, entry) {
+		if (op->link.how == LINK_ASKING)
+			op->link.how = LINK_PLAINLY;
+	}
+}
+
 /* Parks the op ahead of the ops that were never sent, since it was submitted earlier. */
 void redirect_park_returned(struct redirect *redirect, struct store_op *op)
 {
