@@ -105,6 +105,33 @@ START_TEST(lost_lock_is_reported_once_and_stays_lost)
 }
 END_TEST
 
+/* Asserts that the script's SLEEP has been deducted from a lease of @ttl_ms. */
+static void assert_delay_is_deducted(redmutex_t *rm, int64_t ttl_ms)
+{
+	int64_t left_ms;
+
+	ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), 0);
+	ck_assert_int_le(left_ms, ttl_ms - 100);
+}
+
+START_TEST(lease_counts_from_the_request_not_from_the_reply)
+{
+	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+	redmutex_t *rm =
+		start(STEPS("< ACQUIRE a", "SLEEP", "> $1 OK " LOCK_A " ttl=3600000",
+			    "< EXTEND a " LOCK_A, "SLEEP", "> $1 OK ttl=3600000",
+			    "< EXTEND a * ttl=600000", "SLEEP", "> $1 OK ttl=600000", "EOF"));
+
+	ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+	assert_delay_is_deducted(rm, 3600000);
+	ck_assert_int_eq(redmutex_extend(rm, "a", LOCK_A, 0, NULL), 0);
+	assert_delay_is_deducted(rm, 3600000);
+	ck_assert_int_eq(redmutex_extend(rm, "a", LOCK_A, 600000, NULL), 0);
+	assert_delay_is_deducted(rm, 600000);
+	finish(rm);
+}
+END_TEST
+
 START_TEST(check_reads_pending_input_without_blocking)
 {
 	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
@@ -533,6 +560,7 @@ static int run_tests(void)
 	tcase_add_test(leases, synchronize_only_warns_if_the_release_is_delayed);
 	tcase_add_test(leases, synchronize_reports_the_reason_for_a_loss_during_an_outage);
 	tcase_add_test(leases, check_finds_a_crash_behind_an_unread_reply);
+	tcase_add_test(leases, lease_counts_from_the_request_not_from_the_reply);
 	tcase_add_test(leases, check_reads_pending_input_without_blocking);
 	tcase_add_test(leases, lease_expires_locally_when_the_daemon_is_silent);
 	tcase_add_test(leases, check_within_the_lease_ignores_a_silent_daemon);

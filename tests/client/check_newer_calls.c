@@ -163,6 +163,23 @@ START_TEST(locks_are_acquired_in_name_order_or_not_at_all)
 }
 END_TEST
 
+START_TEST(several_locks_share_one_timeout)
+{
+	static const char *const names[] = {"a", "b"};
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+	struct redmutex_lock locks[2] = {REDMUTEX_LOCK_INIT, REDMUTEX_LOCK_INIT};
+	redmutex_t *rm =
+		start(STEPS("< ACQUIRE a wait=*", "SLEEP", "> $1 OK " LOCK_A " ttl=3600000",
+			    "< ACQUIRE b wait=3?????", "> $1 OK " LOCK_B " ttl=3600000", "EOF"));
+	int error;
+
+	options.wait_ms = 400050; /* under 400000 after the SLEEP */
+	error = redmutex_acquire_all(rm, names, 2, &options, locks);
+	finish(rm); /* first, because it names an unexpected request */
+	ck_assert_int_eq(error, 0);
+}
+END_TEST
+
 START_TEST(renewals_by_an_old_daemon_are_noticed)
 {
 	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
@@ -266,6 +283,7 @@ int main(void)
 	tcase_add_test(growth, wait_and_newest_requests_are_sent);
 	tcase_add_test(growth, the_tokens_of_enclosing_locks_go_over_the_wire);
 	tcase_add_test(growth, locks_are_acquired_in_name_order_or_not_at_all);
+	tcase_add_test(growth, several_locks_share_one_timeout);
 	tcase_add_test(growth, renewals_by_an_old_daemon_are_noticed);
 	tcase_add_test(growth, old_daemon_gets_no_cooldown_option);
 	tcase_add_test(growth, only_options_unknown_to_the_daemon_are_omitted);

@@ -115,6 +115,7 @@ tests_client_order_pool_LINK = $(libtool_link)
 
 client_scripts = \
 	tests/client/check_situations.py \
+	tests/client/check_slow_grants.py \
 	tests/client/check_calendar.py \
 	tests/client/check_golden.py \
 	tests/client/check_jobs.py \

@@ -3,9 +3,11 @@
 
 import asyncio
 import os
+import re
 import socketserver
 import tempfile
 import threading
+import time
 import unittest
 
 from world import WAIT_S
@@ -15,6 +17,7 @@ import redmutex.aio
 
 TOKEN = "A" * 43 + "="
 GRANT = f"@ OK {TOKEN} ttl=3600000"
+DELAY_S = 0.1
 
 
 class Handler(socketserver.StreamRequestHandler):
@@ -26,16 +29,18 @@ class Handler(socketserver.StreamRequestHandler):
             self.server.requests.append(" ".join([verb, *words]))
             texts = self.server.script.get(verb)
             text = texts.pop(0) if texts else "@ OK"
+            time.sleep(self.server.delay_s)
             self.wfile.write(f"{text.replace('@', tag)}\n".encode())
 
 
 class Replies(unittest.TestCase):
-    def connect(self, **script: list[str]) -> redmutex.Client:
+    def connect(self, delay_s: float = 0, **script: list[str]) -> redmutex.Client:
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self.server = socketserver.UnixStreamServer(os.path.join(directory.name, "sock"), Handler)
         self.addCleanup(self.server.server_close)
         self.server.script = script
+        self.server.delay_s = delay_s
         self.server.requests = []
         threading.Thread(target=self.server.handle_request, daemon=True).start()
         client = redmutex.Client(self.server.server_address, timeout=WAIT_S, reconnect=0)
@@ -45,6 +50,22 @@ class Replies(unittest.TestCase):
     def test_grant_without_a_lease_is_an_error(self) -> None:
         client = self.connect(ACQUIRE=[f"@ OK {TOKEN}"])
         self.assertRaisesRegex(redmutex.Internal, "missing token or ttl", client.acquire, "a")
+
+    def test_lease_counts_from_the_request_not_from_the_reply(self) -> None:
+        client = self.connect(DELAY_S, ACQUIRE=[GRANT], EXTEND=["@ OK ttl=3600000", "@ OK ttl=600000"])
+        with client.lock("a") as lock:
+            self.assertLessEqual(lock.left, 3600 - DELAY_S)
+            lock.extend()
+            self.assertLessEqual(lock.left, 3600 - DELAY_S)
+            lock.extend(600)
+            self.assertLessEqual(lock.left, 600 - DELAY_S)
+
+    def test_several_locks_share_one_timeout(self) -> None:
+        client = self.connect(DELAY_S, ACQUIRE=[GRANT, GRANT.replace("A", "B", 1)])
+        client.acquire_all("a", "b", wait=400).release()
+        (wait_ms,) = re.findall(r"ACQUIRE b .*wait=(\d+)", "\n".join(self.server.requests))
+        self.assertLessEqual(int(wait_ms), 1000 * (400 - DELAY_S))
+        self.assertGreater(int(wait_ms), 1000 * (400 - WAIT_S))
 
     def test_empty_line_and_unreadable_notice_are_ignored(self) -> None:
         client = self.connect(ACQUIRE=[GRANT], EXISTS=[f"\nEVENT EXPIRING a {TOKEN} soon\n@ OK true"])

@@ -139,6 +139,16 @@ test("an unanswered query is no loss before the lease ends", () => withClock(asy
     assert.equal((await aborted(lock.signal)).reason, "expired");
 }));
 
+test("a lease counts from the request, not from the reply", () => withClock(async (sleepFor) => {
+    const daemon = await scriptedDaemon();
+    const locked = daemon.client.lock("a", () => sleepFor(5_100_000));
+    const grant = await daemon.expect(/^ACQUIRE/);
+    sleepFor(1_000_000);
+    grant(`OK ${TOKEN} ttl=6000000`);
+    (await daemon.expect(/^RELEASE/))("ERR internal no memory"); // so only the clock tells if the lock has lasted
+    await assert.rejects(locked, { code: "lost", reason: "expired" });
+}));
+
 test("a possibly expired grant is confirmed first", () => withClock(async (sleepFor) => {
     const daemon = await scriptedDaemon();
     const locked = daemon.client.lock("a", assert.fail);
