@@ -45,7 +45,8 @@ char *risk_of_long_leases(const struct long_leases *leases)
 		snprintf(others, sizeof(others), " and %zu more", leases->n - 1);
 	return xasprintf("no host timeout in [mutex %s]%s, so a dead host blocks the others for up "
 			 "to an hour" PROTO_TEXT_HINT
-			 "set 'host_timeout_seconds = 60' in [defaults]",
+			 "set 'host_timeout_seconds = 60' in [defaults]; "
+			 "LEASES in redmutex(1) says which locks that covers",
 			 leases->first->name, others);
 }
 
