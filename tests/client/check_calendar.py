@@ -259,6 +259,18 @@ class Fields(CalendarCase):
         self.assert_same("0 0 1 1 *", "0 0 1 JAN *", "@yearly", "@annually", "*/90 */24 1 1 *")
         self.assert_same("0 9 * * 1-5", "0 9 * * mon-fri", "0 9 * * 1,tue,3-FRI", times=range(DAY, 8 * DAY, DAY))
 
+    def test_step_after_a_value_continues_to_the_end(self) -> None:
+        times = range(utc("2027-01-01"), utc("2028-01-01"), 17 * HOUR + 7 * MINUTE)
+        for texts in (
+            ("5/20 * * * *", "5,25,45 * * * *"),
+            ("0 1/6 * * *", "0 1-23/6 * * *"),
+            ("0 2,21/1 * * *", "0 2,21-23 * * *"),
+            ("0 0 1/15 * fri", "0 0 1,16,31 * fri"),
+            ("0 0 1 feb/5 *", "0 0 1 2,7,12 *"),
+            ("0 0 * * 1/2", "0 0 * * mon,wed,fri"),
+        ):
+            self.assert_same(*texts, zone="CET-1CEST,M3.5.0,M10.5.0/3", times=times)
+
     def test_intervals_have_the_same_periods_as_their_fields(self) -> None:
         """Also when the clocks change."""
         times = [change + n * 20 * MINUTE for change in (1711846800, 1729990800) for n in range(-9, 10)]
@@ -279,12 +291,13 @@ class Fields(CalendarCase):
             self.assert_same(*texts, zone="CET-1CEST,M3.5.0,M10.5.0/3", times=times)
 
     def test_invalid_fields(self) -> None:
-        minutes = f"60 -1 1- 1, ,1 1,,2 5/20 */0 */ */-1 *-5 ** 1-2-3 1/2/3 30-10 0~30 H jan 0x1 {'9' * 30}"
+        minutes = f"60 -1 1- 1, ,1 1,,2 5/ 5/0 /5 60/5 5/2-9 */0 */ */-1 *-5 ** 1-2-3 1/2/3 30-10 0~30 H jan 0x1 {'9' * 30}"
         self.assert_refused("^invalid minute", *(f"{minute} 3 * * *" for minute in minutes.split()))
         self.assert_refused("^invalid hour", "0 24 * * *", "0 22-2 * * *", "0 3am * * *")
         self.assert_refused("^invalid day of month", *(f"0 3 {day} * *" for day in "0 32 L 15W ?".split()))
         self.assert_refused("^invalid month", *(f"0 3 * {month} *" for month in "0 13 january ja mon".split()))
         self.assert_refused("^invalid day of week", *(f"0 3 * * {day}" for day in "8 5L 5#3 sat-sun monday".split()))
+        self.assert_refused("^invalid day of week", "0 3 * * 7/2")
         self.assert_refused("^too few", "0 3", "0 3 * *", "*/5 *")
         self.assert_refused("^too many", *(f"0 0 3 * * {sixth}" for sixth in ("*", "?", "MON-FRI", "* 2027", "UTC x")))
         self.assert_refused("^unsupported", "@reboot", "@every 1h", "@Daily", "@")

@@ -18,6 +18,7 @@
 
 enum {
 	NAME_LEN = 3,
+	SATURDAY = 6,
 	LAST_SUNDAY = 7,
 	WORDS_MAX = CRON_FIELDS + 2, /* the fields, a zone, and one word too many */
 };
@@ -97,19 +98,37 @@ struct range {
 	int first, last, step;
 };
 
-/* Reads `9`, `9-17` or `*`. A step may follow the last two. */
+static bool is_weekday(const struct field *field)
+{
+	return field == &fields[CRON_WEEKDAY];
+}
+
+/* Reads `9`, `9-17` or `*`, but not the step that may follow. */
+static bool take_bounds(const char **at, const struct field *field, struct range *range)
+{
+	if (take_char(at, '*')) {
+		range->first = field->min;
+		range->last = field->max;
+		return true;
+	}
+	if (!take_value(at, field, &range->first))
+		return false;
+	if (take_char(at, '-'))
+		return take_value(at, field, &range->last);
+	if (**at != '/') {
+		range->last = range->first;
+		return true;
+	}
+	/* In Kubernetes, `1/2` continues to the field's end, and the week ends on Saturday. */
+	range->last = is_weekday(field) ? SATURDAY : field->max;
+	return range->first <= range->last;
+}
+
 static bool take_range(const char **at, const struct field *field, struct range *range)
 {
-	*range = (struct range){field->min, field->max, 1};
-	if (!take_char(at, '*')) {
-		if (!take_value(at, field, &range->first))
-			return false;
-		range->last = range->first;
-		if (!take_char(at, '-'))
-			return true;
-		if (!take_value(at, field, &range->last))
-			return false;
-	}
+	range->step = 1;
+	if (!take_bounds(at, field, range))
+		return false;
 	return !take_char(at, '/') || take_number(at, 1, INT16_MAX, &range->step);
 }
 
