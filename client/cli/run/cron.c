@@ -156,15 +156,44 @@ static int parse_field(struct word word, const struct field *field, uint64_t *va
 	return 0;
 }
 
-static struct text field_hint(const struct field *field, int error)
+static void add_range(struct text *text, struct range range)
 {
-	if (error != FIELD_E_BACKWARDS)
-		return text_of("use %s, or *, a list, a range or a step: 1,3 or 1-5 or */2",
-			       field->hint);
-	if (field == &fields[CRON_WEEKDAY])
-		return text_of("a range cannot wrap around; use 7 for Sunday, or a list: 5-7,1");
-	return text_of("a range cannot wrap around; use a list of two: %d-%d,%d-%d", field->max - 1,
-		       field->max, field->min, field->min + 1);
+	text_add(text, "%d", range.first);
+	if (range.first + range.step > range.last)
+		return;
+	text_add(text, "-%d", range.last);
+	if (range.step > 1)
+		text_add(text, "/%d", range.step);
+}
+
+/* Return: `22-23,0-2` for the hours `22-2`. */
+static struct text unwrap(const struct field *field, struct range range)
+{
+	const int n_values = is_weekday(field) ? WEEK_S / DAY_S : field->max - field->min + 1;
+	const int n_steps = (field->max - range.first) / range.step + 1;
+	const int restart = range.first + n_steps * range.step - n_values;
+	struct text list = {""};
+
+	add_range(&list, (struct range){range.first, field->max, range.step});
+	if (restart <= range.last) {
+		text_add(&list, ",");
+		add_range(&list, (struct range){restart, range.last, range.step});
+	}
+	return list;
+}
+
+static struct text field_hint(struct word word, const struct field *field)
+{
+	struct range range;
+
+	while (take_range(&word.at, field, &range)) {
+		if (range.first > range.last)
+			return text_of("a range cannot wrap around; write it as %s",
+				       unwrap(field, range).s);
+		if (!take_char(&word.at, ','))
+			break;
+	}
+	return text_of("use %s, or *, a list, a range or a step: 1,3 or 1-5 or */2", field->hint);
 }
 
 /* ---- the schedule ---- */
@@ -248,12 +277,11 @@ static bool parse_fields(const char *text, const struct cron_words *words, struc
 {
 	for (int i = 0; i < CRON_FIELDS; i++) {
 		const struct word word = words->each[i];
-		const int failure = parse_field(word, &fields[i], &cron->values[i]);
 
-		if (failure != 0) {
+		if (parse_field(word, &fields[i], &cron->values[i]) != 0) {
 			*error = text_of("invalid %s '%.*s' in schedule '%.500s'" HINT "%s",
 					 fields[i].label, (int)min_i64((int64_t)word.len, 500),
-					 word.at, text, field_hint(&fields[i], failure).s);
+					 word.at, text, field_hint(word, &fields[i]).s);
 			return false;
 		}
 		cron->has_star[i] = word.at[0] == '*';
