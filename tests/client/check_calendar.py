@@ -8,7 +8,9 @@ import itertools
 import os
 import random
 import resource
+import struct
 import subprocess
+import tempfile
 import unittest
 import zoneinfo
 from dataclasses import dataclass
@@ -46,7 +48,7 @@ def ask(zone: str, questions: list[tuple[str, int]], **variables: str) -> list[s
     lines = "".join(f"{time} {schedule}\n" for schedule, time in questions)
     program = f"{world.BUILD}/tests/client/periods"
     variables = {**os.environ, "TZ": zone, **variables}
-    return subprocess.check_output([program], input=lines, text=True, env=variables).splitlines()
+    return subprocess.check_output([program], input=lines, text=True, env=variables, timeout=world.WAIT_S).splitlines()
 
 
 def wall(zone: zoneinfo.ZoneInfo, time: int) -> datetime:
@@ -291,7 +293,9 @@ class Fields(CalendarCase):
             self.assert_same(*texts, zone="CET-1CEST,M3.5.0,M10.5.0/3", times=times)
 
     def test_invalid_fields(self) -> None:
-        minutes = f"60 -1 1- 1, ,1 1,,2 5/ 5/0 /5 60/5 5/2-9 */0 */ */-1 *-5 ** 1-2-3 1/2/3 30-10 0~30 H jan 0x1 {'9' * 30}"
+        minutes = (
+            f"60 -1 1- 1, ,1 1,,2 5/ 5/0 /5 60/5 5/2-9 */0 */ */-1 *-5 ** 1-2-3 1/2/3 30-10 0~30 H jan 0x1 {'9' * 30}"
+        )
         self.assert_refused("^invalid minute", *(f"{minute} 3 * * *" for minute in minutes.split()))
         self.assert_refused("^invalid hour", "0 24 * * *", "0 22-2 * * *", "0 3am * * *")
         self.assert_refused("^invalid day of month", *(f"0 3 {day} * *" for day in "0 32 L 15W ?".split()))
@@ -319,6 +323,19 @@ class Fields(CalendarCase):
 
 
 class Zones(CalendarCase):
+    def test_leap_seconds_do_not_move_a_tick(self) -> None:
+        """Debian 13 has right/UTC only in tzdata-legacy, so this writes a zone with one leap second."""
+        header = struct.pack(">4s16x6i", b"TZif", 0, 0, 1, 0, 1, 4)
+        data = struct.pack(">i2x4sii", 0, b"UTC", utc("1972-07-01"), 1)
+        schedules = ("0 3 * * *", "*/5 * * * *", "59 23 31 12 *", "@monthly", "0 0 29 2 */7", "day+3h")
+        questions = [(text, utc("2027-03-01") + seconds) for text in schedules for seconds in (-1, 0, 1, DAY)]
+        with tempfile.NamedTemporaryFile(buffering=0) as zone:
+            zone.write(header + data)
+            self.assertEqual(ask(zone.name, questions), ask("UTC0", questions))
+
+    def test_search_ends_beyond_the_years_of_the_c_library(self) -> None:
+        self.assert_answers("UTC0", {("0 3 1 6 *", 2**60): "never"})
+
     def test_a_rule_without_dates_has_those_of_the_usa(self) -> None:
         times = [utc(f"2027-{date}") for date in ("01-15", "03-14 12:00", "07-01", "11-07 12:00")]
         questions = [("day", time) for time in times]

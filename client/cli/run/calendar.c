@@ -7,9 +7,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-/* The rarest tick, February 29 on a Sunday, comes at least every 40 years. */
-#define SEARCH_MAX_S (INT64_C(50) * 365 * DAY_S)
-
 /* ---- local time ---- */
 
 static int64_t utc_offset_s(int64_t time_s)
@@ -81,10 +78,13 @@ static void search(const struct schedule *schedule, int64_t time_s, int64_t wall
 {
 	bool has_found = false;
 
-	while (!has_found && llabs(wall_s - time_s) < SEARCH_MAX_S) {
-		const int64_t tick_s = schedule_find_tick(schedule, wall_s, direction);
-		const struct starts starts = starts_of(schedule, tick_s);
+	while (!has_found && llabs(wall_s - time_s) < TICK_SEARCH_MAX_S) {
+		struct starts starts;
+		int64_t tick_s;
 
+		if (!schedule_find_tick(schedule, wall_s, direction, &tick_s))
+			return;
+		starts = starts_of(schedule, tick_s);
 		for (int i = 0; i < starts.n; i++) {
 			const enum direction side =
 				starts.time_s[i] > time_s ? AFTER : AT_OR_BEFORE;

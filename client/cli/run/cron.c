@@ -353,30 +353,49 @@ static int64_t skip_unit(int64_t wall_s, int64_t unit_s, enum direction directio
 	return direction == AFTER ? start_s + unit_s : start_s - MINUTE_S;
 }
 
-static int64_t skip_month(int64_t wall_s, enum direction direction)
+/* Going forward, this takes the days after the 28th one by one. */
+static int64_t skip_month(int64_t wall_s, int day_of_month, enum direction direction)
 {
 	if (direction == AFTER)
-		return wall_month_start(wall_s, 1);
-	return wall_month_start(wall_s, 0) - MINUTE_S;
+		wall_s += max_i64(28 - day_of_month, 0) * DAY_S;
+	else
+		wall_s -= max_i64(day_of_month - 1, 0) * DAY_S;
+	return skip_unit(wall_s, DAY_S, direction);
+}
+
+/* In a zone such as right/UTC, gmtime(3) is off by the leap seconds, so it only dates the noon. */
+static struct tm date_and_time(int64_t wall_s)
+{
+	const int64_t midnight_s = wall_round_down(wall_s, DAY_S);
+	const int time_of_day_s = (int)(wall_s - midnight_s);
+	struct tm date = wall_date(midnight_s + DAY_S / 2);
+
+	date.tm_hour = time_of_day_s / HOUR_S;
+	date.tm_min = time_of_day_s % HOUR_S / MINUTE_S;
+	return date;
 }
 
 /* Skips the largest unit that does not match, so that even a year takes only some dozen steps. */
-int64_t cron_find_tick(const struct cron *cron, int64_t wall_s, enum direction direction)
+bool cron_find_tick(const struct cron *cron, int64_t wall_s, enum direction direction,
+		    int64_t *tick_s)
 {
-	int64_t tick_s = wall_round_down(wall_s, MINUTE_S) + (direction == AFTER ? MINUTE_S : 0);
+	int64_t at_s = wall_round_down(wall_s, MINUTE_S) + (direction == AFTER ? MINUTE_S : 0);
 
-	for (;;) {
-		const struct tm date = wall_date(tick_s);
+	while (llabs(at_s - wall_s) < TICK_SEARCH_MAX_S) {
+		const struct tm date = date_and_time(at_s);
 
-		if (!has_value(cron, CRON_MONTH, date.tm_mon + 1))
-			tick_s = skip_month(tick_s, direction);
-		else if (!has_day(cron, &date))
-			tick_s = skip_unit(tick_s, DAY_S, direction);
-		else if (!has_value(cron, CRON_HOUR, date.tm_hour))
-			tick_s = skip_unit(tick_s, HOUR_S, direction);
-		else if (!has_value(cron, CRON_MINUTE, date.tm_min))
-			tick_s = skip_unit(tick_s, MINUTE_S, direction);
-		else
-			return tick_s;
+		if (!has_value(cron, CRON_MONTH, date.tm_mon + 1)) {
+			at_s = skip_month(at_s, date.tm_mday, direction);
+		} else if (!has_day(cron, &date)) {
+			at_s = skip_unit(at_s, DAY_S, direction);
+		} else if (!has_value(cron, CRON_HOUR, date.tm_hour)) {
+			at_s = skip_unit(at_s, HOUR_S, direction);
+		} else if (!has_value(cron, CRON_MINUTE, date.tm_min)) {
+			at_s = skip_unit(at_s, MINUTE_S, direction);
+		} else {
+			*tick_s = at_s;
+			return true;
+		}
 	}
+	return false;
 }

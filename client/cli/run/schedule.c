@@ -119,15 +119,16 @@ static int64_t interval_start(int64_t length_s, int64_t wall_s, int n)
 	return FIRST_MONDAY_S + wall_round_down(wall_s - FIRST_MONDAY_S, length_s) + n * length_s;
 }
 
-int64_t schedule_find_tick(const struct schedule *schedule, int64_t wall_s,
-			   enum direction direction)
+bool schedule_find_tick(const struct schedule *schedule, int64_t wall_s, enum direction direction,
+			int64_t *tick_s)
 {
 	const int64_t offset_s = schedule->offset_s;
 	const int n = direction == AFTER ? 1 : 0;
 
 	if (schedule->is_cron)
-		return cron_find_tick(&schedule->cron, wall_s, direction);
-	return interval_start(schedule->length_s, wall_s - offset_s, n) + offset_s;
+		return cron_find_tick(&schedule->cron, wall_s, direction, tick_s);
+	*tick_s = interval_start(schedule->length_s, wall_s - offset_s, n) + offset_s;
+	return true;
 }
 
 bool schedule_has_fixed_times(const struct schedule *schedule)

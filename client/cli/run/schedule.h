@@ -25,9 +25,9 @@ const char *schedule_zone(const struct schedule *schedule);
 /* schedule_period_name - `day`, `period of 15m`, or `period` */
 struct text schedule_period_name(const struct schedule *schedule);
 
-/* schedule_find_tick - the nearest tick in that direction */
-int64_t schedule_find_tick(const struct schedule *schedule, int64_t wall_s,
-			   enum direction direction);
+/* schedule_find_tick - the nearest tick in that direction; false if there is none */
+bool schedule_find_tick(const struct schedule *schedule, int64_t wall_s, enum direction direction,
+			int64_t *tick_s);
 
 /*
  * schedule_has_fixed_times - true if each tick comes exactly once, even when the clocks change
