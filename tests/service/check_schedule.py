@@ -90,6 +90,16 @@ class Ticks(ScheduleCase):
             self.assertEqual(self.call("--once-per", forms[1], daemon=daemon), (False, ""))
             forms.reverse()
 
+    def test_success_of_another_schedule_blocks_until_a_break(self) -> None:
+        daemon = self.host()
+        self.assert_runs(self.job(daemon, "--once-per", "0 3 * * mon"))
+        self.advance_to("2037-01-06 03:00")
+        nightly = self.job(daemon)
+        self.await_message(nightly, "hint: each schedule needs its own lock name")
+        self.at(daemon, "break", "a")
+        nightly.expect("started")
+        self.finish(nightly)
+
 
 class SummerTime(ScheduleCase):
     first, second = "2037-10-25 02:30+02:00", "2037-10-25 02:30+01:00"

@@ -192,7 +192,8 @@ void once_per_check_mark(struct run *run, const struct redmutex_info *info)
 		return;
 	}
 	print_notice("warning: '%s' is blocked for %s by a success that does not count for %s" HINT
-		     "use the same schedule and time zone on all hosts; to run now: %s",
+		     "each schedule needs its own lock name, and one time zone on all hosts; "
+		     "to run now: %s",
 		     run->locks[0].name, time_text(info->resting_ms).s, run->period_text.s,
 		     lock_wait_break_command(&run->locks[0]).s);
 	run->mark_reported = true;
