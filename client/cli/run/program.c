@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
+#include "proto/basics.h"
 
 static bool is_executable(const char *path)
 {
@@ -39,6 +40,20 @@ bool program_exists(const char *name)
 	}
 }
 
+/* True for the shell's own words with which a job is likely to begin. */
+static bool is_shell_word(const char *name)
+{
+	static const char *const words[] = {
+		".",  "cd",  "command", "eval",	  "exec",  "export", "for",
+		"if", "set", "source",	"ulimit", "umask", "while",
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+		if (strcmp(name, words[i]) == 0)
+			return true;
+	return false;
+}
+
 int program_report_error(const char *name, int error)
 {
 	const struct text masked = without_secrets(name);
@@ -56,6 +71,9 @@ int program_report_error(const char *name, int error)
 	else if (error == ENOENT && !has_slash && is_executable(name))
 		print_error("command not found: '%s'" HINT "did you mean %s?", name,
 			    shell_word(text_of("./%s", name).s).s);
+	else if (is_shell_word(name) && !program_exists(name))
+		print_error("'%s' needs a shell" HINT "use -c, and put the whole command in quotes",
+			    name);
 	else if (error == ENOENT && name[strcspn(name, "=/")] == '=')
 		print_error("command not found: '%s'" HINT "to set a variable, put 'env' before it",
 			    masked.s);
