@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import itertools
 import shlex
 import subprocess
 import tempfile
@@ -48,11 +49,12 @@ class Mistakes(OptionCase):
 
     def assert_hint(self, typed: str, meant: str) -> None:
         """The shell replaces a `*` by the files of its directory, if there are any."""
-        for files in ([], ["notes"], ["Mail", "bin", "my notes", "nightly", "é"]):
+        directories = ([], ["notes"], ["Mail", "bin", "my notes", "nightly", "é"])
+        for files, separator in itertools.product(directories, ("--", "-c")):
             with tempfile.TemporaryDirectory() as directory:
                 for name in files:
                     Path(directory, name).touch()
-                line = f"redmutex run --once-per {typed} nightly -- true"
+                line = f"redmutex run --once-per {typed} nightly {separator} true"
                 done = subprocess.run(
                     line,
                     shell=True,
@@ -77,6 +79,7 @@ class Mistakes(OptionCase):
             self.assert_hint(typed, "'0 3 * * * Europe/Berlin'")
         self.assert_hint("@daily Europe/Berlin", "'@daily Europe/Berlin'")
         self.command("run", "--once-per", "@daily", "Europe/Berlin", "--", "true")  # the name of a lock
+        self.command("run", "--once-per", "@daily", "Europe/Paris", "sh", "-c", "true")
 
     def test_a_space_before_the_offset(self) -> None:
         for typed in ("day +3h", "'day +3h'", "day + 3h", "day+ 3h"):

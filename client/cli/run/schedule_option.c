@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/cli/message.h"
+#include "client/cli/run/program.h"
 #include "client/cli/time_zone.h"
 
 static bool is_valid(const char *text)
@@ -115,12 +116,21 @@ static void refuse_unquoted_fields(const struct invocation *inv, const char *val
 		    shell_word(fields.s).s);
 }
 
-/* Without `--`, `UTC report` may also be a lock and its command. */
+/* `UTC report` and `UTC sh -c` may also be a lock and its command. */
+static bool is_second_word_the_name(const struct invocation *inv)
+{
+	if (inv->n_args <= 2)
+		return false;
+	if (strcmp(inv->args[2], "-c") == 0)
+		return !program_exists(inv->args[1]);
+	return strcmp(inv->args[2], "--") == 0;
+}
+
 static void refuse_unquoted_zone(const struct invocation *inv, const char *value)
 {
 	char *const *args = inv->args;
 
-	if (inv->n_args > 2 && strcmp(args[2], "--") == 0 && is_zone_before_name(args))
+	if (is_second_word_the_name(inv) && is_zone_before_name(args))
 		usage_error(inv,
 			    "the time zone must be inside the schedule's quotes" HINT
 			    "use --once-per %s",
