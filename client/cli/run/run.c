@@ -333,7 +333,7 @@ const struct subcommand run_subcommand = {
 		 "Exits with the status of COMMAND, with 1 if the lock was busy, or with 76 if\n"
 		 "the lock was lost.\n",
 	.examples =
-		"  redmutex --user run build -- make test            One build at a time\n"
-		"  redmutex run -w 5m db,cache -- ./migrate          Take two locks, or give up\n"
-		"  redmutex run --once-per '0 3 * * *' db -- ./dump  In each host's crontab\n",
+		"  redmutex --user run build -- make test              One build at a time\n"
+		"  redmutex run -w 5m db,cache -- ./migrate            Take both, or give up\n"
+		"  redmutex run --once-per '0 3 * * *' db -c './dump'  In each host's crontab\n",
 };
