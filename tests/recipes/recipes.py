@@ -240,6 +240,17 @@ RECIPES = {
     "from_flock": Recipe(
         "service", "backup", command(COMING_FROM, "^redmutex run -w 60 .*", "ls . wc -l"), INSTALLED_INI
     ),
+    "from_flock_script": Recipe(
+        "service", "deploy", "bash script", TEN_HOSTS_INI, save("script", block(COMING_FROM, '[ "${LOCKED') + "work")
+    ),
+    "from_flock_subshell": Recipe(
+        "service",
+        "deploy",
+        "bash script",
+        TEN_HOSTS_INI,
+        save("script", substitute(block(COMING_FROM, "( redmutex"), r"\./deploy", "work")),
+        dead_host_s=3600,
+    ),
     "from_postgresql": single_step("migrations", block(COMING_FROM, "import redmutex")),
     "from_consul": Recipe(
         "service", "service/deploy", command(COMING_FROM, "^redmutex run -w 30 .*", r"\./.*"), CONSUL_INI

@@ -187,7 +187,9 @@ def plain(line):
 
 
 def run_sh(example, _machine):
-    run_text(["bash", "-eu"], put_in_place(example.text))
+    script = os.path.join(tmp, "example.sh")
+    executable(script, put_in_place(example.text))
+    run_text(["bash", "-eu", script], "")
 
 
 def zone_at_3() -> str:
