@@ -2,6 +2,9 @@
 TESTS += \
 	tests/recipes/check_c_recipes.py \
 	tests/recipes/check_fences.py \
+	tests/recipes/check_from_flock.py \
+	tests/recipes/check_from_postgresql.py \
+	tests/recipes/check_from_redis_py.py \
 	tests/recipes/check_minimal_client.py \
 	tests/recipes/check_recipes.py \
 	tests/recipes/check_shop.py \
