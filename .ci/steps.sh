@@ -498,6 +498,7 @@ test_shipped()
 	cd "$src"
 	# make has no rule for the tests that are not part of `make check`.
 	tests=$(find tests/{recipes,service,table,url} -name 'check_*.py' ! -name check_gvisor.py ! -name check_keepalive.py |
+		grep -vE '/check_(crontabs|from_etcd|from_laravel|from_node)\.py' |
 		grep -vxF "${with_clock// /$'\n'}" | sort | paste -sd' ')
 	touch "$musl_tests"/{redmutex-clocked,client/periods} # or make would try to replace them
 	# shellcheck disable=SC2016 # for the inner shell
@@ -588,6 +589,14 @@ test_node_tools()
 {
 	cd "$ci/gcc"
 	srcdir=$src "$src/tests/node/tools.sh"
+}
+
+test_originals()
+{
+	deps_install 'php-cli cmd php
+		php-laravel-framework file /usr/share/php/Illuminate/autoload.php'
+	cd "$ci/gcc"
+	"$src/tests/recipes/originals.sh"
 }
 
 newest_node()

@@ -42,7 +42,7 @@ exit_on_interrupt()
 
 # ---------------------------------------------------------------------- packages
 # One row per package of Debian 12 and 13: its name, and a test that also finds an installation from
-# another source: cmd COMMAND, pc PKG-CONFIG-MODULE, hdr HEADER, py MODULE, clang SANITIZERS.
+# another source: cmd COMMAND, file PATH, pc PKG-CONFIG-MODULE, hdr HEADER, py MODULE, clang SANITIZERS.
 packages_tools='
 gcc                cmd gcc
 libc6-dev          hdr stdlib.h
@@ -168,6 +168,7 @@ is_there()
 {
 	case $1 in
 	cmd) command -v "$2" >/dev/null ;;
+	file) [ -e "$2" ] ;;
 	pc) command -v pkg-config >/dev/null && pkg-config --exists "$2" ;;
 	py) /usr/bin/python3 -c "import $2" 2>/dev/null ;;
 	clang)
