@@ -149,7 +149,7 @@ def handle(order, step):
 def crontab(page: str) -> str:
     """The test's URL, if it has one, takes the place of the page's."""
     command = quote(page, r"^0 3 \* \* \* +(.*)")
-    command = substitute(command, "cd /srv (.*)dump > db.sql", r"cd . \1work")
+    command = substitute(command.replace("/srv", "."), r"dump > [\w.]+", "work")
     return re.sub(r"--url \S+", '--url "$URL_OPTION"', command)
 
 

@@ -204,7 +204,7 @@ def run_cron(example, _machine):
     fields, command = re.fullmatch(r"((?:\S+ +){5})(.*)", line).groups()
     schedule = re.search(r"--once-per '(.*?)'", command)
     assert not schedule or schedule.group(1).split() == fields.split(), "the line has two schedules"
-    command = put_in_place(command).replace("/srv", tmp).replace("dump > db.sql", "report")
+    command = re.sub(r"dump > [\w.]+", "report", put_in_place(command).replace("/srv", tmp))
     env = {**os.environ, **dict(put_in_place(setting).split("=", 1) for setting in settings)}
     env.update(PATH=os.environ["PATH"], TZ=zone_at_3())
     if "--url" in command:
