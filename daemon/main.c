@@ -190,7 +190,7 @@ static void print_verdict(const char *path, const struct conf *conf)
 static bool passes_check(const struct conf *conf, const struct options *options)
 {
 	if (options->test && conf->n_mutexes > 0 &&
-	    !check_usable_sections(conf, conf->n_mutexes - 1, print_conf_error))
+	    !check_usable_sections(conf, conf->n_mutexes - 1, print_conf_message))
 		return false;
 	return !options->strict || conf->n_warnings == conf->n_advisories;
 }
@@ -211,7 +211,7 @@ static int check_config(struct program *program, const struct options *options)
 		service_user = impersonate_service(&path);
 		program->conf_path = path ? path : DEFAULT_CONF;
 	}
-	conf = load_initial_config(program, NULL, print_conf_error);
+	conf = load_config_for_check(program, NULL);
 	if (conf) {
 		if (options->dump)
 			conf_dump(conf, stdout);
@@ -219,9 +219,9 @@ static int check_config(struct program *program, const struct options *options)
 			status = EXIT_SUCCESS;
 		if (status == EXIT_SUCCESS && !options->dump)
 			print_verdict(program->conf_path, conf);
-		report_conf_warnings(conf, print_conf_error);
+		report_conf_warnings(conf, print_conf_message);
 		if (options->test)
-			report_default_keys(conf, print_conf_error);
+			report_default_keys(conf, print_conf_message);
 	} else if (service_user) {
 		fprintf(stderr,
 			"note: checked with the permissions of redmutexd.service (user %s, with "
@@ -284,8 +284,10 @@ static int start(struct program *program, const struct options *options)
 	if (options->user && !options->conf_path && !choose_user_config(program))
 		return EX_CONFIG;
 	program->is_starting = true;
-	conf = load_initial_config(program, before,
-				   options->upgrade_check ? print_conf_error : log_conf_error);
+	if (options->upgrade_check)
+		conf = load_config_for_check(program, before);
+	else
+		conf = load_config_for_start(program, before);
 	program->is_starting = false;
 	secret_free(before);
 	if (options->upgrade_check)
@@ -295,7 +297,7 @@ static int start(struct program *program, const struct options *options)
 	if (options->user)
 		upgrade_failure_remove();
 	log_set_level(conf->log_level);
-	report_conf_warnings(conf, log_conf_error);
+	report_conf_warnings(conf, log_conf_message);
 	if (program->listen_fd >= 0 && !options->user)
 		service_socket_check(program->listen_fd, conf);
 	/* Leave the working directory, unless a reload needs it for a relative path of -c. */

@@ -20,32 +20,45 @@
 
 enum { OTHER_DESCRIPTORS = 256 }; /* in addition to those for clients and watched processes */
 
-void print_conf_error(void *arg, const char *file, int line, const char *text)
+void print_conf_message(enum log_level level, const char *file, int line, const char *text)
 {
+	const char *prefix = "note: ";
 	char name[4096], number[16] = "";
-	const char *kind = arg ? arg : "";
 
+	if (level == LOG_LEVEL_ERROR)
+		prefix = "";
+	else if (level == LOG_LEVEL_WARNING)
+		prefix = CONF_WARNING;
 	if (line > 0)
 		snprintf(number, sizeof(number), ":%d", line);
-	fprintf(stderr, "%s%s: %s%s\n", text_visible(file, name, sizeof(name)), number, kind, text);
+	fprintf(stderr, "%s%s: %s%s\n", text_visible(file, name, sizeof(name)), number, prefix,
+		text);
 }
 
-void log_conf_error(void *arg, const char *file, int line, const char *text)
+void log_conf_message(enum log_level level, const char *file, int line, const char *text)
 {
-	const enum log_level level = arg ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR;
-
 	if (line > 0)
 		log_write(level, NULL, "%s:%d: %s", file, line, text);
 	else
 		log_write(level, NULL, "%s: %s", file, text);
 }
 
-void report_conf_warnings(const struct conf *conf, conf_error_fn *report)
+static void print_conf_error(void *arg, const char *file, int line, const char *text)
 {
-	static char kind[] = CONF_WARNING;
+	(void)arg;
+	print_conf_message(LOG_LEVEL_ERROR, file, line, text);
+}
 
+static void log_conf_error(void *arg, const char *file, int line, const char *text)
+{
+	(void)arg;
+	log_conf_message(LOG_LEVEL_ERROR, file, line, text);
+}
+
+void report_conf_warnings(const struct conf *conf, conf_message_fn *report)
+{
 	for (size_t i = 0; i < conf->n_warnings; i++)
-		report(kind, conf->warnings[i].file, conf->warnings[i].line,
+		report(LOG_LEVEL_WARNING, conf->warnings[i].file, conf->warnings[i].line,
 		       conf->warnings[i].text);
 }
 
@@ -57,10 +70,8 @@ static const char *conf_name(const struct program *program)
 	return path ? path : "~/.config/redmutexd.ini";
 }
 
-void report_default_keys(const struct conf *conf, conf_error_fn *report)
+void report_default_keys(const struct conf *conf, conf_message_fn *report)
 {
-	static char kind[] = "note: ";
-
 	for (size_t i = 0; i < conf->n_mutexes; i++) {
 		const struct conf_mutex *mutex = &conf->mutexes[i];
 		char name[4 * PROTO_NAME_MAX], *text;
@@ -71,16 +82,9 @@ void report_default_keys(const struct conf *conf, conf_error_fn *report)
 		text = xasprintf("the key of '%s' is %s, but [mutex *] on another host would use "
 				 "%s:%s; set 'key' to say which you mean",
 				 name, mutex->key, mutex->key, name);
-		report(kind, mutex->file, mutex->line, text);
+		report(LOG_LEVEL_INFO, mutex->file, mutex->line, text);
 		free(text);
 	}
-}
-
-/* A conf_error_fn for notes. */
-static void log_conf_note(void *arg, const char *file, int line, const char *text)
-{
-	(void)arg;
-	log_info("%s:%d: %s", file, line, text);
 }
 
 void log_conf_summary(const struct program *program, const struct conf *conf)
@@ -93,27 +97,29 @@ void log_conf_summary(const struct program *program, const struct conf *conf)
 	free(summary);
 	if (unread)
 		log_warning("%s exists, but is not read", unread);
-	report_default_keys(conf, log_conf_note);
+	report_default_keys(conf, log_conf_message);
 }
 
 /*
  * Reads the configuration. A file without mutexes is an error if the configuration in use has some:
- * a full disk or an interrupted copy may have truncated the file. Return: NULL after an error.
+ * a full disk or an interrupted copy may have truncated the file.
+ * @report: gets the program as its argument
+ * Return: NULL after an error.
  */
-static struct conf *load_config(struct program *program, conf_error_fn *report, void *arg)
+static struct conf *load_config(struct program *program, conf_error_fn *report)
 {
 	struct conf *conf;
 
 	if (program->is_user_daemon)
-		conf = user_config_load(program->conf_path, report, arg);
+		conf = user_config_load(program->conf_path, report, program);
 	else if (program->is_starting)
-		conf = conf_load_early(program->conf_path, report, arg);
+		conf = conf_load_early(program->conf_path, report, program);
 	else
-		conf = conf_load(program->conf_path, report, arg);
+		conf = conf_load(program->conf_path, report, program);
 	if (!conf)
 		return NULL;
 	if (conf->n_mutexes == 0 && program->has_mutexes) {
-		report(arg, conf_name(program), 0,
+		report(program, conf_name(program), 0,
 		       "the new configuration has no [mutex] sections" PROTO_TEXT_HINT
 		       "if that is intended, restart the daemon");
 		conf_free(conf);
@@ -134,13 +140,13 @@ static size_t count_unusable_sections(const struct conf *conf)
 	return n;
 }
 
-bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_error_fn *report)
+bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_message_fn *report)
 {
 	if (count_unusable_sections(conf) <= n_allowed)
 		return true;
 	for (size_t i = 0; i < conf->n_mutexes; i++)
 		if (conf_mutex_is_unusable(&conf->mutexes[i]))
-			report(NULL, conf->mutexes[i].file, conf->mutexes[i].line,
+			report(LOG_LEVEL_ERROR, conf->mutexes[i].file, conf->mutexes[i].line,
 			       "every lock of this section would fail, because its url has an "
 			       "invalid host" PROTO_TEXT_HINT
 			       "a variable can only replace the whole url: url = ${REDIS_URL}");
@@ -176,8 +182,8 @@ static void apply_config(struct program *program, struct conf *conf)
 {
 	program->conf_error[0] = '\0';
 	note_user_config(program, conf);
-	report_conf_warnings(conf, log_conf_error);
-	report_default_keys(conf, log_conf_note);
+	report_conf_warnings(conf, log_conf_message);
+	report_default_keys(conf, log_conf_message);
 	raise_descriptor_limit(conf);
 	unknown_users_watch(&program->unknown_users, conf);
 	server_reload(program->server, conf);
@@ -189,8 +195,8 @@ void reload_config(struct program *program)
 	struct conf *conf;
 
 	service_notify_reloading();
-	conf = load_config(program, log_conf_error, NULL);
-	if (conf && check_usable_sections(conf, n_unusable, log_conf_error)) {
+	conf = load_config(program, log_conf_error);
+	if (conf && check_usable_sections(conf, n_unusable, log_conf_message)) {
 		apply_config(program, conf);
 	} else {
 		conf_free(conf);
@@ -206,9 +212,8 @@ static void save_first_error(void *arg, const char *file, int line, const char *
 {
 	struct program *program = arg;
 
-	log_conf_error(NULL, file, line, text);
-	if (program && !program->conf_error[0] &&
-	    strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
+	log_conf_message(LOG_LEVEL_ERROR, file, line, text);
+	if (!program->conf_error[0] && strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
 		snprintf(program->conf_error, sizeof(program->conf_error),
 			 line > 0 ? "%s:%d: %s" : "%s%.0d: %s", file, line, text);
 }
@@ -221,7 +226,7 @@ const char *reload_if_changed(void *arg)
 	if (user_config_has_changed(program->conf_path)) {
 		program->conf_error[0] = '\0';
 		program->user.are_conf_warnings_shown = false;
-		conf = load_config(program, save_first_error, program);
+		conf = load_config(program, save_first_error);
 		if (conf)
 			apply_config(program, conf);
 	}
@@ -231,7 +236,7 @@ const char *reload_if_changed(void *arg)
 bool reload_with_slots(void *arg, const char *name, unsigned n_slots, char *why, size_t size)
 {
 	struct program *program = arg;
-	struct conf *conf = load_config(program, save_first_error, program);
+	struct conf *conf = load_config(program, save_first_error);
 	const bool is_set = conf && user_slots_set(conf, name, n_slots, why, size);
 
 	if (!conf)
@@ -252,13 +257,24 @@ void reload_with_known_users(void *arg, const char *conf_text)
 		apply_config(program, conf);
 }
 
-struct conf *load_initial_config(struct program *program, char *before, conf_error_fn *report)
+static bool text_has_mutexes(const char *conf_text)
+{
+	return conf_text && strstr(conf_text, "\n[mutex ");
+}
+
+struct conf *load_config_for_check(struct program *program, const char *before)
+{
+	program->has_mutexes = text_has_mutexes(before);
+	return load_config(program, print_conf_error);
+}
+
+struct conf *load_config_for_start(struct program *program, const char *before)
 {
 	struct conf *conf;
 
-	program->has_mutexes = before && strstr(before, "\n[mutex ");
-	conf = load_config(program, report, NULL);
-	if (conf || !before || report == print_conf_error)
+	program->has_mutexes = text_has_mutexes(before);
+	conf = load_config(program, log_conf_error);
+	if (conf || !before)
 		return conf;
 	conf = conf_load_text(before, log_conf_error);
 	if (conf)

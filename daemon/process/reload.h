@@ -4,28 +4,34 @@
 /* Loads the configuration, at the start and whenever it changes, and reports its errors. */
 #include "conf/conf.h"
 #include "process/program.h"
+#include "util/log.h"
 
-/* Prints an error on standard error. @arg: CONF_WARNING for a warning, else NULL */
-void print_conf_error(void *arg, const char *file, int line, const char *text);
-/* As print_conf_error(), but to the log. */
-void log_conf_error(void *arg, const char *file, int line, const char *text);
-/* Passes each warning of @conf to one of the two functions above. */
-void report_conf_warnings(const struct conf *conf, conf_error_fn *report);
+/* Reports an error, a warning or a note (LOG_LEVEL_INFO). @line is 0 for the file as a whole. */
+typedef void conf_message_fn(enum log_level level, const char *file, int line, const char *text);
+
+/* Reports on standard error. */
+void print_conf_message(enum log_level level, const char *file, int line, const char *text);
+/* Reports in the log. */
+void log_conf_message(enum log_level level, const char *file, int line, const char *text);
+
+void report_conf_warnings(const struct conf *conf, conf_message_fn *report);
 
 /*
- * load_initial_config - load the configuration for a start, an upgrade or a check
+ * load_config_for_start - load the configuration for a start or an upgrade
  * @before: in an upgrade, the previous program's configuration; else NULL
  *
  * The file may have become invalid since --upgrade-check. Exiting would lose the locks, so the
- * daemon then uses @before. Return: NULL after an error, which was passed to @report.
+ * daemon then uses @before. Return: NULL after logging an error.
  */
-struct conf *load_initial_config(struct program *program, char *before, conf_error_fn *report);
+struct conf *load_config_for_start(struct program *program, const char *before);
+/* The same for a check: prints errors on standard error, and never falls back to @before. */
+struct conf *load_config_for_check(struct program *program, const char *before);
 
 /*
  * Reports each section whose url has no valid host as an error, if there are more than @n_allowed.
  * A daemon that starts only warns of them, as earlier releases did. Return: false after an error.
  */
-bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_error_fn *report);
+bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_message_fn *report);
 
 /* With --user: records that @conf, the result of the last load, is now in use. */
 void note_user_config(struct program *program, const struct conf *conf);
@@ -50,7 +56,7 @@ bool reload_with_slots(void *arg, const char *name, unsigned n_slots, char *why,
 void reload_with_known_users(void *arg, const char *conf_text);
 
 /* Reports each section whose default key differs from what a pattern on another host would use. */
-void report_default_keys(const struct conf *conf, conf_error_fn *report);
+void report_default_keys(const struct conf *conf, conf_message_fn *report);
 /* Logs which file is in use, its stores, and notes about it. */
 void log_conf_summary(const struct program *program, const struct conf *conf);
 
