@@ -53,10 +53,10 @@ static int64_t get_moment(const struct table_loader *load, const char *key)
 	return loader_number(load, key, TIME_MAX);
 }
 
-/* Is the text a token, or empty? */
-static bool is_token(const char *token)
+/* Checks only the length, since the value of a cooldown is not a well-formed token. */
+static bool is_value_or_empty(const char *text)
 {
-	return !*token || strlen(token) == TOKEN_LEN;
+	return !*text || strlen(text) == TOKEN_LEN;
 }
 
 /* Reads a token. Return: false if it is missing or malformed. */
@@ -187,8 +187,8 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	const int64_t own = loader_number(load, "own", 2);
 
 	if (record_get_rows(load->record, claim_rows, claim) ||
-	    record_get_rows(load->record, slot_rows, slot) || !is_token(claim->value) ||
-	    !is_token(slot->next))
+	    record_get_rows(load->record, slot_rows, slot) || !is_value_or_empty(claim->value) ||
+	    !is_value_or_empty(slot->next))
 		return loader_refuse(load, "invalid token in claim");
 	claim->extra_slots = (uint64_t)loader_number(load, "extra_slots", INT64_MAX) << 1;
 	load->slot = slot;
