@@ -4,6 +4,7 @@
 
 #include "common/input.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -125,6 +126,13 @@ bool is_token(const char *text)
 bool name_matches(const char *name, const char *pattern)
 {
 	return pattern_matches(span_of(pattern), span_of(name));
+}
+
+int section_fit(const char *section, const char *name)
+{
+	if (strcmp(section, name) == 0)
+		return INT_MAX;
+	return name_matches(name, section) ? 1 + (int)pattern_specificity(section) : 0;
 }
 
 /* ------------------------------------------------------------------ odd characters */

@@ -34,6 +34,8 @@ bool is_token(const char *text);
 
 /* True if the name matches the pattern, in which `*` stands for any text. */
 bool name_matches(const char *name, const char *pattern);
+/* Return: 0 if the section does not cover the name, and otherwise its precedence. Higher wins. */
+int section_fit(const char *section, const char *name);
 
 /* One character of a text in UTF-8. */
 struct character {

@@ -257,3 +257,12 @@ bool pattern_matches(struct span pattern, struct span name)
 		p++;
 	return p == pattern.len;
 }
+
+size_t pattern_specificity(const char *pattern)
+{
+	size_t n = 0;
+
+	for (const char *at = pattern; *at; at++)
+		n += *at != '*';
+	return n;
+}

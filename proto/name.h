@@ -68,6 +68,9 @@ int percent_decode_bytes(struct span value, char *out, size_t size);
  */
 bool pattern_matches(struct span pattern, struct span name);
 
+/* Counts the bytes other than `*`. Of the patterns that match a name, the most specific wins. */
+size_t pattern_specificity(const char *pattern);
+
 /* Decodes one character of a C string into *number. Return: its bytes, or 0 if it is not UTF-8. */
 size_t utf8_read(const char *at, long *number);
 

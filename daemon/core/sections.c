@@ -102,9 +102,7 @@ struct sections *sections_new(struct section *const *all, size_t n)
 	for (size_t i = 0; i < n; i++) {
 		struct section *section = sections->all[i] = section_ref(all[i]);
 
-		section->rank = n - i;
-		for (const char *p = section->name; *p; p++)
-			section->rank += *p != '*' ? n + 1 : 0;
+		section->rank = pattern_specificity(section->name) * (n + 1) + n - i;
 		HASH_ADD_KEYPTR(hh, sections->by_name, section->name, strlen(section->name),
 				section);
 		if (section->family)

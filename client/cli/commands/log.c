@@ -2,7 +2,6 @@
 /* redmutex log: finished locks */
 #include "config.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -239,20 +238,6 @@ struct history_search {
 	bool is_relevant; /* the current section */
 	bool is_found;
 };
-
-/* Return: higher for a section that takes precedence; 0 if it does not cover the name. */
-static int section_fit(const char *section, const char *name)
-{
-	int fit = 1;
-
-	if (strcmp(section, name) == 0)
-		return INT_MAX;
-	if (!name_matches(name, section))
-		return 0;
-	for (const char *at = section; *at != '\0'; at++)
-		fit += *at != '*';
-	return fit;
-}
 
 static void search_section(struct history_search *search, const char *section)
 {
