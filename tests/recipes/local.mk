@@ -7,5 +7,6 @@ TESTS += \
 	tests/recipes/check_from_redis_py.py \
 	tests/recipes/check_minimal_client.py \
 	tests/recipes/check_recipes.py \
+	tests/recipes/check_redmutex_section.py \
 	tests/recipes/check_shop.py \
 	tests/recipes/check_singletons.py
