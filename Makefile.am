@@ -55,6 +55,7 @@ nobase_dist_doc_DATA = \
 	doc/install.md \
 	doc/internals/limits.md \
 	doc/internals/reconnecting.md \
+	doc/internals/redis.md \
 	doc/internals/testing.md \
 	doc/jobs.md \
 	$(manuals) \
