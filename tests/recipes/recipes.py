@@ -207,7 +207,7 @@ RECIPES = {
     "readme_build": Recipe("user", "build", quote(README, r"^\$ (redmutex --user run .*)")),
     "readme_python": first_program(README, "deploy"),
     "readme_cron": Recipe("url", "nightly", crontab(README), has_time_limit=False, insists_on_url=True),
-    "readme_ini": Recipe("service", "backup", BACKUP, block(README, "[mutex backup]")),
+    "readme_ini": Recipe("service", "deploy", "redmutex run deploy -- work", block(README, "[mutex deploy]")),
     "jobs_build": user_job("build", "^redmutex --user run build .*"),
     "jobs_makefile": Recipe("user", "build", "make test", setup=save("Makefile", MAKEFILE)),
     "jobs_hook": Recipe("user", "build", "./pre-commit", setup=save("pre-commit", block(JOBS, "#!/bin/sh"))),
@@ -314,7 +314,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
     ],
-    "check_minimal_client.py has the rows of the protocol": [(SERVICE, r"^\$ socat"), (PROTOCOL_MAN, "^> ACQUIRE")],
+    "check_minimal_client.py has the rows of the protocol": [(README, r"^\$ socat"), (PROTOCOL_MAN, "^> ACQUIRE")],
     "tests/python/check_redis_py.py runs it": [
         (COMING_FROM, "^with cache.lock"),
         (COMING_FROM, "^def deposit"),
