@@ -24,7 +24,7 @@ class Hosts(unittest.TestCase):
         self.hosts = [self.host() for _ in range(3)]
 
     def host(self, settings: str = "announce = yes") -> world.Daemon:
-        defaults = f"[defaults]\nurl = {self.store.url}\nkey = lock:{{name}}\ncommand_timeout_ms = 20000\n{settings}\n"
+        defaults = f"[defaults]\nurl = {self.store.url}\nkey = lock:{{name}}\n{settings}\n"
         return world.Daemon(f"{defaults}[mutex *]\n[mutex gpu-*]\nslots = 2\n")
 
     def send(self, host: int, line: str) -> Client:

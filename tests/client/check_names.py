@@ -31,7 +31,6 @@ SECTIONS = """
 [defaults]
 url = {url}
 key = {{name}}
-command_timeout_ms = 10000
 [mutex *]
 [mutex cards]
 name = Karten für *

@@ -60,9 +60,7 @@ class Status(Case):
     def test_status_shows_each_section_with_store_key_and_state(self) -> None:
         redis = self.start_redis("--maxmemory", "64mb", "--maxmemory-policy", "volatile-lru")
         daemon = self.start_daemon(
-            f"[mutex gpu]\nurl = local:\n[mutex *]\nurl = {redis.url}\n"
-            "command_timeout_ms = 9000\nconnect_timeout_ms = 9000\n"
-            "[mutex backup]\nurl = unix:///nonexistent\n"
+            f"[mutex gpu]\nurl = local:\n[mutex *]\nurl = {redis.url}\n" "[mutex backup]\nurl = unix:///nonexistent\n"
         )
         self.says("acquire", "--detach", "gpu")
         self.says("run", "-n", "--keep", "10m", "gpu", "true", status=1)
@@ -96,7 +94,7 @@ class Status(Case):
         redis = self.start_redis("--maxmemory", "64mb", "--maxmemory-policy", "volatile-lru")
         assert redis.process
         with world.paused(redis.process.pid):
-            self.start_daemon(f"[mutex *]\nurl = {redis.url}\ncommand_timeout_ms = 60000\nconnect_timeout_ms = 60000\n")
+            self.start_daemon(f"[mutex *]\nurl = {redis.url}\n")
             early = self.start("status", "--json")
             world.until("the test of the store", lambda: self.json("stats")['redmutexd_requests_total{verb="INFO"}'])
         warnings = json.loads(early.communicate(timeout=world.WAIT_S)[0])["warnings"]

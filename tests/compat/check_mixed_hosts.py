@@ -16,7 +16,6 @@ SECTIONS = """
 url = {url}
 key = lock:{{name}}
 announce = yes
-command_timeout_ms = 20000
 [mutex *]
 [mutex slots-*]
 slots = 2

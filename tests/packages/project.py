@@ -14,6 +14,7 @@ from typing import Iterator
 
 import own_machine
 import world
+from timeouts import patient_url
 
 PACKAGES = Path(world.BUILD, "package")
 PATH = f"{os.path.dirname(shutil.which('node') or '/usr/bin/node')}:/usr/bin:/bin"
@@ -82,7 +83,7 @@ class Project(unittest.TestCase):
     def each_daemon(self) -> Iterator[dict[str, str]]:
         """Yield the variables for the user daemon and for a URL daemon, neither of which is running."""
         with world.Redis() as redis:
-            for variables in ({"REDMUTEX_SOCKET": "user"}, {"REDMUTEX_URL": redis.url}):
+            for variables in ({"REDMUTEX_SOCKET": "user"}, {"REDMUTEX_URL": patient_url(redis.url)}):
                 own_machine.end_daemons()
                 yield variables
 

@@ -28,8 +28,6 @@ from redmutex._transport import user as _user
 SECTIONS = """
 [defaults]
 url = {url}
-connect_timeout_ms = 20000
-command_timeout_ms = 20000
 [mutex *]
 key = python:{{name}}
 [mutex slow]

@@ -18,6 +18,7 @@ from world import SRCDIR, WAIT_S
 import redmutex
 import redmutex.aio
 import redmutex.testing
+from timeouts import patient_url
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 # Runs each half of an example inside the other, where it must not get the lock.
@@ -73,7 +74,7 @@ def run_recipe(function: str, program: str, url: str, python: str = sys.executab
     """Run a program in which `recipe` is the example that defines the function. Return the words that it prints."""
     with open(f"{SRCDIR}/doc/coming-from.md", encoding="utf-8") as page:
         (recipe,) = [code for code in re.findall(r"(?s)```python\n(.*?)```", page.read()) if f"def {function}(" in code]
-    env = {"PYTHONPATH": PACKAGE, "PATH": f"{world.BUILD}/client", "REDMUTEX_URL": url}
+    env = {"PYTHONPATH": PACKAGE, "PATH": f"{world.BUILD}/client", "REDMUTEX_URL": patient_url(url)}
     argv = [python, "-c", f"import redmutex\nrecipe = {recipe!r}\n{program}"]
     return subprocess.check_output(argv, env=env, text=True, timeout=WAIT_S).split()
 
@@ -83,7 +84,7 @@ def setUpModule() -> None:
 
 
 def run_shell(command: str, url: str) -> str:
-    env = {"PATH": f"{world.BUILD}/client:{os.environ['PATH']}", "REDMUTEX_URL": url}
+    env = {"PATH": f"{world.BUILD}/client:{os.environ['PATH']}", "REDMUTEX_URL": patient_url(url)}
     return subprocess.check_output(command, shell=True, env=env, text=True, timeout=WAIT_S)
 
 
@@ -94,7 +95,11 @@ class Examples(unittest.TestCase):
             pattern = rf"(?s)# Before\n(with {receiver}\.lock.*?)# After.*?(\?key=.*?)'\n(.*?)```"
             ((before, query, after),) = re.findall(pattern, page.read())
         with world.Redis() as redis:
-            env = {"PYTHONPATH": PACKAGE, "PATH": f"{world.BUILD}/client", "REDMUTEX_URL": redis.url + query}
+            env = {
+                "PYTHONPATH": PACKAGE,
+                "PATH": f"{world.BUILD}/client",
+                "REDMUTEX_URL": patient_url(redis.url + query),
+            }
             argv = [world.python_with(module), "-c", SIDE_BY_SIDE, setup, redis.url, before, after]
             printed = subprocess.check_output(argv, env=env, text=True, timeout=WAIT_S)
         self.assertEqual(printed.split(), ["AlreadyLocked", "LockError"])

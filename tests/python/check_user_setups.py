@@ -10,6 +10,7 @@ import own_machine
 import releases
 import world
 from own_machine import HOMES, PROGRAMS, daemons, end_daemons
+from timeouts import patient_ini
 from world import SRCDIR, WAIT_S
 
 HOME = f"{HOMES}/me"
@@ -103,6 +104,6 @@ else:
     def test_host_timeout_applies_unless_another_process_owns_the_lock(self):
         with world.Redis() as redis:
             section = f"[mutex *]\nurl = {redis.url}\nkey = {{name}}\nhost_timeout_seconds = 60\n"
-            write_configuration(f"{HOME}/.config", section)
+            write_configuration(f"{HOME}/.config", patient_ini(section))
             program = "print(redmutex.acquire('a').left <= 60, redmutex.acquire('b', owner=1).left > 3000)"
             self.assertEqual(self.output(python(program)), "True True\n")

@@ -11,6 +11,7 @@ from url_case import OTHER_HOST, TOOLS, URL, Holder, key_of, own_machine, world
 
 import installed
 from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, BadDayCase
+from timeouts import default_timeouts
 
 MANUAL = "doc/man/libredmutex.3.md"
 EXAMPLES = sorted(Path(world.SRCDIR, "examples").glob("*.c"))
@@ -105,6 +106,7 @@ class Recipes(BadDayCase):
         own_machine.end_daemons()
         self.finish(programs, EXIT_LOST, "the lock was lost: disconnected")
 
+    @default_timeouts
     def test_outage_at_the_start_is_waited_out_or_reported(self) -> None:
         with self.outage():
             programs = self.start_all()

@@ -20,7 +20,7 @@ from pathlib import Path
 import own_machine
 import world
 from postgres import POSTGRES, Database
-from timeouts import default_timeouts
+from timeouts import default_timeouts, patient_url
 from world import SRCDIR, WAIT_S
 
 SHOP = Path(SRCDIR, "examples", "shop")
@@ -112,7 +112,7 @@ class Deployed(unittest.TestCase):
 
     def start_host(self, url: str) -> Host:
         carrier_url = f"http://127.0.0.1:{self.carrier.server_port}"
-        host = Host(self.python, REDMUTEX_URL=url, DATABASE_URL=self.database.url, CARRIER_URL=carrier_url)
+        host = Host(self.python, REDMUTEX_URL=patient_url(url), DATABASE_URL=self.database.url, CARRIER_URL=carrier_url)
         self.addCleanup(host.end)
         return host
 

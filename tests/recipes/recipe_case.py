@@ -16,6 +16,7 @@ from url_case import DAEMON, PASSWORD, PORT, TOOLS, URL, Holder, UrlCase, enviro
 from check_max_age import SUCCESSES
 from daemon_clock import DaemonClock
 from recipes import REDIS_SETTING, SHELL_WORK, Recipe
+from timeouts import patient_ini, patient_url
 from versions import NO_NODE, has_node
 
 HOUR_S = 3600
@@ -94,7 +95,7 @@ class RecipeCase(UrlCase):
         if self.recipe.daemon == "service":
             self.start_service(self.recipe.ini)
         elif self.recipe.ini:
-            self.write(f"{self.home}/.config/redmutexd.ini", self.with_our_redis(self.recipe.ini), 0o600)
+            self.write(f"{self.home}/.config/redmutexd.ini", patient_ini(self.with_our_redis(self.recipe.ini)), 0o600)
         if self.recipe.setup:
             self.shell(self.recipe.setup)
 
@@ -150,7 +151,7 @@ class RecipeCase(UrlCase):
         script = script or self.recipe.script
         url = self.url
         if "$URL_OPTION" in script:
-            variables["URL_OPTION"] = self.with_password_file(url or "")
+            variables["URL_OPTION"] = patient_url(self.with_password_file(url or ""))
             url = None
         argv = [*self.as_user, "sh", "-c", script]
         self.holders.append(Holder(argv, environment(url, **variables), cwd=PROJECT, start_new_session=True))

@@ -10,13 +10,14 @@ import subprocess
 import own_machine
 from url_case import URL, for_clients, url_only
 from users_case import STRANGER, USER, UsersCase, as_user, make_directory, make_file
+from timeouts import LONG_MS
 
 SHARED = "/tmp/case"
 HOME = "/mnt/case/home"
 TEAM = "/mnt/case/team"
 TEAM_GID = 45100
 FILE = ".config/redmutexd.ini"
-WITH_REDIS = f"[mutex *]\nurl = {URL}\n"
+WITH_REDIS = f"[mutex *]\nurl = {URL}\nconnect_timeout_ms = {LONG_MS}\ncommand_timeout_ms = {LONG_MS}\n"
 REASON = f"uid {STRANGER}"
 
 

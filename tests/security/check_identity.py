@@ -13,6 +13,7 @@ import own_machine
 import world
 from url_case import TOOLS, URL, Holder, configured_sbindir, environment, for_clients, url_only
 from users_case import STRANGER, USER, UsersCase, as_user, make_directory, make_file
+from timeouts import patient_url
 
 DAEMON = f"{TOOLS}/bin/redmutexd"
 CONNECTOR = f"{world.BUILD}/tests/security/connector"
@@ -45,7 +46,7 @@ class Installed(UsersCase):
         shutil.copy(CONNECTOR, program)
         os.chown(program, USER, USER)
         os.chmod(program, mode)
-        argv = [*as_user(STRANGER), "env", "PATH=/mnt/case/bin", program, address]
+        argv = [*as_user(STRANGER), "env", "PATH=/mnt/case/bin", program, patient_url(address)]
         self.holders.append(Holder(argv, environment(None, **variables)))
         return self.holders[-1]
 

@@ -44,7 +44,7 @@ class Churn(unittest.TestCase):
         self.addCleanup(self.redis.end)
         self.redis.ask("SET", "elsewhere", "another host")
         self.daemon = world.Daemon(
-            f"[defaults]\nurl = {self.redis.url}\nkey = {{name}}\ncommand_timeout_ms = 30000\n"
+            f"[defaults]\nurl = {self.redis.url}\nkey = {{name}}\n"
             "[mutex *]\n[mutex slots]\nslots = 2\n[mutex local-*]\nurl = local:\n",
             "log_level = debug",
         )

@@ -33,9 +33,8 @@ static void setup(void)
 	snprintf(sections, sizeof(sections),
 		 "[mutex local-*]\nkey = l:{name}\n"
 		 "[mutex hourly-local]\nkey = hl\nhold_seconds = 3600\n"
-		 "[mutex redis-*]\nurl = %s\nkey = r:{name}\ncommand_timeout_ms = 10000\n"
-		 "[mutex hourly-redis]\nurl = %s\nkey = hr\nhold_seconds = 3600\n"
-		 "command_timeout_ms = 10000\n",
+		 "[mutex redis-*]\nurl = %s\nkey = r:{name}\n"
+		 "[mutex hourly-redis]\nurl = %s\nkey = hr\nhold_seconds = 3600\n",
 		 redis.unix_url, redis.unix_url);
 	service = daemon_spawn("max_locks_per_user = 5\nsocket_mode = 0666", sections);
 	client1 = client_connect_limited(service);

@@ -29,7 +29,7 @@ static void setup(void)
 {
 	redis_server_start(&server, false, NULL);
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\nexpiration_in_seconds = 60\ncommand_timeout_ms = 10000\n"
+		 "[defaults]\nurl = %s\nexpiration_in_seconds = 60\n"
 		 "[mutex a]\nkey = a\n[mutex b]\nkey = b\n"
 		 "[mutex local]\nkey = l\nhandoff = local\n"
 		 "[mutex memory]\nurl = local:\nkey = m\n[mutex fam-*]\nfence = no\n",
@@ -343,8 +343,7 @@ static void write_slots(struct daemon *daemon, const char *section)
 {
 	char text[512];
 
-	snprintf(text, sizeof(text),
-		 "[defaults]\nurl = %s\nexpiration_in_seconds = 60\ncommand_timeout_ms = 10000\n%s",
+	snprintf(text, sizeof(text), "[defaults]\nurl = %s\nexpiration_in_seconds = 60\n%s",
 		 server.unix_url, section);
 	daemon_write_conf(daemon, "", text);
 }

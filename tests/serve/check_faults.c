@@ -30,7 +30,7 @@
 #include "tests/support/suite.h"
 #include "tests/support/test_clock.h"
 
-/* The command timeout, which is long enough for an answer on a busy machine. */
+/* The command timeout of the tests that wait for it. */
 enum { COMMAND_MS = 1200 };
 
 static struct redis_server redis;
@@ -57,13 +57,12 @@ static void setup_with(const char *const *args, int command_ms)
 
 static void setup(void)
 {
-	setup_with(NULL, COMMAND_MS);
+	setup_with(NULL, HARNESS_STORE_TIMEOUT_MS);
 }
 
-/* With a long timeout, a command reaches the proxy in any case, which then causes the fault. */
-static void setup_for_cuts(void)
+static void setup_short_timeout(void)
 {
-	setup_with(NULL, HARNESS_WAIT_MS / 2);
+	setup_with(NULL, COMMAND_MS);
 }
 
 /* The server refuses CLIENT KILL, so commands of a lost connection may arrive late. */
@@ -492,7 +491,7 @@ START_TEST(a_store_that_hangs_does_not_delay_another)
 
 	redis_server_start(&other, false, NULL);
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\ncommand_timeout_ms = 10000\n[mutex ill]\nurl = %s\n"
+		 "[defaults]\n[mutex ill]\nurl = %s\n"
 		 "[mutex well]\nurl = %s\n",
 		 redis.unix_url, other.unix_url);
 	daemon = daemon_spawn("", sections);
@@ -559,7 +558,7 @@ START_TEST(a_name_server_that_hangs_does_not_delay_another_store)
 		test_skip("cannot create network and mount namespaces");
 	snprintf(sections, sizeof(sections),
 		 "[mutex ill]\nurl = redis://nowhere.example.com\nconnect_timeout_ms = %d\n"
-		 "command_timeout_ms = %d\n[mutex well]\ncommand_timeout_ms = 10000\n"
+		 "command_timeout_ms = %d\n[mutex well]\n"
 		 "url = %s\n",
 		 COMMAND_MS, COMMAND_MS, redis.unix_url);
 	daemon = daemon_spawn("", sections);
@@ -586,7 +585,7 @@ static Suite *faults_suite(void)
 	      *late = tcase_create("late commands"), *life = tcase_create("the server's life"),
 	      *says = tcase_create("complaints"), *stores = tcase_create("stores");
 
-	tcase_add_checked_fixture(cuts_case, setup_for_cuts, teardown);
+	tcase_add_checked_fixture(cuts_case, setup, teardown);
 	tcase_add_loop_test(cuts_case, a_try_that_is_cut_off_leaves_no_key, 0, N_NAMES * N_CUTS);
 	tcase_add_loop_test(cuts_case, a_waiter_whose_command_is_cut_off_gets_the_lock, 0,
 			    N_NAMES * N_CUTS);
@@ -595,8 +594,9 @@ static Suite *faults_suite(void)
 	tcase_add_loop_test(cuts_case, a_renewal_that_is_cut_off_is_repeated, 0, N_CUTS);
 	suite_add_tcase(suite, cuts_case);
 
-	tcase_add_checked_fixture(delays, setup, teardown);
+	tcase_add_checked_fixture(delays, setup_short_timeout, teardown);
 	tcase_add_test(delays, a_delayed_acquire_is_unavailable_in_time_and_leaves_no_key);
+	tcase_add_test(delays, a_waiter_keeps_its_place_until_its_wait_is_over);
 	suite_add_tcase(suite, delays);
 
 	tcase_add_checked_fixture(late, setup_without_kill, teardown);
@@ -604,7 +604,6 @@ static Suite *faults_suite(void)
 	suite_add_tcase(suite, late);
 
 	tcase_add_checked_fixture(life, setup, teardown);
-	tcase_add_test(life, a_waiter_keeps_its_place_until_its_wait_is_over);
 	tcase_add_test(life, dead_store_gives_holders_a_warning_and_then_a_loss);
 	tcase_add_test(life, a_lock_that_a_server_forgot_is_reported_as_replaced);
 	tcase_add_test(life, a_lock_that_a_server_kept_stays_held);

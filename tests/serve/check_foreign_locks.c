@@ -30,7 +30,7 @@ static void setup(void)
 
 	redis_server_start(&redis, false, NULL);
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n[mutex shop]\nkey = shop\n"
+		 "[defaults]\nurl = %s\n[mutex shop]\nkey = shop\n"
 		 "[mutex plain]\nkey = plain\nfence = no\n",
 		 redis.unix_url);
 	daemon_ = daemon_spawn("", sections);

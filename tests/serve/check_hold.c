@@ -34,8 +34,8 @@ static struct client *remote;		 /* a client of the second one */
 static void set_sections(char *sections, size_t size, const char *url)
 {
 	snprintf(sections, size,
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n[mutex a]\nkey = a\n[mutex "
-		 "told]\nkey = told\n"
+		 "[defaults]\nurl = %s\n[mutex a]\nkey = a\n"
+		 "[mutex told]\nkey = told\n"
 		 "announce = yes\n[mutex local]\nkey = local\nhandoff = local\n"
 		 "[mutex hourly]\nkey = hourly\nexpiration_in_seconds = 120\nhold_seconds = 60\n"
 		 "[mutex short]\nkey = short\nhold_seconds = 0.7\n",
@@ -619,8 +619,7 @@ START_TEST(a_short_job_that_ten_hosts_begin_runs_once)
 	int done_ms = 0, n_left = (N_HOSTS + 1) * N_JOBS;
 
 	redis_server_start(&servers[0], false, NULL);
-	snprintf(sections, sizeof(sections),
-		 "[mutex job-*]\nurl = %s\ncommand_timeout_ms = 10000\n", servers[0].unix_url);
+	snprintf(sections, sizeof(sections), "[mutex job-*]\nurl = %s\n", servers[0].unix_url);
 	for (int host = 0; host < N_HOSTS; host++) {
 		daemon_of[host] = daemon_spawn("", sections);
 		hosts[host] = client_connect(daemon_of[host]);

@@ -55,7 +55,7 @@ class Hosts(unittest.TestCase):
         return redis, redis.url
 
     def hosts(self, n: int, settings: str = "") -> list[world.Daemon]:
-        section = f"[mutex job]\nurl = {self.url}\nkey = job\ncommand_timeout_ms = 20000\n{settings}\n"
+        section = f"[mutex job]\nurl = {self.url}\nkey = job\n{settings}\n"
         return [world.Daemon(section) for _ in range(n)]
 
     def client(self, host: world.Process) -> Client:

@@ -21,8 +21,8 @@ static void setup(void)
 
 	redis_server_start(&server, false, NULL);
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n[mutex shop:*]\nkey = "
-		 "{shop}:{name}\nannounce = yes\n"
+		 "[defaults]\nurl = %s\n[mutex shop:*]\n"
+		 "key = {shop}:{name}\nannounce = yes\n"
 		 "[mutex counter]\nkey = {plain:x}:fence\n[mutex plain:*]\nkey = {name}\n",
 		 server.unix_url);
 	daemon_ = daemon_spawn("", sections);

@@ -601,7 +601,7 @@ static long long longest_wait_us(const struct limit *limit, const char *sections
 START_TEST(filling_a_limit_costs_others_nothing)
 {
 	const struct limit *limit = &limits[_i];
-	char sections[300] = "[mutex other]\nkey = o\n[mutex fam-*]\nfence = no\n";
+	char sections[400] = "[mutex other]\nkey = o\n[mutex fam-*]\nfence = no\n";
 	long long worst_us;
 
 	if (limit->fill == fill_clients_of_user)
@@ -612,7 +612,7 @@ START_TEST(filling_a_limit_costs_others_nothing)
 		redis_server_start(&redis, false, NULL);
 		snprintf(sections + strlen(sections), sizeof(sections) - strlen(sections),
 			 "[mutex redis]\nurl = %s\nkey = {name}\n[mutex hung-*]\n"
-			 "url = %s\n",
+			 "url = %s\nconnect_timeout_ms = 1000\ncommand_timeout_ms = 1000\n",
 			 redis.unix_url, redis.unix_url);
 	}
 	worst_us = longest_wait_us(limit, sections);
@@ -640,8 +640,7 @@ START_TEST(unanswered_commands_are_limited_for_each_user)
 	if (!redis_server_installed())
 		test_skip("redis-server is not installed");
 	redis_server_start(&redis, false, NULL);
-	snprintf(sections, sizeof(sections),
-		 "[mutex hung-*]\nurl = %s\ncommand_timeout_ms = 60000\n", redis.unix_url);
+	snprintf(sections, sizeof(sections), "[mutex hung-*]\nurl = %s\n", redis.unix_url);
 	daemon = daemon_spawn("socket_mode = 0666", sections);
 	root = client_connect(daemon);
 	say(root, "EXISTS hung-0");

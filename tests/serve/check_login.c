@@ -103,8 +103,7 @@ static void reload(const char *text, int n)
 /* A section with this login, and room for another line. */
 static const char *section_with(const char *login, const char *more)
 {
-	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s%s\ncommand_timeout_ms = 10000\n%s[mutex a]\nslots = 2\n",
+	snprintf(sections, sizeof(sections), "[defaults]\nurl = %s%s\n%s[mutex a]\nslots = 2\n",
 		 redis->unix_url, login, more);
 	return sections;
 }
@@ -229,7 +228,7 @@ static const char *three_with(const char *password)
 {
 	snprintf(sections, sizeof(sections),
 		 "[defaults]\nurl = %s?password=%s0 %s?password=%s1 %s?password=%s2\n"
-		 "command_timeout_ms = 10000\n[mutex a]\nkey = a\n",
+		 "[mutex a]\nkey = a\n",
 		 servers[0].unix_url, password, servers[1].unix_url, password, servers[2].unix_url,
 		 password);
 	return sections;
@@ -266,7 +265,7 @@ END_TEST
 static const char *two_with(const char *password_a, const char *password_b)
 {
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\ncommand_timeout_ms = 10000\n"
+		 "[defaults]\n"
 		 "[mutex a]\nkey = a\nurl = %s?username=ann&password=%s\n"
 		 "[mutex b]\nkey = b\nurl = %s?username=bob&password=%s\n",
 		 redis->unix_url, password_a, redis->unix_url, password_b);

@@ -97,7 +97,7 @@ static void setup(void)
 	for (int i = 0; i < N_SERVERS; i++)
 		redis_server_hang_up(&servers[i]);
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n"
+		 "[defaults]\nurl = %s\n"
 		 "[mutex places-*]\nslots = %d\n"
 		 "[mutex one-*]\nslots = 1\n",
 		 url, N_SLOTS);

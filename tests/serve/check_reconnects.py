@@ -19,6 +19,7 @@ import world
 from certificates import TlsRedis, make_certificate
 from connection import Connection
 from mocks import Mock
+from timeouts import LONG_MS
 
 ports = itertools.count(7000)  # the test has a network namespace of its own
 
@@ -168,7 +169,7 @@ class RelayCase(unittest.TestCase):
         self.redis.ask("CLUSTER", "ADDSLOTS", *range(16384))
         return f"redis-cluster://{self.relay.address}"
 
-    def host(self, url: str, connect_timeout_ms: int, command_timeout_ms: int = 30000) -> Connection:
+    def host(self, url: str, connect_timeout_ms: int, command_timeout_ms: int = LONG_MS) -> Connection:
         timeouts = f"connect_timeout_ms = {connect_timeout_ms}\ncommand_timeout_ms = {command_timeout_ms}"
         self.daemon = world.Daemon(f"[mutex *]\nurl = {url}\npool_size = 1\n{timeouts}\n")
         client = Connection(self.daemon.path, skips_events=True)
@@ -215,7 +216,7 @@ class BusyServer(RelayCase):
         url = self.plain()
         self.relay.forwarder.reply_s = 0.4
         self.redis.ask("CONFIG", "RESETSTAT")
-        host = self.host(url, 30000, command_timeout_ms=300)
+        host = self.host(url, LONG_MS, command_timeout_ms=300)
         host.say("ACQUIRE job wait=forever")
         world.until("a PING", lambda: b"cmdstat_ping" in self.redis.ask("INFO", "commandstats"))
         self.assertEqual((len(self.relay.clients), self.redis.ask("DBSIZE")), (1, 0))

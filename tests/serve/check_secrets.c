@@ -84,7 +84,7 @@ static void expect_secret(const char *url, const char *more, const char *log_tex
 	struct daemon *daemon;
 
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 300\nconnect_timeout_ms = 300\n%s"
+		 "[defaults]\nurl = %s\n%s"
 		 "[mutex a]\nkey = a\n",
 		 url, more);
 	daemon = daemon_spawn("log_level = debug", sections);
@@ -129,7 +129,9 @@ START_TEST(no_failure_shows_a_password)
 	redis_server_kill(&redis);
 	snprintf(url, sizeof(url), "redis://:right" MARK "@127.0.0.1:%d", redis.port);
 	expect_secret(url, "", "Connection refused");
-	expect_secret("redis://:right" MARK "@no-such-host.invalid", "", "no-such-host.invalid");
+	expect_secret("redis://:right" MARK "@no-such-host.invalid",
+		      "connect_timeout_ms = 300\ncommand_timeout_ms = 300\n",
+		      "no-such-host.invalid");
 	redis_server_stop(&redis);
 }
 END_TEST
@@ -166,8 +168,7 @@ static struct daemon *daemon_at_redis(void)
 {
 	char sections[200];
 
-	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n[mutex a]\nkey = a\n",
+	snprintf(sections, sizeof(sections), "[defaults]\nurl = %s\n[mutex a]\nkey = a\n",
 		 redis.unix_url);
 	return daemon_spawn("", sections);
 }

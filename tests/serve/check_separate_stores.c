@@ -45,8 +45,8 @@ static void setup_two(void)
 
 	start_servers(2);
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\ncommand_timeout_ms = %d\n[mutex bad-*]\nurl = %s\nkey = {name}\n"
-		 "[mutex good]\nurl = %s\nkey = good\ncommand_timeout_ms = 10000\n",
+		 "[mutex bad-*]\ncommand_timeout_ms = %d\nurl = %s\nkey = {name}\n"
+		 "[mutex good]\nurl = %s\nkey = good\n",
 		 COMMAND_MS, servers[0].unix_url, servers[1].unix_url);
 	daemon_ = daemon_spawn("", sections);
 	client = client_connect(daemon_);

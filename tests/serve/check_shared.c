@@ -33,7 +33,7 @@ static void setup_daemons(const char *url, int n)
 	char sections[1024];
 
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n"
+		 "[defaults]\nurl = %s\n"
 		 "pool_size = 1\n" /* a spare would add its handshake to the counts */
 		 "[mutex a]\nkey = a\n"
 		 "[mutex local]\nkey = local\nhandoff = local\n"

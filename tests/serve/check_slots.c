@@ -27,7 +27,7 @@ static char store_url[300];
 static void set_sections(char *sections, size_t size, unsigned n_slots)
 {
 	snprintf(sections, size,
-		 "[defaults]\nurl = %s\nslots = %u\ncommand_timeout_ms = 10000\n"
+		 "[defaults]\nurl = %s\nslots = %u\n"
 		 "pool_size = 1\n" /* a spare would add its handshake to the counts */
 		 "[mutex s]\nkey = s\n"
 		 "[mutex told]\nkey = told\nannounce = yes\n"

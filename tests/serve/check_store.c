@@ -22,8 +22,9 @@ static struct redis_server redis;
 static struct daemon *daemon_;
 static struct client *client1, *client2;
 
-/* The command timeout, which is long enough for an answer on a busy machine. */
+/* The command timeout of the tests that wait for it. */
 enum { COMMAND_MS = 1200 };
+static int command_ms;
 
 static void write_sections(char *out, size_t size)
 {
@@ -31,18 +32,29 @@ static void write_sections(char *out, size_t size)
 		 "[defaults]\nurl = %s\ncommand_timeout_ms = %d\n"
 		 "[mutex a]\nkey = a\nannounce = yes\n[mutex b]\nkey = b\n"
 		 "[mutex local]\nkey = local\nhandoff = local\n",
-		 redis.unix_url, COMMAND_MS);
+		 redis.unix_url, command_ms);
 }
 
-static void setup(void)
+static void setup_with(int timeout_ms)
 {
 	char sections[400];
 
+	command_ms = timeout_ms;
 	redis_server_start(&redis, false, NULL);
 	write_sections(sections, sizeof(sections));
 	daemon_ = daemon_spawn("", sections);
 	client1 = client_connect(daemon_);
 	client2 = client_connect(daemon_);
+}
+
+static void setup(void)
+{
+	setup_with(HARNESS_STORE_TIMEOUT_MS);
+}
+
+static void setup_short_timeout(void)
+{
+	setup_with(COMMAND_MS);
 }
 
 static void teardown(void)
@@ -488,9 +500,8 @@ START_TEST(a_reload_moves_to_another_store_at_the_next_release)
 	char *lock = acquire(client1, "a"), sections[400];
 
 	redis_server_start(&other, false, NULL);
-	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = %d\n[mutex a]\nkey = a\n",
-		 other.unix_url, COMMAND_MS);
+	snprintf(sections, sizeof(sections), "[defaults]\nurl = %s\n[mutex a]\nkey = a\n",
+		 other.unix_url);
 	say(client2, "@w ACQUIRE a wait=forever");
 	daemon_reload(daemon_, "", sections, "reloaded");
 	ck_assert_str_eq(redis_server_ask(&redis, "GET a"), lock);
@@ -536,9 +547,9 @@ START_TEST(reload_reconnects_only_where_settings_have_changed)
 	before = n_connections(&redis);
 	/* Another mutex, other settings of a mutex, another order: it is the same store. */
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = %d\n[mutex new]\nkey = new\n"
+		 "[defaults]\nurl = %s\n[mutex new]\nkey = new\n"
 		 "[mutex a]\nkey = a\nrenew = yes\nexpiration_in_seconds = 7\n",
-		 redis.unix_url, COMMAND_MS);
+		 redis.unix_url);
 	daemon_reload(daemon_, "", sections, "reloaded");
 	free(acquire(client2, "new"));
 	say(client1, "INFO a");
@@ -546,9 +557,9 @@ START_TEST(reload_reconnects_only_where_settings_have_changed)
 	ck_assert_int_eq(n_connections(&redis), before);
 	/* One connection more is other settings. */
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\ncommand_timeout_ms = %d\npool_size = 3\n"
+		 "[defaults]\nurl = %s\npool_size = 3\n"
 		 "[mutex a]\nkey = a\n",
-		 redis.unix_url, COMMAND_MS);
+		 redis.unix_url);
 	daemon_reload(daemon_, "", sections, "reloaded");
 	say(client2, "ACQUIRE a wait=forever");
 	client_close(client1);
@@ -573,19 +584,23 @@ static Suite *store_suite(void)
 	tcase_add_test(tcase, release_followed_by_an_abandoned_acquire_leaves_no_key);
 	tcase_add_test(tcase, break_removes_foreign_values);
 	tcase_add_test(tcase, foreign_value_is_reported_as_replaced);
-	tcase_add_test(tcase, a_store_that_does_not_answer_is_unavailable_in_time);
 	tcase_add_test(tcase, any_open_request_can_be_cancelled);
-	tcase_add_test(tcase, quit_does_not_wait_long);
 	tcase_add_test(tcase, a_client_that_dies_while_the_store_is_silent_leaves_nothing);
 	tcase_add_test(tcase, a_dead_client_holds_nothing_while_its_requests_are_open);
-	tcase_add_test(tcase, release_during_an_outage_counts_at_once_and_completes_later);
 	tcase_add_test(tcase, stop_releases_only_the_locks_of_connections);
-	tcase_add_test(tcase, expiry_warning_is_repeated_after_a_late_renewal);
 	tcase_add_test(tcase, stop_ends_as_soon_as_all_holders_have_released);
-	tcase_add_test(tcase, a_stop_ends_in_two_seconds_without_a_store);
 	tcase_add_test(tcase, the_daemon_starts_without_its_store);
 	tcase_add_test(tcase, a_reload_moves_to_another_store_at_the_next_release);
 	tcase_add_test(tcase, reload_reconnects_only_where_settings_have_changed);
+	suite_add_tcase(suite, tcase);
+
+	tcase = tcase_create("timeouts");
+	tcase_add_checked_fixture(tcase, setup_short_timeout, teardown);
+	tcase_add_test(tcase, a_store_that_does_not_answer_is_unavailable_in_time);
+	tcase_add_test(tcase, quit_does_not_wait_long);
+	tcase_add_test(tcase, release_during_an_outage_counts_at_once_and_completes_later);
+	tcase_add_test(tcase, expiry_warning_is_repeated_after_a_late_renewal);
+	tcase_add_test(tcase, a_stop_ends_in_two_seconds_without_a_store);
 	suite_add_tcase(suite, tcase);
 	return suite;
 }

@@ -15,8 +15,7 @@ COMMAND = os.path.join(world.BUILD, "client", "redmutex")
 
 
 def sections(url: str, keys: str = "") -> str:
-    timeouts = "connect_timeout_ms = 20000\ncommand_timeout_ms = 20000"
-    return f"[mutex *]\nurl = {url}\nkey = lock:{{name}}\nannounce = yes\n{timeouts}\n{keys}\n"
+    return f"[mutex *]\nurl = {url}\nkey = lock:{{name}}\nannounce = yes\n{keys}\n"
 
 
 def command(daemon: world.Daemon, *words: str) -> "subprocess.CompletedProcess[str]":

@@ -39,7 +39,7 @@ void begin_upgrades(const char *url)
 	copy_program();
 	setenv("REDMUTEXD", program, 1);
 	snprintf(sections, sizeof(sections),
-		 "[defaults]\nurl = %s\nexpiration_in_seconds = 60\ncommand_timeout_ms = 10000\n"
+		 "[defaults]\nurl = %s\nexpiration_in_seconds = 60\n"
 		 "[mutex a]\nkey = a\n[mutex b]\nkey = b\nannounce = yes\n"
 		 "[mutex local]\nkey = local\nhandoff = local\n"
 		 "[mutex linger]\nkey = linger\nlinger_ms = 500\n"

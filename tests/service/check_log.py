@@ -21,8 +21,6 @@ from timeouts import default_timeouts
 
 READER = f"{URL}/0"  # the same locks through another daemon
 SHORT = f"{URL}?host_timeout_seconds=1"
-PATIENT = f"{URL}?command_timeout_ms=60000"
-LONG_TIMEOUT = "command_timeout_ms = 60000"  # a new daemon has to connect within it, too
 JOBS = "{red_mutex_lock:\x1f}:jobs"
 LOCKS = "{red_mutex_lock:\x1f}:locks"
 # The rule in redmutexd(8) of 0.6.0.
@@ -256,13 +254,13 @@ class Unused(LogCase):
 
     def test_service_of_0_7_0_still_skips_the_cooldown(self) -> None:
         old = ["sh", "-c", f'exec {releases.prefix("0.7.0")}/sbin/redmutexd "$@"']
-        service = world.Daemon(f"[mutex *]\nurl = {URL}\n{LONG_TIMEOUT}", before=old)
+        service = world.Daemon(f"[mutex *]\nurl = {URL}\n", before=old)
         self.command("-s", service.path, "run", "-n", "--hold", "1m", "a,b", "--", "true", status=1)
         self.assertFalse(self.is_held("a"))
         self.assertIn(" released ", self.command("-s", service.path, "log", "--since", "1h").stdout)
 
     def test_local_history_omits_it_after_a_restart_too(self) -> None:
-        daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n{LONG_TIMEOUT}")
+        daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n")
         self.command("-s", daemon.path, "run", "-n", "-E", "0", "a,b", "--", "true")
         daemon.stop()
         daemon.start()
@@ -331,10 +329,6 @@ class Blocks(LogCase):
 
 
 class Size(LogCase):
-    def client_environment(self, url: str | None = URL, **variables: str) -> dict[str, str]:
-        """These tests send hundreds of requests at once, and the timeout of the last one covers them all."""
-        return super().client_environment(PATIENT if url == URL else url, **variables)
-
     def test_ordinary_lock_costs_no_command(self) -> None:
         client = self.connect()
         self.redis.ask("CONFIG", "RESETSTAT")
@@ -550,7 +544,7 @@ class Service(LogCase):
         super().setUp()
         self.daemon = world.Daemon(
             f"[defaults]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\nshared_history = yes\n"
-            f"{LONG_TIMEOUT}\n[mutex *]\n[mutex closed]\nallow_users = 0\n"
+            "[mutex *]\n[mutex closed]\nallow_users = 0\n"
             "[mutex own]\nkey = own\n[mutex off]\nshared_history = no\n"
             "[mutex off-shared-*]\n[mutex off-*]\nshared_history = no\n",
             "socket_mode = 0666",

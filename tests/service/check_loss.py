@@ -92,7 +92,7 @@ class LossCase(UrlCase):
     def assert_no_delay(self, settings: str = "", url: str = URL) -> None:
         """After a grace period, the key would be written a second time."""
         # A spare connection's handshake would count too, and so would a command that has timed out.
-        session = Session(service(f"{settings}\npool_size = 1\ncommand_timeout_ms = 30000", url))
+        session = Session(service(f"{settings}\npool_size = 1", url))
         session.ask("EXISTS other")
         before = count_calls(self.redis, "evalsha")
         token = session.ask("ACQUIRE a wait=forever").split()[1]

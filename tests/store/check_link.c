@@ -27,13 +27,6 @@ static void short_timeouts(struct store_settings *settings)
 	settings->connect_timeout_ms = 60000;
 }
 
-/* Answers must not be late on a busy machine. */
-static void long_timeouts(struct store_settings *settings)
-{
-	settings->command_timeout_ms = 20000;
-	settings->connect_timeout_ms = 20000;
-}
-
 static void setup_with(void (*tune)(struct store_settings *settings))
 {
 	says = fake_usual;
@@ -47,7 +40,7 @@ static void setup_with(void (*tune)(struct store_settings *settings))
 
 static void setup(void)
 {
-	setup_with(long_timeouts);
+	setup_with(NULL);
 }
 
 static void setup_impatient(void)
@@ -178,7 +171,7 @@ START_TEST(secrets_echoed_by_a_hostile_server_are_not_shown)
 	fixture_close(&fixture);
 	fake.answer = repeat_password;
 	snprintf(url, sizeof(url), "%s?password=hunter2", fake.url);
-	fixture_open(&fixture, url, long_timeouts);
+	fixture_open(&fixture, url, NULL);
 	answer = fixture_do(&fixture, STORE_RELEASE, &key, 'a');
 	ck_assert_ptr_nonnull(strstr(answer->text, "who says *******? *******!"));
 }
@@ -218,7 +211,7 @@ static void reopen_lax(const char *version)
 	fake.version = version;
 	fake.needs_replicas = true;
 	fake.answer = lack_replicas;
-	fixture_open(&fixture, fake.url, long_timeouts);
+	fixture_open(&fixture, fake.url, NULL);
 }
 
 START_TEST(master_cut_off_from_its_replicas_grants_nothing)
@@ -775,7 +768,6 @@ END_TEST
 
 static void with_two_links(struct store_settings *settings)
 {
-	long_timeouts(settings);
 	settings->pool_size = 2;
 }
 
@@ -833,7 +825,7 @@ START_TEST(a_server_that_closes_new_connections_gets_a_hint)
 	fixture_init(&fixture);
 	(by_tcp ? fake_redis_start_tcp : fake_redis_start)(&fake, fixture.base);
 	fake.answer = drop_all;
-	fixture_open(&fixture, fake.url, long_timeouts);
+	fixture_open(&fixture, fake.url, NULL);
 	answer = fixture_do(&fixture, STORE_ACQUIRE, &key, 'a');
 	ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 	ck_assert_msg(strstr(answer->text, "; hint: connect without a proxy"), "%s", answer->text);

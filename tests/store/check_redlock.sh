@@ -72,6 +72,8 @@ cat >"$dir/r.ini" <<-END
 	[mutex m]
 	url =$urls
 	key = peer
+	connect_timeout_ms = 60000
+	command_timeout_ms = 60000
 	expiration_in_seconds = 30
 END
 daemon/redmutexd -c "$dir/r.ini" 2>"$dir/daemon.log" &

@@ -28,7 +28,6 @@ static unsigned n_ready, n_messages;
 static void two_links(struct store_settings *settings)
 {
 	settings->pool_size = 2;
-	settings->command_timeout_ms = 20000; /* the test submits ten thousand commands at once */
 }
 
 /* Starts a single server, and a cluster of one node with all hash slots. */

@@ -73,14 +73,31 @@ static char *format_text(const char *format, ...)
 
 /* ------------------------------------------------------------------ daemons */
 
+/* Writes the first section, and adds the timeouts that it lacks. Return: the other sections */
+static const char *write_defaults(FILE *file, const char *sections)
+{
+	static const char *const keys[] = {"connect_timeout_ms", "command_timeout_ms", NULL};
+	const char *next = strstr(sections, "\n[");
+	const size_t len = next ? (size_t)(next - sections) : strlen(sections);
+
+	fprintf(file, "%.*s\n", (int)len, sections);
+	for (const char *const *key = keys; *key; key++) {
+		if (!memmem(sections, len, *key, strlen(*key)))
+			fprintf(file, "%s = %d\n", *key, HARNESS_STORE_TIMEOUT_MS);
+	}
+	return sections + len;
+}
+
 void daemon_write_conf(struct daemon *daemon, const char *settings, const char *sections)
 {
 	FILE *file = fopen(daemon->conf_path, "we");
 
 	ck_assert_ptr_nonnull(file);
 	fprintf(file, "[redmutexd]\nsocket = %s\n%s\n", daemon->socket_path, settings);
-	if (strncmp(sections, "[defaults]", strlen("[defaults]")) != 0)
-		fputs("[defaults]\nurl = local:\n", file);
+	if (strncmp(sections, "[defaults]", strlen("[defaults]")) == 0)
+		sections = write_defaults(file, sections);
+	else
+		write_defaults(file, "[defaults]\nurl = local:");
 	fprintf(file, "%s\n", sections);
 	ck_assert_int_eq(fclose(file), 0);
 }

@@ -14,6 +14,8 @@
 
 /* The timeout of everything that a test waits for. It is long, for busy machines. */
 enum { HARNESS_WAIT_MS = 10000 };
+/* A daemon's connect_timeout_ms and command_timeout_ms, unless the test sets them. */
+enum { HARNESS_STORE_TIMEOUT_MS = 60000 };
 
 struct daemon {
 	pid_t pid;

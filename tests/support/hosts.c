@@ -16,8 +16,8 @@ void hosts_start(struct hosts *hosts, int n, const char *sections)
 	ck_assert_int_le(n, HOSTS_MAX);
 	hosts->n = n;
 	redis_server_start(&hosts->redis, false, NULL);
-	len = snprintf(conf, sizeof(conf), "[defaults]\nurl = %s\ncommand_timeout_ms = 10000\n%s",
-		       hosts->redis.unix_url, sections);
+	len = snprintf(conf, sizeof(conf), "[defaults]\nurl = %s\n%s", hosts->redis.unix_url,
+		       sections);
 	ck_assert_int_lt(len, (int)sizeof(conf));
 	for (int i = 0; i < n; i++) {
 		hosts->daemons[i] = daemon_spawn("", conf);

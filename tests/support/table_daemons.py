@@ -12,6 +12,7 @@ from urllib.parse import parse_qsl
 
 import own_machine
 import world
+from timeouts import patient_ini
 
 URL_DEFAULTS = {
     "key": "red_mutex_lock:{name}",
@@ -64,7 +65,7 @@ class UserDaemon:
         script = "umask 077 && mkdir -p ~/.config && cat >~/.config/redmutexd.ini && redmutex ping"
         done = subprocess.run(
             [*before, "sh", "-c", script],
-            input="[redmutexd]\n" + "".join(configuration(url)),
+            input=patient_ini("[redmutexd]\n" + "".join(configuration(url))),
             env={**os.environ, **self.variables},
             capture_output=True,
             text=True,

@@ -44,6 +44,7 @@ import world
 from connection import Connection
 from holders import WAIT_MS, Holder  # noqa: F401
 from table_daemons import Service, Sidecar, UserDaemon
+from timeouts import patient_url
 from versions import NO_NODE, all_permissions, has_node
 
 world.limit(900)  # each test runs once for each client
@@ -130,7 +131,7 @@ def key_of(name: str) -> str:
 
 
 def environment(url: Optional[str], **variables: str) -> dict[str, str]:
-    return {**os.environ, **({} if url is None else {"REDMUTEX_URL": url}), **variables}
+    return {**os.environ, **({} if url is None else {"REDMUTEX_URL": patient_url(url)}), **variables}
 
 
 class Peer(Connection):
@@ -141,7 +142,7 @@ class Peer(Connection):
     def __init__(self, url: str, as_root: bool = True) -> None:
         changes_user = not as_root and os.environ["OWN_MACHINE_UID"] == "0"
         starter = [*(AS_ANY_USER if changes_user else []), "redmutex", "url-socket"]
-        path = subprocess.check_output(starter, input=url, text=True).split()[-1]
+        path = subprocess.check_output(starter, input=patient_url(url), text=True).split()[-1]
         super().__init__(path, ANY_UID if changes_user else 0)
 
     def acquire_many(self, numbers: range, options: str, release: bool = False) -> None:
@@ -221,7 +222,9 @@ class UrlCase(unittest.TestCase):
         **variables: str,
     ) -> Holder:
         """url: for REDMUTEX_URL. before: a command that runs the holder. argument: a URL to pass in the call."""
-        argv = [*before, *self.as_user, *HOLDERS[client or self.client], *([] if argument is None else [argument])]
+        argv = [*before, *self.as_user, *HOLDERS[client or self.client]]
+        if argument is not None:
+            argv.append(patient_url(argument))
         holder = Holder(argv, self.client_environment(url, **variables), cwd=cwd, start_new_session=True)
         holder.after_exit = self.end_pod_if_finished
         self.holders.append(holder)

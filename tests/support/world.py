@@ -22,6 +22,7 @@ import unittest
 from collections.abc import Callable, Iterable, Iterator
 
 import resp
+import timeouts
 
 WAIT_S = 60
 SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
@@ -61,7 +62,12 @@ def begin_case() -> None:
 class LimitedResult(unittest.TextTestResult):
     def startTest(self, test: unittest.TestCase) -> None:
         begin_case()
+        timeouts.choose_for(test)
         super().startTest(test)
+
+    def stopTest(self, test: unittest.TestCase) -> None:
+        super().stopTest(test)
+        timeouts.choose_for(None)
 
 
 unittest.TextTestRunner.resultclass = LimitedResult
@@ -234,7 +240,7 @@ class Daemon(Process):
 
     def configure(self, sections, settings=""):
         with open(self.ini, "w", encoding="utf-8") as file:
-            file.write(f"[redmutexd]\nsocket = {self.path}\n{settings}\n{sections}")
+            file.write(timeouts.patient_ini(f"[redmutexd]\nsocket = {self.path}\n{settings}\n{sections}"))
 
     def start(self):
         self.process = spawn([*self.before, self.program or DAEMON, "-c", self.ini], self.log)

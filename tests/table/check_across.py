@@ -7,12 +7,13 @@ import sys
 
 from url_case import URL, WAIT_MS, UrlCase, daemons, environment, for_clients, not_with, url_only, world
 import releases
+from timeouts import patient_url
 
 # The same locks through other daemons.
 SECOND = f"{URL}/0"
 THIRD = f"{SECOND}?announce=yes"
 RUN = ["redmutex", "run", "a", "--"]
-ELSEWHERE = ["env", f"REDMUTEX_URL={SECOND}"]
+ELSEWHERE = ["env", f"REDMUTEX_URL={patient_url(SECOND)}"]
 
 
 class AcrossCase(UrlCase):
@@ -77,11 +78,11 @@ class Nesting(AcrossCase):
 
     def test_client_of_0_5_0_uses_the_daemon_of_its_job(self) -> None:
         old = f"{releases.prefix('0.5.0')}/bin/redmutex"
-        self.command(*RUN[1:], old, "run", "a,b", "--", "redmutex", "--url", self.redis.url, "exists", "b")
+        self.command(*RUN[1:], old, "run", "a,b", "--", "redmutex", "--url", patient_url(self.redis.url), "exists", "b")
 
     def test_other_daemon_waits_for_a_slot_outside_the_job(self) -> None:
         url = f"{URL}?slots=2"
-        second = ["env", f"REDMUTEX_URL={SECOND}?slots=2"]
+        second = ["env", "REDMUTEX_URL=" + patient_url(f"{SECOND}?slots=2")]
         other = self.holder(url)
         other.lock("a")
         inner = self.holder(url, before=RUN + second)

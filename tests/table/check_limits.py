@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: MIT
 """The limits of the daemons. Root is exempt from most of them, so the client is another user."""
 
-from url_case import LIBRARIES, OTHER_HOST, URL, WAIT_MS, Peer, UrlCase, for_clients, key_of, url_only, world
+from url_case import LIBRARIES, OTHER_HOST, URL, Peer, UrlCase, for_clients, key_of, url_only, world
 
-PATIENT_URL = f"{URL}?command_timeout_ms={WAIT_MS}"
 HOLD = "renew=yes hold=86400000"
 
 
@@ -26,20 +25,18 @@ class Crowd(UrlCase):
     @url_only("other daemons allow a connection 1,024 locks")
     def test_2000_callers_wait_for_different_locks(self) -> None:
         self.drop_root()
-        holder = self.holder(PATIENT_URL)
+        holder = self.holder()
         holder.ask("ping")
         with self.paused(self.redis.process.pid):
             holder.send("crowd 2000")
-            world.until(
-                "all requests", lambda: '"acquire"} 2000' in self.command("stats", url=PATIENT_URL).stdout.lower()
-            )
+            world.until("all requests", lambda: '"acquire"} 2000' in self.command("stats").stdout.lower())
         self.assertEqual(holder.reply(), "ok 2000")
 
 
 class Limits(UrlCase):
     def peer(self, parameters: str = "") -> Peer:
         self.require_root()
-        return Peer(f"{PATIENT_URL}&{parameters}", as_root=False)
+        return Peer(f"{URL}?{parameters}", as_root=False)
 
     def test_more_locks_than_the_service_allows(self) -> None:
         peer = self.peer()

@@ -22,11 +22,9 @@ from url_case import (
 from connection import Connection
 from daemon_clock import DaemonClock
 from terminal import Terminal
-from timeouts import default_timeouts
+from timeouts import default_timeouts, patient_url
 from versions import has_node
 
-# No step of the clock may time out a command that is in flight.
-PATIENT = f"{URL}?command_timeout_ms=60000&connect_timeout_ms=60000"
 DAY_MS = 86_400_000
 STEP_S = 5  # how often the daemon checks its waiters
 WARNING = "still waiting"
@@ -41,11 +39,11 @@ class OutageCase(UrlCase):
     def pass_time(self, seconds: int) -> None:
         for _ in range(seconds // STEP_S):
             self.clock.advance(STEP_S)
-            self.command("ping", url=PATIENT)
+            self.command("ping")
 
     def until_failure(self, cause: str) -> None:
-        world.until("the waiter", lambda: self.command("queue", "a", url=PATIENT).stdout)
-        world.until("the failure", lambda: cause in self.command("info", "--json", "a", url=PATIENT).stdout)
+        world.until("the waiter", lambda: self.command("queue", "a").stdout)
+        world.until("the failure", lambda: cause in self.command("info", "--json", "a").stdout)
 
     def assert_warns(self, holder: Holder, cause: str) -> None:
         self.pass_time(40)
@@ -57,7 +55,7 @@ class OutageCase(UrlCase):
 @for_clients()
 class Waiter(OutageCase):
     def test_lasting_outage_is_reported_and_waited_out(self) -> None:
-        holder = self.holder(PATIENT)
+        holder = self.holder()
         holder.ask("ping")
         with self.outage():
             holder.send(f"lock a {DAY_MS}")
@@ -67,7 +65,7 @@ class Waiter(OutageCase):
 
     def test_full_server_is_reported(self) -> None:
         self.redis.ask("CONFIG", "SET", "maxmemory", 1)
-        holder = self.holder(PATIENT)
+        holder = self.holder()
         holder.send(f"lock a {DAY_MS}")
         self.until_failure("memory")
         self.assert_warns(holder, "memory")
@@ -76,13 +74,13 @@ class Waiter(OutageCase):
 @for_clients(["command"])
 class Command(OutageCase):
     def start(self, *words: str) -> Holder:
-        self.holders.append(Holder(["redmutex", *words], self.client_environment(PATIENT)))
+        self.holders.append(Holder(["redmutex", *words], self.client_environment()))
         return self.holders[-1]
 
     def wait_behind_another_host(self, *words: str) -> Holder:
         self.redis.ask("SET", key_of("a"), "other", "PX", DAY_MS)
         job = self.start(*words)
-        world.until("the waiter", lambda: self.command("queue", "a", url=PATIENT).stdout)
+        world.until("the waiter", lambda: self.command("queue", "a").stdout)
         return job
 
     def assert_runs_silently(self, job: Holder) -> None:
@@ -120,7 +118,7 @@ class Command(OutageCase):
 class Screen(OutageCase):
     def test_warning_replaces_the_waiting_line(self) -> None:
         self.redis.ask("CONFIG", "SET", "maxmemory", 1)
-        terminal = Terminal("env", "TERM=xterm", f"REDMUTEX_URL={PATIENT}", "redmutex", *ONCE)
+        terminal = Terminal("env", "TERM=xterm", f"REDMUTEX_URL={patient_url(URL)}", "redmutex", *ONCE)
         self.addCleanup(terminal.end)
         terminal.see("waiting for a .* memory")
         self.pass_time(40)
@@ -134,7 +132,7 @@ class Rule(OutageCase):
     daemon_kind = "service"
 
     def connect(self, *requests: str) -> Connection:
-        client = Connection(self.client_environment(PATIENT)["REDMUTEX_SOCKET"])
+        client = Connection(self.client_environment()["REDMUTEX_SOCKET"])
         client.say("\n".join(f"@{tag} {request} wait=forever" for tag, request in enumerate(requests)))
         return client
 
@@ -154,8 +152,8 @@ class Rule(OutageCase):
         with self.outage():
             client = self.connect("WAIT a")
             self.assertEqual(self.count_warnings(client, 45), 1)
-        world.until("the recovery", lambda: "failure" not in self.command("info", "--json", "a", url=PATIENT).stdout)
-        self.command("wait", "-w", "0.2", "a", status=1, url=PATIENT)
+        world.until("the recovery", lambda: "failure" not in self.command("info", "--json", "a").stdout)
+        self.command("wait", "-w", "0.2", "a", status=1)
         self.assertEqual(self.count_warnings(client, 90), 0)
 
     def test_waiter_is_warned_after_an_upgrade(self) -> None:

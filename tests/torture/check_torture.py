@@ -291,7 +291,7 @@ class AtRest(unittest.TestCase):
             redis = world.Redis()
             self.addCleanup(redis.end)
             url = redis.url
-        sections = f"[defaults]\nurl = {url}\ncommand_timeout_ms = 10000\n{at_rest.SECTIONS}"
+        sections = f"[defaults]\nurl = {url}\n{at_rest.SECTIONS}"
         daemon = world.Daemon(sections, start=False)
         self.addCleanup(daemon.end)
         self.program = os.path.join(daemon.directory, "redmutexd")

@@ -12,6 +12,7 @@ import own_machine
 import world
 from job_plans import MIXED, SLOT_COUNTS, SLOTTED
 from journald import Journald
+from timeouts import LONG_MS, patient_url
 
 # A lock that is left to expire must look like a hang, unless the manuals allow that.
 LONG_LEASE_S = 3600
@@ -20,8 +21,6 @@ SHORT_LEASE_S = 20
 
 def sections(url: str, slots: int, lease_s: int) -> str:
     common = f"url = {url}\nexpiration_in_seconds = {lease_s}\n"
-    if url != "local:":
-        common += "command_timeout_ms = 10000\n"  # for busy machines
     mixed_slots = "slots = 2\n" if url == "local:" and slots == max(SLOT_COUNTS) else ""
     return (
         f"[mutex {SLOTTED}]\n{common}key = {SLOTTED}\nslots = {slots}\n"
@@ -68,8 +67,8 @@ class Host:
 class UrlHost(Host):
     def __init__(self, redis: world.Redis, number: int) -> None:
         # Each URL has its own daemon.
-        parameters = f"slots.{SLOTTED}=3&host_timeout_seconds={SHORT_LEASE_S}&command_timeout_ms={10000 + number}"
-        super().__init__(REDMUTEX_URL=f"{redis.url}?{parameters}")
+        parameters = f"slots.{SLOTTED}=3&host_timeout_seconds={SHORT_LEASE_S}&command_timeout_ms={LONG_MS + number}"
+        super().__init__(REDMUTEX_URL=patient_url(f"{redis.url}?{parameters}"))
 
 
 class UserHost(Host):

@@ -10,15 +10,13 @@ import tempfile
 import time
 from pathlib import Path
 
-from url_case import PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, world
+from url_case import OTHER_HOST, PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, world
 
 from certificates import TlsRedis, make_certificate
 from mocks import Mock, Proxy
 import releases
 from timeouts import default_timeouts
 from versions import has_node
-
-PATIENT_URL = f"{URL}?command_timeout_ms=30000"
 
 
 def crowd(case: UrlCase, port: int = PORT) -> None:
@@ -50,7 +48,7 @@ class Budgets(UrlCase):
         self.assertEqual((proxy.loses, self.redis.ask("GET", key_of("a"))), (b"", token.encode()))
 
     def test_few_of_many_new_names_leave_a_lasting_counter(self) -> None:
-        peer = Peer(PATIENT_URL)
+        peer = Peer(URL)
         peer.BATCH = 10
         peer.acquire_many(range(500), "wait=0", release=True)
         ttls_s = [self.redis.ask("TTL", key) for key in self.redis.ask("KEYS", "*:fence")]
@@ -67,7 +65,7 @@ class Budgets(UrlCase):
             self.assertNotIn("connect_timeout_ms", message)
 
     def test_lock_with_a_new_name_takes_eleven_commands(self) -> None:
-        peer = Peer(PATIENT_URL)
+        peer = Peer(URL)
         peer.acquire_many(range(1), "wait=0", release=True)
         for number, wait in enumerate(("0", "forever"), 1):
             self.redis.ask("CONFIG", "RESETSTAT")
@@ -81,11 +79,11 @@ class ShortCounter(UrlCase):
     def test_counter_outlasts_the_latest_fence(self) -> None:
         self.command("run", "a", "--", "true")
         self.redis.ask("EXPIRE", self.COUNTER, 9)
-        self.assertRegex(Peer(PATIENT_URL).ask("ACQUIRE a wait=forever"), "^OK")
+        self.assertRegex(Peer(OTHER_HOST).ask("ACQUIRE a wait=forever"), "^OK")
         self.assertGreater(self.redis.ask("TTL", self.COUNTER), 9)
 
     def test_renewals_keep_the_counter(self) -> None:
-        peer = Peer(PATIENT_URL)
+        peer = Peer(URL)
         self.assertRegex(peer.ask("ACQUIRE a wait=forever ttl=6000 renew=yes"), "^OK")
         self.redis.ask("EXPIRE", self.COUNTER, 20)
         world.until("a renewal", lambda: self.redis.ask("TTL", self.COUNTER) > 60)
@@ -94,7 +92,7 @@ class ShortCounter(UrlCase):
 class Cluster(UrlCase):
     """The first of two nodes has all locks."""
 
-    URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT + 1}?command_timeout_ms=30000&slots.gpu=2"
+    URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT + 1}?slots.gpu=2"
 
     def setUp(self) -> None:
         super().setUp()
@@ -145,11 +143,11 @@ class Cluster(UrlCase):
 
 class RefusedTry(UrlCase):
     def test_refusal_describes_the_lock(self) -> None:
-        peer = Peer(PATIENT_URL)
-        other = Peer(f"{PATIENT_URL}&fence=yes")
+        peer = Peer(URL)
+        other = Peer(f"{URL}?fence=yes")
         peer.ask("ACQUIRE here wait=forever note=mine")
         other.ask("ACQUIRE there wait=forever note=theirs")
-        self.command("run", "--hold", "1h", "resting", "--", "true")
+        self.command("run", "--hold", "1h", "resting", "--", "true", url=OTHER_HOST)
         self.redis.ask("SET", key_of("foreign"), "token", "EX", 600)
         for name, description in {
             "here": "holder=here .*note=mine",
@@ -164,7 +162,7 @@ class RefusedTry(UrlCase):
     def test_libraries_name_the_holder_with_seven_commands(self) -> None:
         self.command("acquire", "--detach", "--note", "theirs", "a")
         for client in ["python", "aio", *(["node"] if has_node() else [])]:
-            holder = self.holder(PATIENT_URL, client=client)
+            holder = self.holder(OTHER_HOST, client=client)
             self.assertEqual(holder.ask("ping"), "ok")
             self.redis.ask("CONFIG", "RESETSTAT")
             self.assertEqual(holder.ask("lock a 0"), "error 1")
@@ -186,7 +184,7 @@ class SlowServer(UrlCase):
 
     def test_first_login_is_not_abandoned(self) -> None:
         self.delay_s = 0.2
-        self.command("ping", "--wait", "30", url=f"{self.url}&command_timeout_ms=30000")
+        self.command("ping", "--wait", "30", url=self.url)
         self.assertEqual(statistic(self.redis, "cmdstat_multi:calls="), 1)
 
     def test_waiter_gives_up_on_a_port_that_only_hangs_up_late(self) -> None:
@@ -229,7 +227,7 @@ class Restart(UrlCase):
         certificate = make_certificate(Path(directory.name), "server")
         server = TlsRedis(certificate, "--port", str(PORT + 1))
         crowd(self, PORT + 1)
-        peer = Peer(f"rediss://{server.address}?tls_verify=no&connect_timeout_ms=500&command_timeout_ms=30000")
+        peer = Peer(f"rediss://{server.address}?tls_verify=no&connect_timeout_ms=500")
         with socket.create_connection(("127.0.0.1", PORT + 1)) as admin:
             admin.sendall(b"CONFIG RESETSTAT\r\nCLIENT KILL TYPE normal\r\nCLIENT PAUSE 2000\r\n")
             admin.recv(1024)
@@ -245,7 +243,7 @@ class Restart(UrlCase):
         delay_s = 0.0
         port = Proxy(self.redis, rewrite=delay_handshake).port
         begun = time.monotonic()
-        peer = Peer(f"redis://127.0.0.1:{port}?connect_timeout_ms=30000&command_timeout_ms=30000")
+        peer = Peer(f"redis://127.0.0.1:{port}")
         delay_s = time.monotonic() - begun + 0.4
         self.redis.kill()
         begun = time.monotonic()

@@ -10,7 +10,6 @@ from url_case import PORT, URL, WAIT_MS, UrlCase, key_of, world
 from mocks import NameServer, Proxy, configure_resolver
 from timeouts import default_timeouts
 
-PATIENT = f"command_timeout_ms={WAIT_MS // 4}"
 NODE = ("--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1", "--repl-diskless-sync-delay", "0")
 
 
@@ -38,7 +37,7 @@ class Failover(UrlCase):
             ("pool_size=2", []),
             ("announce=no&fence=no", []),
         ]
-        urls = [f"redis://primary.test:{PORT}/{db}?{PATIENT}&{keys}" for db, (keys, _) in enumerate(tries)]
+        urls = [f"redis://primary.test:{PORT}/{db}?{keys}" for db, (keys, _) in enumerate(tries)]
         for url in urls:
             self.holder(url, client="c").lock("keeps the daemon")
             self.command("run", "a", "--", "true", url=url)
@@ -64,14 +63,14 @@ class Failover(UrlCase):
         self.assertEqual([self.new_master.ask("EXISTS", key_of(name)) for name in "ab"], [0, 1])
 
     def test_name_may_still_list_the_old_master_first(self) -> None:
-        holder = self.holder(f"redis://primary.test:{PORT}?{PATIENT}", client="c")
+        holder = self.holder(f"redis://primary.test:{PORT}", client="c")
         self.assertEqual(holder.ask("ping"), "ok")
         self.fail_over("127.0.0.1", "127.0.0.2")
         holder.lock("a", 0)
         self.assertEqual(self.new_master.ask("EXISTS", key_of("a")), 1)
 
     def test_without_a_new_master_the_try_fails_with_the_reason(self) -> None:
-        holder = self.holder(f"redis://primary.test:{PORT}?{PATIENT}", client="c")
+        holder = self.holder(f"redis://primary.test:{PORT}", client="c")
         self.assertEqual(holder.ask("ping"), "ok")
         self.fail_over("127.0.0.1")
         self.assertEqual(holder.ask("lock a 0"), "error 69")
@@ -88,7 +87,7 @@ class Cluster(UrlCase):
             until_says(node, b"cluster_state:ok", "CLUSTER", "INFO")
         new.ask("CLUSTER", "REPLICATE", old.ask("CLUSTER", "MYID").decode())
         until_says(new, b"master_link_status:up", "INFO")
-        holder = self.holder(f"redis://127.0.0.1:{PORT + 1}?{PATIENT}", client="c")
+        holder = self.holder(f"redis://127.0.0.1:{PORT + 1}", client="c")
         self.assertEqual(holder.ask("ping"), "ok")
         new.ask("CLUSTER", "FAILOVER", "TAKEOVER")
         until_says(old, b"master_link_status:up", "INFO")

@@ -8,9 +8,9 @@ from pathlib import Path
 from url_case import PORT, UrlCase, world
 
 from mocks import NameServer, Proxy, configure_resolver
-from timeouts import default_timeouts
 
 HERE = ["127.0.0.1"]
+SHORT_TIMEOUT = "connect_timeout_ms = 1000"
 LONG_NAME = ".".join(["x" * 60] * 4)
 
 
@@ -31,8 +31,8 @@ class Names(UrlCase):
 
 
 class Failures(UrlCase):
-    def failure(self, url: str) -> str:
-        daemon = world.Daemon(f"[mutex *]\nurl = {url}\nkey = {{name}}\ncommand_timeout_ms = 9000\n")
+    def failure(self, url: str, settings: str = "") -> str:
+        daemon = world.Daemon(f"[mutex *]\nurl = {url}\nkey = {{name}}\n{settings}\n")
         return self.command("-s", daemon.path, "run", "-n", "a", "--", "true", status=69).stderr
 
     def test_address_without_a_route_does_not_hide_the_reason(self) -> None:
@@ -41,19 +41,17 @@ class Failures(UrlCase):
         self.redis.ask("REPLICAOF", *HERE, PORT + 1)
         self.assertIn("replica", self.failure(f"redis://cache.test:{PORT}"))
 
-    @default_timeouts
     def test_silent_port_may_need_tls(self) -> None:
         with socket.create_server((*HERE, PORT + 1)):
-            self.assertRegex(self.failure(f"redis://127.0.0.1:{PORT + 1}"), "\nhint: .*rediss://")
+            self.assertRegex(self.failure(f"redis://127.0.0.1:{PORT + 1}", SHORT_TIMEOUT), "\nhint: .*rediss://")
 
-    @default_timeouts
     def test_port_without_tls_needs_the_plain_scheme(self) -> None:
         if "#define HAVE_TLS" not in Path(world.BUILD, "config.h").read_text("utf-8"):
             self.skipTest("this build has no TLS")
         # Redis is silent or replies, depending on the random bytes of the handshake.
         with socket.create_server((*HERE, PORT + 1)):
             for port in PORT + 1, Proxy(self.redis, "ERR unknown command").port:
-                self.assertRegex(self.failure(f"rediss://127.0.0.1:{port}"), "\nhint: .*use redis://")
+                self.assertRegex(self.failure(f"rediss://127.0.0.1:{port}", SHORT_TIMEOUT), "\nhint: .*use redis://")
 
     def test_long_name_leaves_room_for_the_reason_and_the_hint(self) -> None:
         configure_resolver(NameServer({f"{prefix}{LONG_NAME}": HERE for prefix in ("", "a.", "b.")}).line)

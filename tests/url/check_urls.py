@@ -162,7 +162,7 @@ class Passwords(UrlCase):
             self.assertNotIn("hush", self.command(*words, url=url).stdout)
         self.assertNotIn("hush", self.command("--url", url, "ping", url=None, status=64).stderr)
         for wrong, status, text in (
-            (f"{url}x", 69, "\nhint: check sentinel_password"),
+            (f"{url}x&connect_timeout_ms=1000", 69, "\nhint: check sentinel_password"),
             (f"{url}&sentinel_password=hush", 64, "twice"),
             (f"{url}&sentinel_password_file={conf}", 64, "remove one"),
             (f"{url}&hush=1", 64, "unknown parameter"),

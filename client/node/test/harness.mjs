@@ -177,13 +177,23 @@ export async function startRedis(...options) {
     return { process: redis, url: `unix://${socket}` };
 }
 
+/** A busy machine can exceed the daemon's default timeouts for its store. A test may set shorter ones. */
+const longTimeouts = (settings) =>
+    ["connect_timeout_ms", "command_timeout_ms"]
+        .filter((key) => !settings.includes(key))
+        .map((key) => `${key}=${TIMEOUT_MS}`);
+
+/** Adds long timeouts to a URL that has no parameters. */
+export const patientUrl = (url) => `${url}?${longTimeouts(url).join("&")}`;
+
 /** Starts a daemon with a state file, in which "gpu" has three slots. */
 export async function startDaemon({ url = "local:", defaults = "", program = DAEMON } = {}) {
     const directory = temporaryDirectory();
     const socket = `${directory}/sock`;
     fs.writeFileSync(`${directory}/ini`, [
         "[redmutexd]", `socket = ${socket}`, `state_file = ${directory}/state`,
-        "[defaults]", `url = ${url}`, defaults, "[mutex *]", "[mutex gpu]", "slots = 3", "",
+        "[defaults]", `url = ${url}`, defaults, ...longTimeouts(defaults),
+        "[mutex *]", "[mutex gpu]", "slots = 3", "",
     ].join("\n"));
     const daemon = {
         socket,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { createProject, examplesOf, filesOf } from "./examples.mjs";
-import { COMMAND, enterOwnMachine, skipAll, start, startRedis, test } from "./harness.mjs";
+import { COMMAND, enterOwnMachine, patientUrl, skipAll, start, startRedis, test } from "./harness.mjs";
 
 const TOOLS = process.env.NODE_TOOLS;
 const PORT = "7001";
@@ -80,7 +80,7 @@ test("code before and after a move from node-redlock shares its locks", async ()
 
 // V8 sometimes keeps a file, through a hidden class that Jest's own modules share. A leak would keep all of them.
 test("after close(), Jest frees test files that have taken a lock", async () => {
-    const env = { REDMUTEX_URL: (await startRedis()).url, REDMUTEX_PROGRAM: COMMAND };
+    const env = { REDMUTEX_URL: patientUrl((await startRedis()).url), REDMUTEX_PROGRAM: COMMAND };
     const file = `
         const { close, lock } = require("redmutex");
         const BALLAST_BYTES = 100_000_000;
