@@ -88,7 +88,7 @@ START_TEST(unclaimed_handoff_releases_the_lock)
 }
 END_TEST
 
-START_TEST(failed_handoff_to_a_returning_client_counts_as_a_release)
+START_TEST(release_fails_if_its_handoff_finds_the_key_gone)
 {
 	world_begin();
 	world_hold(&acquire_a, &a);
@@ -378,7 +378,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_request_after_an_answered_release_finds_the_claim_kept);
 	tcase_add_test(tc, handoff_uses_the_lease_of_the_repeated_request);
 	tcase_add_test(tc, unclaimed_handoff_releases_the_lock);
-	tcase_add_test(tc, failed_handoff_to_a_returning_client_counts_as_a_release);
+	tcase_add_test(tc, release_fails_if_its_handoff_finds_the_key_gone);
 	tcase_add_test(tc, immediate_reacquire_leaves_other_hosts_their_turn);
 	tcase_add_test(tc, a_busy_lock_is_left_free_now_and_then);
 	tcase_add_test(tc, lock_that_no_other_host_can_poll_is_never_paused);
