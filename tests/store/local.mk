@@ -2,7 +2,7 @@
 
 # A redis-server of a test's own; other rooms' tests link it too.
 check_LIBRARIES += tests/libredisserver.a
-tests_libredisserver_a_SOURCES = tests/support/redis_server.c
+tests_libredisserver_a_SOURCES = common/process.c tests/support/redis_server.c
 
 check_LIBRARIES += tests/libstorefixture.a
 tests_libstorefixture_a_SOURCES = tests/store/fake_redis.c tests/store/quorum_fixture.c tests/store/store_fixture.c

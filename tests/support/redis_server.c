@@ -8,7 +8,6 @@
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <hiredis/hiredis.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -22,6 +21,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "tests/support/directory.h"
 
 enum {
@@ -146,44 +146,18 @@ static void server_exec(const struct redis_server *server, pid_t parent)
 	_exit(127);
 }
 
-/* The process state in /proc/PID/stat: 'T': stopped, 'Z': a zombie; 0: there is no process. */
-static char server_state(const struct redis_server *server)
-{
-	char path[32], state = 0;
-	FILE *file;
-
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int)server->pid);
-	file = fopen(path, "re");
-	if (!file)
-		return 0;
-	if (fscanf(file, "%*d (%*[^)]) %c", &state) != 1)
-		state = 0;
-	fclose(file);
-	return state;
-}
-
-static size_t server_count_threads(const struct redis_server *server)
-{
-	char pattern[32];
-	glob_t threads;
-	size_t n;
-
-	snprintf(pattern, sizeof(pattern), "/proc/%d/task/*", (int)server->pid);
-	if (glob(pattern, GLOB_NOSORT, NULL, &threads) != 0)
-		return 0;
-	n = threads.gl_pathc;
-	globfree(&threads);
-	return n;
-}
-
-/* A zombie keeps its port until its other threads have ended too. */
 static bool server_has_ended(const struct redis_server *server)
 {
-	const char state = server_state(server);
+	struct process process;
 
-	if (state == 'Z')
-		return server_count_threads(server) <= 1;
-	return state == 0;
+	return !process_read(server->pid, &process) || process.ended;
+}
+
+static bool server_is_stopped(const struct redis_server *server)
+{
+	struct process process;
+
+	return process_read(server->pid, &process) && process.stopped;
 }
 
 /* Return: whether the process has ended */
@@ -338,7 +312,7 @@ void redis_server_pause(struct redis_server *server)
 {
 	ck_assert_int_eq(kill(server->pid, SIGSTOP), 0);
 	/* Wait until the signal has stopped the process. */
-	while (server_state(server) != 'T') {
+	while (!server_is_stopped(server)) {
 		ck_assert(!server_has_ended(server));
 		poll(NULL, 0, 1);
 	}
