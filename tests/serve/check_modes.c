@@ -185,6 +185,27 @@ static void let_go(const char *name, struct holder *holder)
 	holder->daemon = -1;
 }
 
+/* @grant: the reply that granted the lock */
+static void release_grant(struct client *client, const char *name, const char *grant)
+{
+	const char *token = strstr(grant, "OK ") + strlen("OK ");
+
+	say(client, "RELEASE %s %.*s", name, (int)strcspn(token, " "), token);
+	expect(client, "OK");
+}
+
+/* Reads the reply to a try, and releases the lock. Return: false if the lock was busy. */
+static bool release_if_granted(struct client *client, const char *name)
+{
+	const char *line = hear(client);
+
+	if (strstr(line, "ERR already_locked") == line)
+		return false;
+	ck_assert_msg(strstr(line, "OK ") == line, "%s", line);
+	release_grant(client, name, line);
+	return true;
+}
+
 /* ------------------------------------------------------------------ the tests */
 
 START_TEST(no_slot_is_idle_during_a_wait_or_granted_twice)
@@ -231,18 +252,8 @@ START_TEST(a_try_is_granted_or_refused_but_never_called_unavailable)
 		for (int i = 0; i < N_DAEMONS; i++)
 			say(clients[i], "ACQUIRE one-try");
 		for (int i = 0; i < N_DAEMONS; i++) {
-			char lock[64];
-			const char *line = hear(clients[i]);
-
-			if (strncmp(line, "OK ", 3) != 0) {
-				ck_assert_msg(strstr(line, "ERR already_locked") == line, "%s",
-					      line);
-				continue;
-			}
-			n_granted++;
-			snprintf(lock, sizeof(lock), "%.*s", (int)strcspn(line + 3, " "), line + 3);
-			say(clients[i], "RELEASE one-try %s", lock);
-			expect(clients[i], "OK");
+			if (release_if_granted(clients[i], "one-try"))
+				n_granted++;
 		}
 	}
 	ck_assert_uint_gt(n_granted, ROUNDS / 2);
@@ -251,16 +262,8 @@ END_TEST
 
 static bool can_share(struct client *client, const char *name)
 {
-	const char *line = REPLY_TO(client, "ACQUIRE %s mode=shared", name);
-	char lock[64];
-
-	if (strstr(line, "ERR already_locked") == line)
-		return false;
-	ck_assert_msg(strstr(line, "OK ") == line, "%s", line);
-	snprintf(lock, sizeof(lock), "%.*s", (int)strcspn(line + 3, " "), line + 3);
-	say(client, "RELEASE %s %s", name, lock);
-	expect(client, "OK");
-	return true;
+	say(client, "ACQUIRE %s mode=shared", name);
+	return release_if_granted(client, name);
 }
 
 /*
@@ -275,11 +278,10 @@ static void await_refusal(struct client *client, const char *name)
 /* Expects a grant, and releases it after checking that @rival gets none meanwhile. */
 static void hold_alone(struct client *client, const char *pattern, struct client *rival)
 {
-	const char *token = strstr(expect(client, pattern), "OK ") + strlen("OK ");
+	const char *grant = expect(client, pattern);
 
 	expect_silence(rival, 50);
-	say(client, "RELEASE one-shared %.*s", (int)strcspn(token, " "), token);
-	expect(client, "OK");
+	release_grant(client, "one-shared", grant);
 }
 
 /* Return: false if the writer has missed its turn, which Redis ends by its own clock. */
