@@ -31,7 +31,7 @@ def pass_on(source: socket.socket, target: socket.socket) -> None:
     target.sendall(data)
 
 
-class Forwarder:
+class Forwarder(Mock):
     """Passes data between clients and a server, in one thread.
 
     It serves the oldest connection first, because a daemon takes a connection for dead if a newer one overtakes it.
@@ -43,9 +43,7 @@ class Forwarder:
         self.pairs: list[tuple[socket.socket, socket.socket]] = []
         self.poller = select.epoll()
         self.mutex = threading.Lock()
-        self.is_ending = False
-        self.thread = threading.Thread(target=self.serve, daemon=True)
-        self.thread.start()
+        super().__init__(self.poller, self.forward_all)
 
     def add(self, client: socket.socket) -> None:
         pair = (client, socket.create_connection(("127.0.0.1", self.server_port)))
@@ -54,11 +52,10 @@ class Forwarder:
             for sock in pair:
                 self.poller.register(sock, select.EPOLLIN)
 
-    def serve(self) -> None:
-        while not self.is_ending:
-            readable = {fd for fd, _ in self.poller.poll(0.05)}
-            with self.mutex:
-                self.pairs = [pair for pair in self.pairs if self.forward(*pair, readable)]
+    def forward_all(self) -> None:
+        readable = {fd for fd, _ in self.poller.poll(0)}
+        with self.mutex:
+            self.pairs = [pair for pair in self.pairs if self.forward(*pair, readable)]
 
     def forward(self, client: socket.socket, server: socket.socket, readable: set[int]) -> bool:
         """Return whether the connection is still open."""
@@ -79,11 +76,9 @@ class Forwarder:
             sock.close()
 
     def end(self) -> None:
-        self.is_ending = True
-        self.thread.join()
-        for pair in self.pairs:
-            self.close(*pair)
-        self.poller.close()
+        super().end()
+        for sock in itertools.chain(*self.pairs):
+            sock.close()
 
 
 class Relay(Mock):
@@ -125,7 +120,6 @@ class Relay(Mock):
 
     def end(self) -> None:
         super().end()
-        self.forwarder.end()
         self.cut()
 
 

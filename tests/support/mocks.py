@@ -24,9 +24,9 @@ def configure_resolver(*lines: str) -> None:
 
 
 class Mock:
-    """Calls a function in a thread whenever the socket is readable."""
+    """Calls a function in a thread whenever a socket, or an epoll object, is readable."""
 
-    def __init__(self, sock: socket.socket, on_input: Callable[[], None]) -> None:
+    def __init__(self, sock: socket.socket | select.epoll, on_input: Callable[[], None]) -> None:
         self.socket = sock
         self.is_ending = False
         self.thread = threading.Thread(target=self.serve, args=[on_input], daemon=True)
