@@ -4,7 +4,6 @@
 
 #include "client_script.h"
 
-#include <check.h>
 #include <fnmatch.h>
 #include <poll.h>
 #include <stdbool.h>
@@ -14,6 +13,8 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#include "tests/support/failure.h"
 
 enum { TAGS = 16, PATIENCE_MS = 5000 };
 

@@ -4,7 +4,6 @@
 
 #include "tests/conf/conf_fixture.h"
 
-#include <check.h>
 #include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 
 #include "store/open.h"
 #include "tests/support/directory.h"
+#include "tests/support/failure.h"
 
 /* Replaces the function in store/open.c, see conf_fixture.h. */
 bool store_settings_check(const struct store_settings *settings, char *why, size_t size)

@@ -286,6 +286,5 @@ void upgrade_hold(int i)
 
 void expect_done(int i, enum outcome outcome)
 {
-	ck_assert_msg(call_of(i)->done, "request %d is not answered", i);
-	ck_assert_int_eq(call_of(i)->request.outcome, outcome);
+	world_expect_outcome(call_of(i), outcome);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/basics.h"
+#include "tests/support/names.h"
 #include "tests/support/splitmix.h"
 #include "util/alloc.h"
 
@@ -260,7 +261,8 @@ void world_begin(void)
 
 void world_end(void)
 {
-	ck_assert_ptr_null(TAILQ_FIRST(&open_ops));
+	ck_assert_msg(!world_first(), "the core sent %s, expected nothing",
+		      store_verb_name(world_first()->verb));
 	table_abandon(table);
 	while (table_deliver(table))
 		;
@@ -341,7 +343,7 @@ static void request_done(struct lock_request *request)
 {
 	struct call *call = container_of(request, struct call, request);
 
-	ck_assert(!call->done);
+	ck_assert_msg(!call->done, "a request was answered twice");
 	call->done = true;
 	if (request->outcome == OUTCOME_OK && request->lock) {
 		strcpy(call->token, request->lock->token);
@@ -409,6 +411,25 @@ void world_extend(struct call *call, const char *token, int64_t ttl_ms)
 	world_request(call, REQUEST_EXTEND);
 }
 
+static const char *const outcome_names[N_OUTCOMES] = {
+	"OK",
+#pragma push_macro("OUTCOME")
+#undef OUTCOME
+#define OUTCOME(id) #id,
+#include "core/outcomes.def"
+#pragma pop_macro("OUTCOME")
+};
+
+void world_expect_outcome(const struct call *call, enum outcome expected)
+{
+	const enum outcome outcome = call->request.outcome;
+
+	ck_assert_msg(call->done, "the request has no answer, expected %s",
+		      outcome_names[expected]);
+	ck_assert_msg(outcome == expected, "the core answered %s, expected %s",
+		      outcome_names[outcome], outcome_names[expected]);
+}
+
 unsigned world_n_open(void)
 {
 	struct store_op *op;
@@ -428,8 +449,9 @@ struct store_op *world_expect(enum store_verb verb)
 {
 	struct store_op *op = world_first();
 
-	ck_assert_ptr_nonnull(op);
-	ck_assert_int_eq(op->verb, verb);
+	ck_assert_msg(op, "the core sent nothing, expected %s", store_verb_name(verb));
+	ck_assert_msg(op->verb == verb, "the core sent %s, expected %s", store_verb_name(op->verb),
+		      store_verb_name(verb));
 	op->written = true;
 	return op;
 }
@@ -510,7 +532,7 @@ struct store_watch *world_watch(void)
 
 void world_watch_ready(void)
 {
-	ck_assert_ptr_nonnull(open_watch);
+	ck_assert_msg(open_watch, "the core has not subscribed");
 	open_watch->is_ready = true;
 	open_watch->ready(open_watch);
 	table_deliver(table);
@@ -518,7 +540,7 @@ void world_watch_ready(void)
 
 void world_message(enum store_message message)
 {
-	ck_assert_ptr_nonnull(open_watch);
+	ck_assert_msg(open_watch, "the core has not subscribed");
 	open_watch->message(open_watch, message);
 	table_deliver(table);
 }

@@ -5,9 +5,8 @@
  * Runs one table of the core in simulated time. The test moves the clock, and answers each command
  * that the table sends to the store.
  */
-#include <check.h>
-
 #include "core/table.h"
+#include "tests/support/failure.h"
 
 struct client {
 	struct holder holder;
@@ -88,11 +87,8 @@ void world_request(struct call *call, enum request_kind kind);
 void world_extend(struct call *call, const char *token, int64_t ttl_ms);
 
 /* Asserts that the request was answered with this outcome. */
-#define OUTCOME(call, expected)                                                                    \
-	do {                                                                                       \
-		ck_assert((call).done);                                                            \
-		ck_assert_int_eq((call).request.outcome, expected);                                \
-	} while (0)
+void world_expect_outcome(const struct call *call, enum outcome expected);
+#define OUTCOME(call, expected) world_expect_outcome(&(call), expected)
 /* These functions assert that the request succeeds. The store answers OK at once, with fence 7. */
 void world_hold(struct call *call, struct client *client);
 void world_hold_ttl(struct call *call, struct client *client, int64_t ttl_ms, bool renew);

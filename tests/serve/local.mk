@@ -2,6 +2,7 @@
 # A daemon of a test's own, and clients for it; the tests of other layers link it too.
 check_LIBRARIES += tests/libharness.a
 tests_libharness_a_SOURCES = \
+	common/process.c \
 	tests/support/harness.c \
 	tests/support/hosts.c \
 	tests/support/stopwatch.c \
@@ -60,6 +61,14 @@ TESTS += tests/serve/check_tls.py
 TESTS += tests/serve/check_unconfirmed.py
 TESTS += tests/serve/check_full_disk.py
 TESTS += tests/serve/check_socket_creation.py
+
+# Whatever CFLAGS says, these need -g to report their lines.
+TESTS += tests/serve/check_failures.py
+tests_serve_check_failures_py_runs = tests/core/failing_tests tests/serve/failing_tests
+check_PROGRAMS += $(tests_serve_check_failures_py_runs)
+tests_core_failing_tests_CFLAGS = $(AM_CFLAGS) -g
+tests_core_failing_tests_LDADD = $(core_world_libs)
+tests_serve_failing_tests_CFLAGS = $(AM_CFLAGS) -g
 
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_saved_fields_LDADD = $(daemon_libs) $(CHECK_LIBS)

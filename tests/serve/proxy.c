@@ -4,7 +4,6 @@
 
 #include "proxy.h"
 
-#include <check.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -20,6 +19,7 @@
 #include <unistd.h>
 
 #include "proto/basics.h"
+#include "tests/support/failure.h"
 #include "tests/support/harness.h"
 
 enum { MAX_RELAYS = 64, CHUNK_SIZE = 1 << 16, ANSWER_MS = 2000 };

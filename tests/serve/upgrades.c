@@ -104,8 +104,7 @@ unsigned count_log(const char *text, long *most)
 
 static void expect_alive_and_nap(void)
 {
-	ck_assert_msg(kill(daemon_->pid, 0) == 0 && waitpid(daemon_->pid, NULL, WNOHANG) == 0,
-		      "the daemon has ended");
+	ck_assert_msg(!daemon_has_ended(daemon_), "the daemon has ended");
 	nap_ms(2);
 }
 

@@ -8,11 +8,11 @@
  * takes keys in hash slots that no test has used before. These slots are empty, and still at their
  * first master.
  */
-#include <check.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "store_fixture.h"
+#include "tests/support/names.h"
 #include "tests/support/redis_server.h"
 
 /* ON_0 is the replica of node 0, and ON_1 that of node 1. */
@@ -59,7 +59,9 @@ void slot_end_move(unsigned slot, int from, int to);
 #define EXPECT_OK(verb, key, value)                                                                \
 	do {                                                                                       \
 		const struct answer *got = fixture_do(&fixture, verb, key, value);                 \
-		ck_assert_msg(got->op.status == STORE_OK, "%d %s", got->op.status, got->text);     \
+		ck_assert_msg(got->op.status == STORE_OK,                                          \
+			      "the store answered %s, expected OK: %s",                            \
+			      store_status_name(got->op.status), got->text);                       \
 	} while (0)
 
 /* Like fixture_do() with ACQUIRE, but with a fence. */

@@ -5,7 +5,6 @@
 #include "fake_redis.h"
 
 #include <arpa/inet.h>
-#include <check.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -17,6 +16,7 @@
 #include <unistd.h>
 
 #include "proto/basics.h"
+#include "tests/support/failure.h"
 #include "util/alloc.h"
 
 const char fake_usual[] = "usual";

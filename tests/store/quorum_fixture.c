@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "quorum_fixture.h"
+#include "tests/support/names.h"
 
 #include "proto/basics.h"
 
@@ -188,15 +189,19 @@ struct store_op *expect(unsigned index, enum store_verb verb, char value)
 {
 	struct store_op *op = TAILQ_FIRST(&members[index].open);
 
-	ck_assert_msg(op, "member %u was asked nothing", index);
-	ck_assert_int_eq(op->verb, verb);
-	ck_assert_int_eq(op->value[0], value);
+	ck_assert_msg(op, "member %u was asked nothing, expected %s", index, store_verb_name(verb));
+	ck_assert_msg(op->verb == verb, "member %u got %s, expected %s", index,
+		      store_verb_name(op->verb), store_verb_name(verb));
+	ck_assert_msg(op->value[0] == value, "member %u got the value '%.1s', expected '%c'", index,
+		      op->value, value);
 	return op;
 }
 
 void expect_nothing(unsigned index)
 {
-	ck_assert_uint_eq(n_open(index), 0);
+	const struct store_op *op = TAILQ_FIRST(&members[index].open);
+
+	ck_assert_msg(!op, "member %u got %s, expected nothing", index, store_verb_name(op->verb));
 }
 
 /* ------------------------------------------------------------------ commands */
@@ -265,7 +270,8 @@ void expect_answer(const struct asker *asker, enum store_status status)
 	for (unsigned i = 0; i < n_members; i++)
 		all_settled = all_settled && members[i].settled;
 	ck_assert_uint_eq(asker->n_answers, 1);
-	ck_assert_int_eq(asker->status, status);
+	ck_assert_msg(asker->status == status, "the quorum answered %s, expected %s",
+		      store_status_name(asker->status), store_status_name(status));
 	if (status == STORE_REFUSED || status == STORE_UNKNOWN)
 		ck_assert(!asker->settled);
 	else if (all_settled)

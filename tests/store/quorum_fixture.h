@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_TESTS_QUORUM_FIXTURE_H
 #define REDMUTEXD_TESTS_QUORUM_FIXTURE_H
 /* Tests a quorum in simulated time. The test answers each command that a member gets. */
-#include <check.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -10,6 +9,7 @@
 
 #include "core/store.h"
 #include "store/quorum/quorum.h"
+#include "tests/support/failure.h"
 #include "util/alloc.h"
 
 enum { MEMBERS_MAX = 5, TIMEOUT_MS = 1000, TTL_MS = 10000 };

@@ -4,7 +4,6 @@
 
 #include "store_fixture.h"
 
-#include <check.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +11,8 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "tests/support/failure.h"
+#include "tests/support/names.h"
 #include "util/alloc.h"
 
 /* The timeouts are long, since a busy machine is slow. A test may wait for one to run out. */
@@ -106,7 +107,7 @@ void fixture_log_in(struct store_fixture *fixture, const char *url,
 	struct store *other = open_one(fixture, url, tune, NULL);
 
 	AWAIT(AWAIT_MS, fixture->store->class->take_login(fixture->store, other),
-	      fixture_turn(fixture, 20), "it is not let in");
+	      fixture_turn(fixture, 20), "timed out waiting for the new login");
 	store_free(other);
 }
 
@@ -174,12 +175,13 @@ void fixture_turn(struct store_fixture *fixture, int64_t wait_ms)
 
 void fixture_await(struct store_fixture *fixture, const struct answer *answer)
 {
-	AWAIT(AWAIT_MS, answer->done, fixture_turn(fixture, 20), "no answer");
+	AWAIT(AWAIT_MS, answer->done, fixture_turn(fixture, 20), "the store did not answer %s",
+	      store_verb_name(answer->op.verb));
 }
 
 void fixture_await_count(struct store_fixture *fixture, const unsigned *counter, unsigned n)
 {
-	AWAIT(AWAIT_MS, *counter >= n, fixture_turn(fixture, 20), "it did not come: %u of %u",
+	AWAIT(AWAIT_MS, *counter >= n, fixture_turn(fixture, 20), "timed out after %u of %u events",
 	      *counter, n);
 }
 

@@ -2,9 +2,10 @@
 #ifndef REDMUTEXD_TESTS_SUPPORT_AWAIT_H
 #define REDMUTEXD_TESTS_SUPPORT_AWAIT_H
 /* Polls for a condition that no event announces. */
-#include <check.h>
 #include <poll.h>
 #include <time.h>
+
+#include "tests/support/failure.h"
 
 static inline long long now_ms(void)
 {

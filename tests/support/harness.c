@@ -23,6 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "tests/support/directory.h"
 #include "tests/support/test_clock.h"
 
@@ -69,6 +70,92 @@ static char *format_text(const char *format, ...)
 	ck_assert_int_ge(vasprintf(&text, format, args), 0);
 	va_end(args);
 	return text;
+}
+
+/* ------------------------------------------------------------------ failures */
+
+enum { LOG_END_BYTES = 600, LOGS_SHOWN_MAX = 4 };
+
+static struct daemon *daemons;
+/* How the daemon of the last daemon_await() ended. */
+static siginfo_t awaited_end;
+
+static void print_log(const struct daemon *daemon)
+{
+	FILE *file = fopen(daemon->log_path, "re");
+	char line[1024];
+
+	while (file && fgets(line, sizeof(line), file))
+		fprintf(stderr, "daemon: %s", line);
+	if (file)
+		fclose(file);
+}
+
+static void describe_log_end(FILE *message, const struct daemon *daemon)
+{
+	FILE *file = fopen(daemon->log_path, "re");
+	char line[LOG_END_BYTES + 1];
+
+	if (!file)
+		return;
+	fprintf(message, "\n  end of %s:", daemon->log_path);
+	if (fseek(file, -LOG_END_BYTES, SEEK_END) == 0 && fgets(line, sizeof(line), file))
+		fprintf(message, "\n    ...%.*s", (int)strcspn(line, "\n"), line);
+	while (fgets(line, sizeof(line), file))
+		fprintf(message, "\n    %.*s", (int)strcspn(line, "\n"), line);
+	fclose(file);
+}
+
+/* Return: how the daemon has ended. All members are 0 if it still runs, or has been reaped. */
+static siginfo_t daemon_peek_end(const struct daemon *daemon)
+{
+	struct process process;
+	siginfo_t end = {0};
+	int options = WEXITED | WNOWAIT;
+
+	/* An exiting process closes its sockets a moment before its status is available. */
+	if (!process_read(daemon->pid, &process) || !process.exiting)
+		options |= WNOHANG;
+	waitid(P_PID, (id_t)daemon->pid, &end, options);
+	return end;
+}
+
+bool daemon_has_ended(const struct daemon *daemon)
+{
+	struct process process;
+
+	return !process_read(daemon->pid, &process) || process.ended;
+}
+
+static void describe_end(FILE *message, const char *subject, const siginfo_t *end)
+{
+	if (end->si_code == CLD_EXITED)
+		fprintf(message, "; %s exited with status %d", subject, end->si_status);
+	else
+		fprintf(message, "; %s died: %s", subject, strsignal(end->si_status));
+}
+
+static void explain_failure(FILE *message)
+{
+	const struct daemon *daemon;
+	int n_shown = 0;
+
+	if (awaited_end.si_status != 0)
+		describe_end(message, "the stopped daemon", &awaited_end);
+	for (daemon = daemons; daemon; daemon = daemon->next) {
+		const siginfo_t end = daemon_peek_end(daemon);
+
+		if (end.si_pid == 0)
+			continue;
+		describe_end(message, "the daemon", &end);
+		describe_log_end(message, daemon);
+		print_log(daemon); /* a sanitizer's report is too long for the message */
+		return;
+	}
+	for (daemon = daemons; daemon && n_shown < LOGS_SHOWN_MAX; daemon = daemon->next) {
+		describe_log_end(message, daemon);
+		n_shown++;
+	}
 }
 
 /* ------------------------------------------------------------------ daemons */
@@ -146,17 +233,6 @@ static int socket_connect(const char *path)
 	return -1;
 }
 
-static void print_log(const struct daemon *daemon)
-{
-	FILE *file = fopen(daemon->log_path, "re");
-	char line[1024];
-
-	while (file && fgets(line, sizeof(line), file))
-		fprintf(stderr, "daemon: %s", line);
-	if (file)
-		fclose(file);
-}
-
 /* Waits until the daemon serves clients. */
 static void daemon_await_start(struct daemon *daemon)
 {
@@ -165,10 +241,8 @@ static void daemon_await_start(struct daemon *daemon)
 	int fd;
 
 	while ((fd = socket_connect(daemon->socket_path)) < 0) {
-		if (now_ms() > until_ms || waitpid(daemon->pid, NULL, WNOHANG) != 0) {
-			print_log(daemon);
+		if (now_ms() > until_ms || daemon_has_ended(daemon))
 			ck_abort_msg("the daemon does not listen");
-		}
 		nap();
 	}
 	/* Once the connection is closed, it does not count towards the limits any more. */
@@ -189,7 +263,24 @@ static struct daemon *daemon_new(const char *settings, const char *sections)
 	daemon->socket_path = format_text("%s/sock", daemon->dir);
 	daemon->log_path = format_text("%s/log", daemon->dir);
 	daemon_write_conf(daemon, settings, sections);
+	daemon->next = daemons;
+	daemons = daemon;
+	failure_explain = explain_failure;
 	return daemon;
+}
+
+static void daemon_free(struct daemon *daemon)
+{
+	struct daemon **link = &daemons;
+
+	while (*link != daemon)
+		link = &(*link)->next;
+	*link = daemon->next;
+	free(daemon->conf_path);
+	free(daemon->log_path);
+	free(daemon->socket_path);
+	free(daemon->dir);
+	free(daemon);
 }
 
 void daemon_start(struct daemon *daemon)
@@ -299,25 +390,22 @@ int daemon_await(struct daemon *daemon)
 	long long until_ms = now_ms() + HARNESS_WAIT_MS;
 	int status;
 
-	while (waitpid(daemon->pid, &status, WNOHANG) == 0) {
+	while (!daemon_has_ended(daemon)) {
 		if (now_ms() > until_ms) {
 			print_log(daemon);
-			kill(daemon->pid, SIGKILL);
 			ck_abort_msg("the daemon does not end");
 		}
 		nap();
 	}
+	awaited_end = daemon_peek_end(daemon);
+	ck_assert_int_eq(waitpid(daemon->pid, &status, 0), daemon->pid);
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
 		print_log(daemon);
 	ck_assert_msg(access(daemon->socket_path, F_OK) < 0 || !WIFEXITED(status),
 		      "the socket file is left behind");
 	unlink(daemon->socket_path);
 	directory_remove(daemon->dir);
-	free(daemon->conf_path);
-	free(daemon->log_path);
-	free(daemon->socket_path);
-	free(daemon->dir);
-	free(daemon);
+	daemon_free(daemon);
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
@@ -337,7 +425,7 @@ struct client *client_connect(struct daemon *daemon)
 	ck_assert_ptr_nonnull(client);
 	client->at = client->len = 0;
 	client->fd = socket_connect(daemon->socket_path);
-	ck_assert_int_ge(client->fd, 0);
+	ck_assert_msg(client->fd >= 0, "cannot connect to the daemon");
 	return client;
 }
 
@@ -394,7 +482,7 @@ void say_bytes(struct client *client, const char *bytes, size_t len)
 {
 	/* Not ck_assert(): it makes a system call even if it holds, which is slow for each line. */
 	if (send(client->fd, bytes, len, MSG_NOSIGNAL) != (ssize_t)len)
-		ck_abort_msg("what was said was not taken");
+		ck_abort_msg("cannot send to the daemon: %s", strerror(errno));
 }
 
 void say(struct client *client, const char *format, ...)
@@ -439,8 +527,8 @@ const char *hear(struct client *client)
 
 	while (!(end = memchr(client->bytes + client->at, '\n', client->len))) {
 		if (!client_read(client, HARNESS_WAIT_MS, &eof))
-			ck_abort_msg(eof ? "the daemon has closed the connection"
-					 : "no line comes");
+			ck_abort_msg(eof ? "the connection was closed"
+					 : "timed out waiting for a reply");
 	}
 	len = (size_t)(end - (client->bytes + client->at));
 	if (len >= sizeof(client->line))
@@ -468,7 +556,7 @@ const char *expect(struct client *client, const char *pattern)
 	matches = fnmatch(pattern, compared, 0) == 0;
 	free(compared);
 	if (!matches)
-		ck_abort_msg("heard \"%s\", expected \"%s\"", line, pattern);
+		ck_abort_msg("got \"%s\", expected \"%s\"", line, pattern);
 	return line;
 }
 
@@ -478,7 +566,7 @@ void expect_silence(struct client *client, int ms)
 
 	if (client->len == 0)
 		client_read(client, ms, &eof);
-	ck_assert_msg(client->len == 0, "heard \"%.*s\", expected nothing", (int)client->len,
+	ck_assert_msg(client->len == 0, "got \"%.*s\", expected nothing", (int)client->len,
 		      client->bytes + client->at);
 }
 
@@ -511,9 +599,9 @@ void expect_eof(struct client *client)
 {
 	bool eof;
 
-	ck_assert_msg(client->len == 0, "heard \"%.*s\", expected the end", (int)client->len,
+	ck_assert_msg(client->len == 0, "got \"%.*s\", expected the end", (int)client->len,
 		      client->bytes + client->at);
-	ck_assert_msg(!client_read(client, HARNESS_WAIT_MS, &eof), "heard \"%.*s\", not the end",
+	ck_assert_msg(!client_read(client, HARNESS_WAIT_MS, &eof), "got \"%.*s\", not the end",
 		      (int)client->len, client->bytes);
 	ck_assert_msg(eof, "the connection stays open");
 }

@@ -4,13 +4,15 @@
 /*
  * Starts real daemons in temporary directories, and clients that send lines and expect replies. A
  * reply that does not come in time fails the test. Daemons end with the test's process.
+ *
+ * Any failure of the test also reports how a daemon has died, and the end of its log.
  */
-#include <check.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
 #include "tests/support/await.h"
+#include "tests/support/failure.h"
 
 /* The timeout of everything that a test waits for. It is long, for busy machines. */
 enum { HARNESS_WAIT_MS = 10000 };
@@ -21,6 +23,7 @@ struct daemon {
 	pid_t pid;
 	char *dir; /* removed with the daemon */
 	char *conf_path, *socket_path, *log_path;
+	struct daemon *next; /* in the list of this test's daemons */
 };
 
 /*
@@ -33,6 +36,8 @@ struct daemon *daemon_spawn(const char *settings, const char *sections);
 struct daemon *daemon_spawn_activated(const char *settings, const char *sections);
 /* Starts the daemon again after its end, with the same configuration. */
 void daemon_start(struct daemon *daemon);
+/* True if the daemon has ended. It is not reaped, so a failure can still report the cause. */
+bool daemon_has_ended(const struct daemon *daemon);
 /* Kills the daemon with SIGKILL. Its files stay, so daemon_start() can follow. */
 void daemon_kill(struct daemon *daemon);
 /* Writes a new configuration, sends SIGHUP, and waits until log_text is in the log. */

@@ -68,6 +68,6 @@ int hosts_await_any(struct hosts *hosts)
 {
 	const int i = hosts_poll(hosts, HARNESS_WAIT_MS);
 
-	ck_assert_msg(i >= 0, "nobody hears anything");
+	ck_assert_msg(i >= 0, "timed out waiting for a reply on any host");
 	return i;
 }

@@ -5,7 +5,6 @@
 #include "tests/support/redis_server.h"
 
 #include <arpa/inet.h>
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
@@ -23,6 +22,7 @@
 
 #include "common/process.h"
 #include "tests/support/directory.h"
+#include "tests/support/failure.h"
 
 enum {
 	START_ATTEMPTS = 20,

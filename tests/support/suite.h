@@ -5,7 +5,6 @@
  * Runs the tests of a program. Check has no notion of a skipped test, so this header adds one, and
  * prints the totals in the form that tests/support/driver reads.
  */
-#include <check.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -13,6 +12,8 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
+
+#include "tests/support/failure.h"
 
 enum { EXIT_SKIP = 77 }; /* automake's exit status for a program that could not run */
 

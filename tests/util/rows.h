@@ -2,10 +2,10 @@
 #ifndef REDMUTEXD_TESTS_UTIL_ROWS_H
 #define REDMUTEXD_TESTS_UTIL_ROWS_H
 /* Tests a table of record rows: writes a struct as a record, reads it again, and compares both. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/support/failure.h"
 #include "util/record_row.h"
 
 /*

@@ -2,7 +2,6 @@
 /* The daemon's scripts in a real Redis, whose clock moves only when the test sets it. */
 #include "config.h"
 
-#include <check.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -12,6 +11,7 @@
 #include "side.h"
 #include "store/redis/counters.h"
 #include "store/redis/script.h"
+#include "tests/support/failure.h"
 #include "tests/support/redis_server.h"
 
 #define STEM "{" LOCK_KEY "}"
