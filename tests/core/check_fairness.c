@@ -127,7 +127,7 @@ START_TEST(immediate_reacquire_leaves_other_hosts_their_turn)
 }
 END_TEST
 
-/* Passes it on every 100 ms until it is released instead. Return: after how long that was. */
+/* Hands the lock over every 100 ms, until the core releases it. Return: the time that took. */
 static int64_t pass_on_until_paused(void)
 {
 	const int64_t from_us = world_now_us;

@@ -87,7 +87,7 @@ START_TEST(detached_lock_survives_with_its_token)
 	expect(client1, "OK true");
 	say(client1, "INFO %s", name);
 	expect(client1, "OK locked=true holder=here * note=mine * owner=none*");
-	crash(daemon); /* once more, from what the first start has noted */
+	crash(daemon); /* again, from the state that the first restart saved */
 	client_close(client1);
 	client1 = client_connect(daemon);
 	say(client1, "EXTEND %s %s ttl=30000", name, lock);
@@ -146,8 +146,7 @@ START_TEST(lock_of_an_invisible_process_survives)
 	FILE *file;
 	pid_t pid;
 
-	/* Only root may. And some containers have a boot of their own, which is put over
-	 * the one that /proc shows. */
+	/* This needs root. Some containers also mount their own boot id over the one in /proc. */
 	if (system("boot=$(cat /proc/sys/kernel/random/boot_id) && unshare -m sh -c '"
 		   "mount -t proc -o hidepid=2 proc /proc && "
 		   "grep -q \"$0\" /proc/sys/kernel/random/boot_id' \"$boot\" "
@@ -329,7 +328,7 @@ START_TEST(an_acquire_pending_at_a_silent_store_is_removed)
 }
 END_TEST
 
-/* The configuration of a mutex with slots, and others of it to start with after a crash. */
+/* A mutex with slots, and the configurations that replace it after a crash. */
 static const char with_slots[] = "[mutex s]\nkey = s\nslots = 3\n";
 static const char *const without_slots[] = {
 	"[mutex s]\nkey = s\n",
@@ -557,10 +556,7 @@ static int loader_connect(const char *path)
 	return fd;
 }
 
-/*
- * Takes locks as fast as they are given, waits for others, and hangs up with all of them, again and
- * again.
- */
+/* Acquires some locks, waits for others, and disconnects, in a loop. */
 static void load(const char *path, unsigned seed)
 {
 	char text[4096];
@@ -609,7 +605,7 @@ START_TEST(repeated_kills_leave_no_key)
 		for (unsigned i = 0; i < N_LOADERS; i++)
 			pids[i] = loader_start(daemon->socket_path,
 					       (unsigned)(round * N_LOADERS) + i);
-		/* A few times in between, without a rest. */
+		/* Crash twice more while the load continues. */
 		for (int i = 0; i < 3; i++) {
 			usleep(50000 + round * 1003 % 20000);
 			if (i < 2)

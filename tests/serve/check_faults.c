@@ -164,7 +164,7 @@ START_TEST(handoff_that_is_cut_off_reaches_the_next_waiter)
 	ck_assert_ptr_eq(strstr(client2->line, redis_server_ask(&redis, "GET a")),
 			 client2->line + 6);
 	ck_assert_ptr_null(strstr(client2->line, lock));
-	/* A RELEASE can't be taken back, whatever is said of it. */
+	/* The RELEASE takes effect even if its reply is an error. */
 	line = hear(client1);
 	ck_assert(strcmp(line, "OK") == 0 || strncmp(line, "ERR unavailable ", 16) == 0);
 	say(client1, "RELEASE a %s", lock);
@@ -202,7 +202,7 @@ END_TEST
 
 START_TEST(a_delayed_acquire_is_unavailable_in_time_and_leaves_no_key)
 {
-	/* Not for the first time: connected, and with the scripts there. */
+	/* First connect, and load the scripts. */
 	free(acquire(client1, "kept"));
 	proxy_arm(&proxy, PROXY_DELAY, "a", 2 * COMMAND_MS);
 	test_clock_stop();
@@ -342,7 +342,7 @@ START_TEST(suspended_daemon_does_not_touch_the_new_holders_lock)
 	expect(client1, "EVENT LOST a * expired");
 	expect(client1, "OK");
 	expect(client1, "ERR unlock_fail *");
-	/* Whatever it has to tidy up, it has told Redis by now. */
+	/* The daemon has sent any cleanup to Redis by now. */
 	say(client1, "EXISTS a");
 	expect(client1, "OK true");
 	ck_assert_str_eq(redis_server_ask(&redis, "GET a"), "foreign");
@@ -370,7 +370,7 @@ static const struct complaint complaints[] = {
 
 enum { N_COMPLAINTS = ARRAY_SIZE(complaints) };
 
-/* A server that complains of every command for a lock as long as it is told to. */
+/* A server that answers each lock command with an error, while the test asks for that. */
 struct complainer {
 	pid_t pid;
 	char url[80], path[64], dir[40];
@@ -382,7 +382,7 @@ static struct complainer *complainer;
 
 static const char *complain(struct fake_redis *fake, const redisReply *command)
 {
-	/* Done: with a fence, of a counter that was there; or one listens. */
+	/* This reply serves as a fence, and as a number of subscribers. */
 	static const char granted[] = ":1\r\n";
 
 	(void)fake;
@@ -516,8 +516,8 @@ START_TEST(a_store_that_hangs_does_not_delay_another)
 END_TEST
 
 /*
- * Makes this process one whose name server never answers: a network and a resolv.conf of its own,
- * and a socket at port 53 that nobody reads. Return: false when it may not.
+ * Enters namespaces in which the name server never answers: nobody reads its socket. Return: false
+ * if that is not permitted.
  */
 static bool enter_a_world_without_names(void)
 {
@@ -541,7 +541,7 @@ static bool enter_a_world_without_names(void)
 	fd = mkstemp(path);
 	ck_assert_int_eq(write(fd, conf, sizeof(conf) - 1), sizeof(conf) - 1);
 	close(fd);
-	/* In a changed root, / is no mount, and there may be nothing to put the file over. */
+	/* In a chroot, / is not a mount point, and the file may be missing. */
 	good = mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
 	       mount(path, "/etc/resolv.conf", NULL, MS_BIND, NULL) == 0;
 	unlink(path);

@@ -172,7 +172,7 @@ START_TEST(python_lock_is_excluded)
 	python_run("assert not lock.acquire(blocking=False)\n"
 		   "assert lock.locked()\n");
 	ck_assert_str_eq(redis_server_ask(&redis, "GET shop"), lock);
-	/* It waits, by looking, and gets it when we let go. */
+	/* redis-py polls, and gets the lock after our release. */
 	waiting = python_start("print(\"waiting\", flush=True)\n"
 			       "assert lock.acquire(blocking_timeout=10)\n"
 			       "lock.release()\n");

@@ -17,7 +17,7 @@
 
 /* A hold that is not over before the end of its test, even on a busy machine. */
 enum { LONG_MS = 60000 };
-/* Its rest in the store may be longer, by the drift between two clocks. */
+/* The cooldown in the store may be longer, to allow for clock drift. */
 enum { LONGEST_MS = LONG_MS + LONG_MS / 100 + 2 };
 /* A hold that tests wait for. If it ended early, they would notice. */
 enum { SHORT_MS = 700 };
@@ -105,7 +105,7 @@ static void release(struct client *client, const char *name, const char *lock, c
 	expect(client, "OK");
 }
 
-/* Asserts that INFO reports a rest. Return: how long it still takes. */
+/* Asserts that INFO reports a cooldown. Return: its remaining time. */
 static long long cooldown_ms(struct client *client, const char *name)
 {
 	const char *reply;
@@ -135,7 +135,7 @@ static void expect_free(struct client *client, const char *name)
 	expect(client, "OK false");
 }
 
-/* Waits until INFO reports a rest. A closed connection is noticed in a later tick. */
+/* Waits until INFO reports a cooldown. A closed connection is noticed in a later tick. */
 static void await_rest(struct client *client, const char *name)
 {
 	AWAIT(HARNESS_WAIT_MS, strstr(REPLY_TO(client, "INFO %s", name), " resting="), nap_ms(2),
@@ -152,7 +152,7 @@ START_TEST(early_release_leaves_a_cooldown_until_the_hold_ends)
 	expect(client2, "OK locked=true holder=here *");
 	release(client1, "a", lock, "");
 	expect_rest(client2, "a", LONGEST_MS);
-	/* As dead as ever for its holder. */
+	/* The token is invalid, as after any release. */
 	say(client1, "RELEASE a %s", lock);
 	expect(client1, "ERR unlock_fail *");
 	say(client1, "EXTEND a %s", lock);
@@ -172,7 +172,7 @@ START_TEST(hold_counts_from_the_request_to_the_store)
 	release(client1, "short", lock, "");
 	free(lock);
 	free(acquire(client2, "short wait=10000 hold=0"));
-	/* Others were kept out for so long, and not for so long from the release on. */
+	/* The hold counts from the grant, not from the release. */
 	ck_assert_int_ge(now_ms() - from_ms, SHORT_MS - 5);
 }
 END_TEST
@@ -197,7 +197,7 @@ START_TEST(waiters_get_the_lock_in_order_after_the_hold)
 }
 END_TEST
 
-/* Neither by a command nor inside the daemon's own lease. */
+/* This applies to handoffs in the store and in the daemon. */
 START_TEST(no_local_handoff_happens_during_the_hold)
 {
 	const long long from_ms = now_ms();
@@ -269,10 +269,10 @@ START_TEST(break_ends_a_cooldown)
 }
 END_TEST
 
-/* By which end of which owner it was given back makes no difference. */
+/* This applies to each kind of owner, however it ends. */
 START_TEST(end_of_the_owner_also_leaves_a_cooldown)
 {
-	/* Before the connection, which would live in it too. */
+	/* Fork first, or the child would keep the connection open. */
 	pid_t pid = sleeper_start();
 	struct client *gone = client_connect(daemons[0]);
 	char *lock;
@@ -304,7 +304,7 @@ START_TEST(extension_does_not_move_the_end_of_the_hold)
 	char *lock = acquire(client1, "a ttl=100000 hold=%d", LONG_MS);
 	long long ms;
 
-	/* To less than what is left of it is no extension. */
+	/* The new ttl must cover the rest of the hold. */
 	say(client1, "EXTEND a %s ttl=%d", lock, LONG_MS / 2);
 	expect(client1, "ERR syntax the ttl (*) is shorter than the remaining hold *");
 	say(client1, "EXTEND a %s ttl=200000", lock);
@@ -341,7 +341,7 @@ START_TEST(upgrade_keeps_holds_and_cooldowns)
 	say(client1, "PING");
 	expect(client1, "OK");
 	expect_rest(client1, "a", LONGEST_MS);
-	/* The hold of what is held goes along. */
+	/* A lock that is still held keeps its hold. */
 	release(client1, "hourly", held, "");
 	expect_rest(client1, "hourly", LONGEST_MS);
 	say(client2, "CANCEL 1");
@@ -431,7 +431,7 @@ START_TEST(cooldown_value_replaces_the_lock_in_redis)
 	pttl_ms = redis_server_ask_integer(&servers[0], "PTTL a");
 	ck_assert_int_gt(pttl_ms, 0);
 	ck_assert_int_le(pttl_ms, LONGEST_MS);
-	/* Another program that knows nothing of it is kept out. */
+	/* The cooldown also excludes programs that lock the key directly. */
 	ck_assert_str_eq(redis_server_ask(&servers[0], "SET a mine NX PX 1000"), "(nil)");
 	free(lock);
 }
@@ -450,7 +450,7 @@ END_TEST
 
 START_TEST(other_hosts_get_the_lock_only_after_the_hold)
 {
-	enum { HOLD_MS = 2000 }; /* it is looked at meanwhile */
+	enum { HOLD_MS = 2000 }; /* long enough to inspect the cooldown */
 	const long long from_ms = now_ms();
 	char *lock = acquire(client1, "a hold=%d", HOLD_MS);
 
@@ -517,7 +517,7 @@ START_TEST(start_after_a_crash_begins_the_cooldown)
 	client2 = client_connect(daemons[0]);
 	await_rest(remote, "a");
 	expect_rest(remote, "a", LONGEST_MS);
-	/* Where there was no hold there is no rest. */
+	/* A lock without a hold leaves no cooldown. */
 	free(acquire(remote, "told wait=10000"));
 }
 END_TEST
@@ -554,7 +554,7 @@ END_TEST
 
 enum { N_HOSTS = 10, N_JOBS = 100, SPREAD_MS = 300, JOB_MS = 20 };
 
-/* A hundred rounds side by side, each a job of its own that every host begins at its own moment. */
+/* A hundred jobs run in parallel. Each host tries each job at a different moment. */
 static struct {
 	int begins_ms[N_HOSTS]; /* after the first */
 	int host;		/* that runs it, or did; -1: none yet */
@@ -585,7 +585,7 @@ static void end_jobs(struct client *hosts[N_HOSTS])
 	}
 }
 
-/* Takes the answers that are there. Return: how many. */
+/* Reads the replies that have arrived. Return: their number. */
 static int hear_host(struct client *client, int host)
 {
 	struct pollfd poll_fd = {.fd = client->fd, .events = POLLIN};

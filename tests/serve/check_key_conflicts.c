@@ -38,7 +38,7 @@ static void teardown(void)
 	redis_server_stop(&server);
 }
 
-/* With that it was granted while the announcement of shop:a stood there, and gone with it. */
+/* Otherwise that lock would share a key with the announcement of shop:a, and vanish with it. */
 START_TEST(name_that_collides_with_an_announcement_key_is_unknown)
 {
 	static const char *const verbs[] = {"ACQUIRE", "EXISTS", "INFO", "BREAK"};
@@ -54,7 +54,7 @@ START_TEST(name_that_collides_with_an_announcement_key_is_unknown)
 	expect(client2, "OK *");
 	say(client1, "RELEASE shop:a %s", lock);
 	expect(client1, "OK");
-	/* It stays so whatever is in use. */
+	/* The name is refused even while shop:a is free. */
 	say(client2, "ACQUIRE shop:a:holder");
 	expect(client2, "ERR unknown_mutex *auxiliary key*");
 	say(client2, "ACQUIRE shopping");

@@ -624,7 +624,7 @@ START_TEST(filling_a_limit_costs_others_nothing)
 }
 END_TEST
 
-/* Whatever they are for: so many that one user's can't fill the daemon. */
+/* The limit covers every verb, so that one user cannot fill the daemon's memory. */
 START_TEST(unanswered_commands_are_limited_for_each_user)
 {
 	static const char *const lines[] = {
@@ -702,7 +702,7 @@ int main(void)
 	tcase_set_timeout(tc, 60);
 	suite_add_tcase(suite, tc);
 	tcase_set_timeout(crowds, 60);
-	/* The crowd is another user's, which takes root: those of one user share what is theirs. */
+	/* The crowd needs another uid, and so root, since one user's connections share a budget. */
 	if (geteuid() == 0)
 		tcase_add_loop_test(crowds, filling_a_limit_costs_others_nothing, FIRST_CROWD,
 				    ARRAY_SIZE(limits));

@@ -170,7 +170,7 @@ START_TEST(old_password_is_used_until_the_new_one_works)
 	daemon_reload(daemon_, "", section_with("?password=after_secret", ""), "WRONGPASS");
 	cut_connections(redis);
 	expect_held("a", lock);
-	/* Back, and forth again, now that the server knows it. */
+	/* Return to the old password, and change it again once the server has the new one. */
 	reload(section_with("?password=before_secret", ""), 1);
 	cut_connections(redis);
 	expect_held("a", lock);
@@ -261,7 +261,7 @@ START_TEST(each_server_of_several_has_its_own_new_password)
 }
 END_TEST
 
-/* Two users of one server, neither of whom may touch what is the other's. */
+/* Two users of one server, each without access to the other's keys. */
 static const char *two_with(const char *password_a, const char *password_b)
 {
 	snprintf(sections, sizeof(sections),

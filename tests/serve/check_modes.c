@@ -219,7 +219,7 @@ START_TEST(no_slot_is_idle_during_a_wait_or_granted_twice)
 		for (int j = 0; j < N_WAITERS; j++)
 			say(clients[i], "@w%d ACQUIRE places-a wait=forever", j);
 	}
-	/* All let go at once, and all who wait are after the same slots. */
+	/* All holders release at once, so all waiters compete for the same slots. */
 	for (int left = N_DAEMONS * N_WAITERS; left > 0; left -= N_SLOTS) {
 		const long long began_ms = now_ms();
 
@@ -267,8 +267,8 @@ static bool can_share(struct client *client, const char *name)
 }
 
 /*
- * Shares it again and again, until the daemon has heard that an exclusive one waits elsewhere: it
- * looks every second, and not every 10 s only, as for other locks.
+ * Takes the shared lock repeatedly, until the daemon learns of a writer on another host. It checks
+ * shared locks every second, and others only every 10 s.
  */
 static void await_refusal(struct client *client, const char *name)
 {
@@ -296,7 +296,7 @@ static bool writer_precedes_later_reader(void)
 	say(writer, "ACQUIRE one-shared");
 	expect(writer, "ERR already_locked *");
 	say(writer, "@x ACQUIRE one-shared wait=forever");
-	/* Those who come now stand behind it, on whatever host, within a second. */
+	/* Within a second, new readers on every host queue behind the writer. */
 	for (int i = 1; i < N_DAEMONS; i++)
 		await_refusal(clients[i], "one-shared");
 	say(reader, "@s ACQUIRE one-shared mode=shared wait=forever");
@@ -333,7 +333,7 @@ START_TEST(shared_and_exclusive_holders_take_turns_and_never_overlap)
 	struct holder holder;
 	int n_shared = 0, n_exclusive = 0, slot;
 
-	/* Those with even numbers share it; in the store itself both would show. */
+	/* Requests with even tags are shared, and the others are exclusive. */
 	for (int i = 0; i < N_DAEMONS; i++) {
 		for (int j = 0; j < ROUNDS; j++)
 			say(clients[i], "@w%d ACQUIRE one-turns wait=forever%s", j,
@@ -344,7 +344,7 @@ START_TEST(shared_and_exclusive_holders_take_turns_and_never_overlap)
 
 		ck_assert_int_ge(hear_grant(now_ms() + HARNESS_WAIT_MS, &holder, &slot), 0);
 		shared = (clients[holder.daemon]->line[2] - '0') % 2 == 0;
-		/* Alone it holds it; who shares it lets go as soon as that is heard. */
+		/* An exclusive holder must be alone. Shared holders release at once. */
 		if (!shared) {
 			n_exclusive++;
 			for (int i = 0; i < N_DAEMONS; i++) {

@@ -125,7 +125,7 @@ START_TEST(no_failure_shows_a_password)
 	expect_secret(redis.unix_url, more, "WRONGPASS");
 	write_password(path, sizeof(path), "right" MARK "\n");
 	expect_secret(redis.unix_url, more, NULL);
-	/* Nobody is there. */
+	/* The server is down. */
 	redis_server_kill(&redis);
 	snprintf(url, sizeof(url), "redis://:right" MARK "@127.0.0.1:%d", redis.port);
 	expect_secret(url, "", "Connection refused");

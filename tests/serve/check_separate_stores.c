@@ -172,8 +172,8 @@ static bool all_get(const char *key)
 }
 
 /*
- * Held on all five; two stop answering for so long that the daemon gives up their connections, and
- * the lock is released: nothing of that is on its way to them.
+ * All five servers have the lock. Two hang until the daemon closes their connections, so the
+ * release that follows is never sent to them.
  */
 static void release_without_two(void)
 {

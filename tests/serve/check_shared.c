@@ -172,13 +172,13 @@ START_TEST(shared_and_exclusive_waiters_keep_one_order)
 	await_waiters(client1, "a", 4);
 	release(client1, "a", lock);
 	free(lock);
-	/* All up to the next exclusive one, together. */
+	/* All readers before the next writer get the lock together. */
 	expect(client2, "@s1 OK *");
 	first = granted(client2);
 	expect(client2, "@s2 OK *");
 	second = granted(client2);
 	await_waiters(client1, "a", 2);
-	/* One that is behind an exclusive one waits for it, and so a try is refused. */
+	/* A new reader must wait behind the writer, so a try is refused. */
 	say(client1, "ACQUIRE a mode=shared");
 	expect(client1, "ERR already_locked *");
 	release_beside(client2, "a", first);
@@ -525,8 +525,7 @@ START_TEST(an_exclusive_waiter_elsewhere_gets_its_turn)
 	bool is_kept_out = false;
 
 	say(remote, "@x ACQUIRE a wait=forever");
-	/* One comes before the other leaves: there is no moment at which nobody shares it.
-	 */
+	/* The readers overlap, so the lock is never free. */
 	for (int i = 1; !is_kept_out; i++) {
 		ck_assert_msg(now_ms() < from_ms + 8000, "it is shared for ever");
 		say(clients[i % 2], "ACQUIRE a wait=50 mode=shared");
@@ -578,7 +577,7 @@ START_TEST(loss_of_the_membership_is_reported_to_all_sharers)
 }
 END_TEST
 
-/* Somebody deleted the marker: what is left of the members of then does not count. */
+/* After the marker is deleted, its former members no longer count. */
 START_TEST(join_that_finds_no_key_starts_a_new_membership)
 {
 	char *lock = share(client1, "a ttl=60000"), *other;

@@ -164,7 +164,7 @@ START_TEST(each_slot_admits_one_holder_at_a_time)
 	expect(client2, "ERR already_locked *");
 	say(client2, "ACQUIRE s wait=30");
 	expect(client2, "ERR already_locked *");
-	/* Where there are none, none is told. */
+	/* A mutex without slots reports no slot number. */
 	free(acquire(client2, "one"));
 	ck_assert_int_eq(option_of(client2->line, "slot"), -1);
 	free_all(locks);
@@ -403,7 +403,7 @@ START_TEST(lowered_slot_count_admits_nobody_until_enough_holders_leave)
 	expect(client1, "ERR already_locked *");
 	release(client1, "s", locks[2]);
 	expect(client2, "@1 OK * slot=1");
-	/* The one above is given out no more. */
+	/* The slot above the new limit is no longer granted. */
 	release(client1, "s", locks[1]);
 	free(take_slot(client1, "s", 2));
 	say(client1, "ACQUIRE s");
@@ -634,8 +634,7 @@ START_TEST(info_does_not_name_a_holder_whose_slot_was_released_elsewhere)
 	release(remote, "s", lock);
 	say(client2, "INFO s");
 	expect(client2, "OK locked=false holder=none waiters=0 slots=3 taken=0");
-	/* Nor is its holder left in the belief that he has it, until the next comparison.
-	 */
+	/* The holder is told without waiting for the next comparison. */
 	expect(client1, "EVENT LOST s * replaced");
 	free(lock);
 }

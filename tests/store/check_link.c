@@ -190,7 +190,7 @@ START_TEST(reply_that_is_not_resp_ends_the_connection)
 }
 END_TEST
 
-/* The versions that look at min-replicas-to-write before plain writes, and not in scripts. */
+/* These versions apply min-replicas-to-write to plain writes, but not to scripts. */
 static const char *const lax_versions[] = {"6.0.0", "6.0.16", "6.2.0", "6.2.6"};
 
 static const char *lack_replicas(struct fake_redis *server, const redisReply *command)
@@ -407,8 +407,7 @@ START_TEST(replica_is_left_for_a_new_connection)
 	/* The refused command was tried on two connections. */
 	ck_assert_uint_eq(fake.n_accepted, 3);
 	ck_assert_uint_eq(fixture.n_up, 2);
-	/* Nothing was in flight when it was left, and so there was nothing to make sure of.
-	 */
+	/* No command was in flight, so the old connection needs no CLIENT KILL. */
 	ck_assert_uint_eq(fake.n_kill, 0);
 }
 END_TEST
@@ -450,7 +449,7 @@ START_TEST(loading_server_is_refused_until_it_is_ready)
 }
 END_TEST
 
-/* Without that, the last ones would each wait for a pause of half a second to a second. */
+/* Otherwise the last requests would each wait for a backoff of 0.5 to 1 s. */
 START_TEST(a_request_brings_the_next_attempt_forward)
 {
 	int64_t shortest_ms = INT64_MAX;
@@ -467,12 +466,12 @@ START_TEST(a_request_brings_the_next_attempt_forward)
 			shortest_ms = took_ms;
 	}
 	ck_assert_int_lt(shortest_ms, 400);
-	/* It is not asked without a pause, all the same. */
+	/* There is still a pause between attempts. */
 	ck_assert_uint_lt(fake.n_accepted, 20);
 }
 END_TEST
 
-/* Its pauses have grown to half a second to a second by then, and are kept. */
+/* By then the backoff is 0.5 to 1 s, and requests do not shorten it. */
 START_TEST(requests_do_not_hasten_retries_in_a_long_outage)
 {
 	int64_t start_ms;
@@ -708,7 +707,7 @@ START_TEST(endless_reply_ends_the_connection)
 }
 END_TEST
 
-/* A proxy that knows no CLIENT has not ended anything. */
+/* A proxy without CLIENT KILL has not closed the old connection. */
 static const char *kills_nobody(struct fake_redis *server, const redisReply *command)
 {
 	(void)server;
@@ -845,7 +844,7 @@ START_TEST(closed_idle_connection_is_no_error)
 	ck_assert_uint_eq(stats->connects, 1);
 	ck_assert_uint_eq(stats->disconnects, 0);
 	ck_assert_uint_eq(fixture.n_changed, 0);
-	/* This time it is away: that counts, and is told. */
+	/* This time the server is down, which is counted and reported. */
 	fixture_turn_for(&fixture, 1100);
 	fake.answer = drop_all;
 	fake_redis_hang_up(&fake);
@@ -961,7 +960,7 @@ START_TEST(silence_until_the_timeout_means_an_unknown_result)
 	ck_assert(second.op.written);
 	fixture_turn_for(&fixture, 250);
 	ck_assert(!first.done);
-	/* The connection ends with the first one's time: the second has some left. */
+	/* The first command's timeout closes the connection before the second is due. */
 	fixture.clock.stopped_us += SECOND_US / 10;
 	fixture_await(&fixture, &second);
 	ck_assert_int_eq(first.op.status, STORE_UNKNOWN);

@@ -682,7 +682,7 @@ static const struct answer *ask_shared(enum store_verb verb, char value, int64_t
 
 #define SHARED(verb, value) ask_shared(verb, value, 60000)->op.status
 
-/* One that wishes where a shared lock keeps it out. */
+/* Asks for the exclusive lock, and registers as a waiting writer if it is shared. */
 static const struct answer *ask_as_writer(char value, int64_t writer_ms)
 {
 	answer_init(&sharing, STORE_ACQUIRE, &key, value);
@@ -745,12 +745,12 @@ CLAIM(dead_member_is_gone_when_its_own_lease_ends)
 	ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'a', 60000)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'b', 60)->op.status, STORE_OK);
 	ck_assert_int_gt(fixture_do(&fixture, STORE_LOOK, &key, 'x')->op.pttl_ms, 50000);
-	/* The longest leaves: what is left is shorter than before. */
+	/* The member with the longest lease leaves, so the remaining time shrinks. */
 	ck_assert_int_eq(SHARED(STORE_RELEASE, 'a'), STORE_OK);
 	ck_assert_int_le(fixture_do(&fixture, STORE_LOOK, &key, 'x')->op.pttl_ms, 60);
 	fixture_turn_for(&fixture, 70);
 	ck_assert_int_eq(ASK(STORE_LOOK, 'x'), STORE_GONE);
-	/* Others do not prolong the dead. */
+	/* Other members do not extend a dead member's lease. */
 	ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'a', 60)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'b', 60000)->op.status, STORE_OK);
 	fixture_turn_for(&fixture, 70);
@@ -779,7 +779,7 @@ CLAIM(wish_keeps_out_new_members_but_not_current_ones)
 	ck_assert(sharing.op.writer_waits);
 	ck_assert_int_eq(SHARED(STORE_RELEASE, 'a'), STORE_OK);
 	ck_assert_int_eq(SHARED(STORE_RELEASE, 'b'), STORE_OK);
-	/* Nothing stands there, but it is the other's turn for a moment, which may be over. */
+	/* The lock is free, but reserved for the writer for a moment, which may be over. */
 	if (SHARED(STORE_ACQUIRE, 'c') == STORE_HELD) {
 		ck_assert_int_eq(sharing.op.kind, STORE_KIND_SHARED);
 		ck_assert_int_le(sharing.op.pttl_ms, STORE_WRITER_LEFT_MS);
@@ -1001,7 +1001,7 @@ int main(void)
 		suite_skip("Redis", "redis-server is not installed");
 	failed = run(MEMORY, redis_server_installed() ? N_KINDS : REDIS_UNIX);
 
-	/* Whatever else there is that speaks the protocol. */
+	/* Also test the other compatible servers that are installed. */
 	for (size_t i = 1; redis_server_programs[i] && !redis_server_is_given(); i++) {
 		if (redis_server_choose(redis_server_programs[i])) {
 			printf("with %s\n", redis_server_programs[i]);
