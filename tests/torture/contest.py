@@ -12,6 +12,7 @@ from typing import Optional
 from history import Grant
 from nemesis import now
 from rows import Update
+from stores import CONTEST_TAG
 
 import world
 from connection import Connection
@@ -52,6 +53,11 @@ class Attempt:
         self.grant = Grant(who, name, self.asked, now(), daemon=daemon, lock=token, fence=fence, ttl=ttl)
         self.update = Update(contest.directory, name, None, fence)
         contest.grants.append(self.grant)
+
+    @property
+    def key(self) -> str:
+        """The key of a lock that a contest was granted."""
+        return CONTEST_TAG + self.grant.name
 
     def ask(self) -> bool:
         self.asked = now()

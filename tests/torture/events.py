@@ -9,12 +9,13 @@ import signal
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from typing import Optional
 from urllib.parse import unquote
 
-from contest import LONG, PREFIX, RENEWED, TOO_FEW_REPLICAS, Contest
+from contest import LONG, PREFIX, RENEWED, TOO_FEW_REPLICAS, Attempt, Contest
 from history import Grant
 from nemesis import LONGEST_S, NAMES, Nemesis
-from stores import Server
+from stores import CONTEST_TAG, SOON_MS, Server
 
 import world
 from connection import Connection
@@ -22,6 +23,8 @@ from connection import Connection
 RANDOM_S = 3
 # A rival's first request may be refused because its daemon has not yet connected to a new server.
 UNTIL_CONNECTED_MS = 30000
+# A cluster gives a master another replica after it has had none for this long.
+REPLICA_MIGRATION_DELAY_S = 5
 
 
 class Events:
@@ -100,7 +103,7 @@ class Events:
         with self.split_servers() as contest:
             for server in self.store.servers:
                 for held in contest.held:
-                    server.ask("PEXPIREAT", f"{{contest}}{held.grant.name}", 1)
+                    server.ask("PEXPIREAT", held.key, 1)
 
     # ---- servers with replicas
 
@@ -126,7 +129,7 @@ class Events:
     @contextmanager
     def shard(self) -> Iterator[tuple[Contest, Server, list[Server]]]:
         """Yields the master of the contest's locks, and its replicas. Afterwards the master returns as a replica."""
-        master, replicas = self.store.shard(f"{{contest}}{PREFIX}")
+        master, replicas = self.store.shard(CONTEST_TAG)
         self.store.forbid_failovers()
         with self.contest() as contest:
             contest.take()
@@ -171,6 +174,71 @@ class Events:
         with self.shard() as (contest, master, (loyal, *others)):
             self.split_shard(contest, [master, loyal])
             self.fail_over_to_freshest(contest, others)
+
+    # ---- clusters
+
+    def master_dies_while_a_hash_slot_moves(self) -> None:
+        """The replica has deleted the keys that have moved, but may not know that another master has them."""
+        slot = self.store.slot_of(CONTEST_TAG)
+        with self.shard() as (contest, master, (replica,)):
+            self.network.split_off(contest.host)
+            target = next(other for other in self.store.masters() if other is not master)
+            self.store.move_keys(slot, master, target)
+            world.until("the deletions at the replica", lambda: not replica.keys_in(slot))
+            master.kill()
+            self.store.promote(replica, [])
+
+    @contextmanager
+    def replicas_down(self) -> Iterator[Server]:
+        """Yields a master, while the whole cluster knows that its replicas are down. Afterwards they return."""
+        master, replicas = self.store.shard(CONTEST_TAG)
+        others = [server for server in self.store.servers if server not in replicas]
+
+        def sees(server: Server, replica: Server, flags: str) -> bool:
+            nodes = [line.split() for line in server.ask("CLUSTER", "NODES").decode().splitlines()]
+            return any(words[0] == self.store.ids[replica] and words[2] == flags for words in nodes)
+
+        def until_all_see(flags: str) -> None:
+            pairs = list(itertools.product(others, replicas))
+            world.until(f"the flags {flags}", lambda: all(sees(*pair, flags) for pair in pairs))
+
+        self.store.forbid_failovers()
+        self.store.give_up_after(3 * SOON_MS)
+        until_all_see("slave,nofailover")
+        for replica in replicas:
+            replica.kill()
+        until_all_see("slave,fail,nofailover")
+        yield master
+        for replica in replicas:
+            replica.start()
+        self.store.forbid_failovers()
+        self.store.until_it_is_well()
+
+    def grants_locks(self, master: Server, refusal: Optional[str] = None) -> bool:
+        """Asks for a new lock on this master, until it is granted or gets the refusal."""
+        names = (f"store-{number}" for number in itertools.count())
+        name = next(name for name in names if self.store.has_slot(master, self.store.slot_of(name)))
+        attempt = Attempt(self.contest(), 0, name, LONG, refusal)
+        attempt.end()
+        return attempt.grant is not None
+
+    def replicas_return(self) -> None:
+        with self.replicas_down():
+            time.sleep(REPLICA_MIGRATION_DELAY_S + 2)  # no event shows that the other replicas stay
+        assert all(map(self.grants_locks, self.store.masters()))
+
+    def replicas_return_after_another_migrated(self) -> None:
+        """With the default setting, another master loses a replica, and grants no locks until an operator acts."""
+        servers = self.store.servers
+        homes = {replica: master for master in self.store.masters() for replica in servers if replica.follows(master)}
+        with self.replicas_down() as orphan:
+            for replica in homes:
+                replica.ask("CONFIG", "SET", "cluster-allow-replica-migration", "yes")
+            migrant = world.until("a migration", lambda: next((one for one in homes if one.follows(orphan)), None))
+        assert not self.grants_locks(homes[migrant], TOO_FEW_REPLICAS), "a master that lacks a replica grants locks"
+        for replica, master in homes.items():
+            if not replica.follows(master):
+                replica.ask("CLUSTER", "REPLICATE", self.store.ids[master])
 
     # ---- changing the servers
 

@@ -11,10 +11,11 @@ from collections.abc import Sequence
 
 import history
 import nemesis
+import procedures
 import rules
 import stores
 from events import Events
-from table import Claim
+from table import PROCEDURES, Claim
 
 import world
 
@@ -121,6 +122,14 @@ class Round:
             seen.died(who, when)
         return seen
 
+    def keys_left(self):
+        end = time.monotonic() + REST_S
+        while True:
+            keys = self.store.keys()
+            if not keys or time.monotonic() > end:
+                return keys
+            time.sleep(0.1)
+
     def end_faults(self) -> list[str]:
         """Return: failures of daemons and of faults."""
         self.nemesis.timeline.note("none, the round is over", nemesis.now(), nemesis.now())
@@ -148,14 +157,6 @@ class RandomRound(Round):
         seen = self.history()
         return seen, found + rules.judge(seen, SLOTS, allowance=self.options.bystander_ms * 10**6)
 
-    def keys_left(self):
-        end = time.monotonic() + REST_S
-        while True:
-            keys = self.store.keys()
-            if not keys or time.monotonic() > end:
-                return keys
-            time.sleep(0.1)
-
 
 class ClaimRound(Round):
     """The event of one claim in table.py, once. Nothing is forgiven."""
@@ -178,7 +179,11 @@ class ClaimRound(Round):
         if not self.nemesis.failures:
             events.until_all_hosts_are_served()
             self.until_clients_work()
-        found = self.people.finish() + self.end_faults()
+        found = self.people.finish()
+        if self.claim in PROCEDURES and not self.nemesis.failures:
+            found += rules.left(self.keys_left())
+            self.nemesis.inflict(events, procedures.take_every_lock)
+        found += self.end_faults()
         seen = self.history()
         seen.grants += events.grants
         return seen, found + self.claim.judge(seen, SLOTS)

@@ -20,6 +20,7 @@ from dataclasses import dataclass
 import world
 
 N_SLOTS = 16384
+CONTEST_TAG = "{contest}"  # the keys of all contests begin with this hash tag
 BUSY = "for i = 1, 5000000 do end"
 # The time after which a silent master is replaced. That loses locks, so it must not happen by itself.
 NEVER_MS = 600000
@@ -110,6 +111,10 @@ class Server(world.Redis):
 
     def follows(self, master: "Server") -> bool:
         return f"master_host:{master.host}\r".encode() in self.replication()
+
+    def keys_in(self, slot: int) -> set[str]:
+        """The keys that this node of a cluster has in a hash slot, even while the slot moves."""
+        return {key.decode() for key in self.ask("CLUSTER", "GETKEYSINSLOT", slot, 100000)}
 
     def offset(self) -> int:
         """How much of its master's writes a replica has."""
@@ -439,28 +444,26 @@ class Replicated(Store):
 class Cluster(Store):
     """Three masters with their replicas."""
 
+    # A setting that a claim depends on must be in the documentation.
+    SETTINGS = {
+        "cluster-require-full-coverage": "no",  # redmutexd.ini(5)
+        "cluster-allow-replica-migration": "no",  # safety.md
+        # With these two, the test decides when a failover happens, and may promote even a stale replica.
+        "cluster-node-timeout": str(NEVER_MS),
+        "cluster-replica-validity-factor": "0",
+    }
+
     def __init__(self, nemesis, setup):
         super().__init__(nemesis, setup)
+        self.ids: dict[Server, str] = {}
         n_nodes = 3 * (1 + setup.n_replicas)
         for _ in range(n_nodes):
-            self.add_server(
-                "--cluster-enabled",
-                "yes",
-                "--cluster-node-timeout",
-                str(NEVER_MS),
-                "--cluster-require-full-coverage",
-                "no",
-                "--cluster-allow-replica-migration",
-                "no",
-                "--cluster-replica-validity-factor",
-                "0",
-            )
-        self.ids = {server: server.ask("CLUSTER", "MYID").decode() for server in self.servers}
+            self.add_node()
         first = self.servers[0]
         for i, server in enumerate(self.servers):
             server.ask("CLUSTER", "SET-CONFIG-EPOCH", i + 1)
             if i < 3:
-                server.ask("CLUSTER", "ADDSLOTS", *range(N_SLOTS * i // 3, N_SLOTS * (i + 1) // 3))
+                server.ask("CLUSTER", "ADDSLOTS", *self.first_slots(i))
             for other in self.servers[:i]:
                 server.ask("CLUSTER", "MEET", other.host, other.port)
         for server in self.servers:
@@ -472,6 +475,19 @@ class Cluster(Store):
         self.until_it_is_well()
         self.url = f"redis-cluster://{self.servers[1].address},{self.servers[2].address}"
         self.foreign = f"cluster:{first.address}"
+
+    def add_node(self) -> Server:
+        """Starts a node, which has yet to join the cluster."""
+        settings = [word for name, value in self.SETTINGS.items() for word in (f"--{name}", value)]
+        server = self.add_server("--cluster-enabled", "yes", *settings)
+        self.ids[server] = server.ask("CLUSTER", "MYID").decode()
+        return server
+
+    def first_slots(self, master_index: int) -> Sequence[int]:
+        return range(N_SLOTS * master_index // 3, N_SLOTS * (master_index + 1) // 3)
+
+    def slot_of(self, key: str) -> int:
+        return self.servers[0].ask("CLUSTER", "KEYSLOT", key)
 
     def until_it_is_well(self):
         def is_well(server):
@@ -492,7 +508,7 @@ class Cluster(Store):
 
     def shard(self, key: str) -> tuple[Server, list[Server]]:
         """Return: the master that has the key, and its replicas."""
-        slot = self.servers[0].ask("CLUSTER", "KEYSLOT", key)
+        slot = self.slot_of(key)
         master = next(server for server in self.masters() if self.has_slot(server, slot))
         return master, [server for server in self.servers if server.follows(master)]
 
@@ -513,13 +529,8 @@ class Cluster(Store):
         world.until("three masters", lambda: len(self.masters()) == 3)
         self.until_it_is_well()
 
-    def slot_moved(self):
-        """Moves the hash slot of a mutex with its keys, as `redis-cli --cluster reshard` does."""
-        name = self.chance.choice(self.nemesis.names)
-        slot = self.servers[0].ask("CLUSTER", "KEYSLOT", name)
-        masters = self.masters()
-        old = next(s for s in masters if self.has_slot(s, slot))
-        new = self.chance.choice([s for s in masters if s is not old])
+    def move_keys(self, slot: int, old: Server, new: Server) -> None:
+        """Begins to move the hash slot, and moves all its keys. The slot still belongs to the old master."""
         new.ask("CLUSTER", "SETSLOT", slot, "IMPORTING", self.ids[old])
         old.ask("CLUSTER", "SETSLOT", slot, "MIGRATING", self.ids[new])
         time.sleep(self.chance.choice([0, 0.05, 0.3]))
@@ -527,8 +538,17 @@ class Cluster(Store):
             keys = old.ask("CLUSTER", "GETKEYSINSLOT", slot, 1)
             if not keys:
                 break
-            old.ask("MIGRATE", new.host, new.port, keys[0].decode(), 0, 5000)
+            reply = old.ask("MIGRATE", new.host, new.port, keys[0].decode(), 0, world.WAIT_S * 1000)
+            assert b"BUSYKEY" not in (reply or b""), f"{keys[0].decode()} exists on both nodes"
             time.sleep(self.chance.choice([0, 0, 0.01]))
+
+    def slot_moved(self):
+        """Moves the hash slot of a mutex with its keys, as `redis-cli --cluster reshard` does."""
+        slot = self.slot_of(self.chance.choice(self.nemesis.names))
+        masters = self.masters()
+        old = next(s for s in masters if self.has_slot(s, slot))
+        new = self.chance.choice([s for s in masters if s is not old])
+        self.move_keys(slot, old, new)
         for server in (new, old, *masters):
             server.ask("CLUSTER", "SETSLOT", slot, "NODE", self.ids[new])
         # A replica takes over the slots that it knows. Without this one, its master would stay a master.
@@ -576,7 +596,30 @@ class Cluster(Store):
     LOSSES = Store.LOSSES + [master_died]
 
 
-FORMS = {"one": Independent, "sentinel": Replicated, "cluster": Cluster, "quorum": Quorum}
+class StockCluster(Cluster):
+    """Three masters with the default cluster settings, for an operator's procedures.
+
+    The first master has the hash slots of the locks, and no others. So a short resharding moves every lock.
+    """
+
+    SETTINGS = {}
+
+    def lock_slots(self) -> list[int]:
+        return sorted({self.slot_of(key) for key in (*self.nemesis.names, CONTEST_TAG)})
+
+    def first_slots(self, master_index: int) -> Sequence[int]:
+        others = sorted(set(range(N_SLOTS)) - set(self.lock_slots()))
+        half = len(others) // 2
+        return (self.lock_slots(), others[:half], others[half:])[master_index]
+
+
+FORMS = {
+    "one": Independent,
+    "sentinel": Replicated,
+    "cluster": Cluster,
+    "stock-cluster": StockCluster,
+    "quorum": Quorum,
+}
 # For rounds with all kinds of faults.
 USUAL = {
     "one": Setup("one", uses_sockets=True),

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The claims of doc/safety.md, each as a round that forgives nothing.
 
-A round with one holder has a twin with two, which lacks a setting or a precaution. That shows the condition of the
+A cell with one holder has a twin with two, which lacks a setting or a precaution. That shows the condition of the
 claim, and that the round can fail.
 """
 
@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+import procedures
 import rules
 from contest import PREFIX
 from events import Events
@@ -95,10 +96,23 @@ CHANGES_OF_SERVERS = [
     Claim(ONE, Events.servers_changed_without_a_pause, 2),
 ]
 
+# The page's two conditions for a cluster. Without the second, locks are not lost, but refused.
+CLUSTER_CONDITIONS = [
+    Claim(
+        Setup("cluster", n_replicas=1, wait_replicas=1),
+        Events.master_dies_while_a_hash_slot_moves,
+        1 if procedures.replicas_know_of_moves() else 2,
+    ),
+    Claim(Setup("cluster", n_replicas=2, wait_replicas=2), Events.replicas_return, 1),
+    Claim(Setup("cluster", n_replicas=2, wait_replicas=2), Events.replicas_return_after_another_migrated, 1),
+]
+
+PROCEDURES = [Claim(Setup("stock-cluster"), procedure, 1) for procedure in procedures.available()]
+
 # The twins that are not in a cell of their own.
 TWINS = [
     *(Claim(replace(one.setup, is_durable=False), one.event, 2) for one in CELLS if one.event is Events.crashes),
     *(Claim(setup, Events.host_split_off_and_keys_expire_early, 2) for setup in (ONE, THREE)),
 ]
 
-CLAIMS = {claim.name: claim for claim in CELLS + CHANGES_OF_SERVERS + TWINS}
+CLAIMS = {claim.name: claim for claim in CELLS + CHANGES_OF_SERVERS + CLUSTER_CONDITIONS + PROCEDURES + TWINS}
