@@ -443,6 +443,25 @@ safety_claims()
 			[ $status = 0 ] || [ $status = 77 ]' "$run" "$ci/histories"
 }
 
+# Debian's servers have no atomic slot migration.
+resharding()
+{
+	local spec prefix procedure
+
+	cd "$ci/gcc"
+	for spec in redis-server=8.8 valkey-server=9.1; do
+		prefix=$cache_dir/servers/${spec/=/-}
+		conda_install "$prefix" "$spec"
+		export REDIS_SERVER=$prefix/bin/${spec%=*}
+		"$REDIS_SERVER" --version
+		tests/store/check_cluster_divisions
+		for procedure in reshard rebalance add-node-and-del-node atomic-slot-migration; do
+			env --default-signal=HUP,INT,QUIT,PIPE,TERM \
+				"$src/tests/torture/run" --clients 6 --claim "stock-cluster:$procedure"
+		done
+	done
+}
+
 porcupine()
 {
 	[ -n "$(ls "$ci/histories")" ] || skip "the step safety has left no histories"
