@@ -564,12 +564,24 @@ class Service(LogCase):
 
     def test_own_history_names_all_hosts_if_there_is_more(self) -> None:
         def has_hint(*words: str) -> bool:
-            return "--all-hosts" in self.command("-s", self.daemon.path, "log", *words).stderr
+            screen, terminal = os.openpty()
+            self.addCleanup(os.close, screen)
+            self.addCleanup(os.close, terminal)
+            on_terminal = ["sh", "-c", f'exec 2>{os.ttyname(terminal)}; "$@" && echo END >&2', "-"]
+            self.command(*words, before=on_terminal)
+            shown = b""
+            while b"END" not in shown:
+                shown += os.read(screen, 1000)
+            return b"--all-hosts" in shown
 
         for words in [], ["*"], ["nightly"], ["own"], ["off-shared-1"]:
-            self.assertTrue(has_hint(*words), words)
+            self.assertTrue(has_hint("-s", self.daemon.path, "log", *words), words)
         for words in ["off"], ["off-1"], ["--all-hosts"], ["--json"]:
-            self.assertFalse(has_hint(*words), words)
+            self.assertFalse(has_hint("-s", self.daemon.path, "log", *words), words)
+        self.assertFalse(has_hint("log", "nightly"))
+
+    def test_history_has_no_hint_without_a_terminal(self) -> None:
+        self.assertEqual(self.command("-s", self.daemon.path, "log", "nightly").stderr, "")
         self.assertEqual(self.command("log", "nightly").stderr, "")
 
     def test_loss_that_only_the_release_finds_is_counted_and_kept(self) -> None:

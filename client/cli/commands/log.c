@@ -311,7 +311,7 @@ static int log_main(struct invocation *inv)
 		warn_of_gaps(&selection, dropped_ms);
 	if (error == 0 && (all_hosts || inv->conn.url != NULL))
 		redmutex_status(inv->conn.rm, warn_if_unwritable, NULL);
-	else if (error == 0 && !json)
+	else if (error == 0 && !json && isatty(STDERR_FILENO))
 		suggest_all_hosts(inv->conn.rm, inv->name);
 	selection_deinit(&selection);
 	return error;
