@@ -36,7 +36,7 @@ ZONES = [
     ("Antarctica/Troll", 2022, 2),  # changes by two hours
     ("Pacific/Apia", 2011, 3),  # skips a day
     ("America/Nuuk", 2040, 2),  # its rule has a negative hour
-    ("EST5EDT", 2031, 2),  # these two look like rules
+    ("EST5EDT", 2031, 2),  # these two names look like POSIX rules for TZ
     ("GB-Eire", 2026, 2),
 ]
 LEGACY_ZONES = ("EST5EDT", "GB-Eire")  # Debian 13 has them in tzdata-legacy
@@ -229,7 +229,7 @@ class Intervals(CalendarCase):
 
 class Fields(CalendarCase):
     def assert_ticks(self, schedule: str, *dates: str) -> None:
-        """These follow each other. They are in UTC."""
+        """The dates are consecutive ticks, in UTC."""
         times = [utc(date) for date in dates]
         self.assert_answers("UTC0", {(schedule, start): f"{start} {end}" for start, end in zip(times, times[1:])})
 

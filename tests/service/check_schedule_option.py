@@ -142,7 +142,7 @@ class TimeZones(OptionCase):
         self.assertRegex(screens, rf"(?s)Since: ({hours}):.*\n({hours}):\d\d:\d\d ")
 
     def test_cron_tz_is_ignored(self) -> None:
-        """Debian's cron passes it on, but does not obey it."""
+        """Debian's cron passes CRON_TZ to the job, but ignores it for the schedule."""
         self.command("run", "--once-per", "@yearly", "a", "true", TZ="UTC")
         self.command("run", "--once-per", "@yearly", "-n", "a", "false", TZ="UTC", CRON_TZ="JST-9")
 

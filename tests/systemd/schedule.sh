@@ -30,8 +30,8 @@ chmod 755 "$root/usr/bin/nightly-report" "$root/usr/sbin/sendmail"
 ln -s nightly-report "$root/usr/bin/dump"
 mkdir -m 777 "$root/var/tmp/runs"
 
-# add_crontab USER PAGE [EDIT]: the page's crontab, after a command of sed. It records the exit status. The user's name
-# up to its last dash is the name of the lock.
+# add_crontab USER PAGE [EDIT]: installs the page's crontab, changed by the sed command EDIT, and makes it record its
+# exit status. The lock is named after USER, so guide-a and guide-b share the lock `guide`.
 add_crontab()
 {
 	inside useradd --groups redmutex --create-home "$1"

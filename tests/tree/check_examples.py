@@ -397,7 +397,7 @@ class Examples(unittest.TestCase):
         self.assertTrue(examples, "the page has no example that could be run")
         self.machine.configure(DEFAULT_INI)
         for path in servers.values():
-            # Each page has a reader of its own, who does not find the rests of another page's locks.
+            # Each page starts without the cooldowns and successes of the previous one.
             subprocess.run(["redis-cli", "-s", path, "flushall"], check=True, stdout=subprocess.DEVNULL)
         for example in examples:
             with self.subTest(f"{example}: {example.kind}"):
