@@ -12,17 +12,17 @@ from typing import Any
 import world
 from holders import REDMUTEX, WAIT_MS, Holder
 from spare_user import SpareUser
+from timeouts import patient_ini, patient_url
 from versions import NO_NODE, has_node
 
 C_HOLDER = f"{world.BUILD}/tests/table/holder"
 COMMAND = ["sh", f"{world.SRCDIR}/tests/table/holder.sh"]
 PYTHON = [sys.executable, "-B", f"{world.SRCDIR}/tests/table/holder.py"]
-TIMEOUTS = (f"connect_timeout_ms={WAIT_MS}", f"command_timeout_ms={WAIT_MS}")
 
 
 def sections(url: str) -> str:
     """Return a configuration with the same locks as the URL."""
-    settings = ("key = red_mutex_lock:{name}", "announce = yes", "shared_history = yes", *TIMEOUTS)
+    settings = ("key = red_mutex_lock:{name}", "announce = yes", "shared_history = yes")
     return "\n".join(["[mutex *]", f"url = {url}", *settings, ""])
 
 
@@ -168,7 +168,7 @@ class UserDaemon(Basics):
     def select_daemon(cls) -> dict[str, str]:
         ini = cls.user.home / "redmutexd.ini"
         ini.touch(0o600)
-        ini.write_text(sections(cls.redis.url), "utf-8")
+        ini.write_text(patient_ini(sections(cls.redis.url)), "utf-8")
         return {"REDMUTEX_SOCKET": "user", "XDG_CONFIG_HOME": str(cls.user.home)}
 
     def test_the_daemon_is_not_the_real_users(self) -> None:
@@ -180,7 +180,7 @@ class UserDaemon(Basics):
 class UrlDaemon(Basics):
     @classmethod
     def select_daemon(cls) -> dict[str, str]:
-        return {"REDMUTEX_URL": f"{cls.redis.url}?{'&'.join(TIMEOUTS)}"}
+        return {"REDMUTEX_URL": patient_url(cls.redis.url)}
 
     def test_the_daemon_is_not_the_real_users(self) -> None:
         socket = run(self.here, "run", self.name, "--", "printenv", "REDMUTEX_SOCKET")
