@@ -68,12 +68,13 @@ class Marks(MarksCase):
         self.assertEqual(len(self.output("list", "--names").split()), 51)
         self.assertEqual(sum("done" in item for item in json.loads(self.output("list", "--json"))), 50)
 
-    def test_more_marks_cost_queue_nothing_and_list_one_command_each(self) -> None:
+    def test_more_marks_cost_queue_and_list_at_most_one_command_each(self) -> None:
         connection = self.connect()
         self.leave_marks(connection, 200)
         before = {command: self.count_commands(command) for command in ("queue", "list")}
         connection.leave_marks([f"later-{n}" for n in range(1000)])
-        self.assertLess(self.count_commands("queue"), before["queue"] + 200)
+        n_asked = 0 if self.daemon_kind == "url" else 1000  # with a URL, `queue` scans the keys instead
+        self.assertLess(self.count_commands("queue"), before["queue"] + n_asked + 200)
         self.assertLess(self.count_commands("list"), before["list"] + 1200)
         self.assertIn("1190 more locks are done", self.output("list"))
 
