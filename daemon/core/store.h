@@ -75,7 +75,11 @@ enum store_verb {
 	STORE_CHECK,
 	/*
 	 * Tells whether the key has any value. With is_glance, a store may read only the kind of
-	 * the value, and may answer GONE for an empty one.
+	 * the value, and may answer GONE for an empty one. A refused glance is no failure of
+	 * the store, and is not logged.
+	 *
+	 * With glances_at_queue too, it reads nothing about the key. It only sets look.hosts to ""
+	 * if it is certain that no other host waits. Only this glance may have slots.
 	 *
 	 * Answers: HELD (pttl_ms, look, receivers) | GONE
 	 */
@@ -358,13 +362,14 @@ struct store_op {
 	 * taken. A plain ACQUIRE cannot publish it.
 	 */
 	bool want;
-	bool repeated;	      /* an earlier send of this command got no answer */
-	bool lists_hosts;     /* LOOK: also report the queue of hosts */
-	bool is_glance;	      /* LOOK without slots: see there */
-	bool is_optional;     /* LOOK, SCAN: a refusal is no failure of the store, and not logged */
-	bool forced;	      /* BREAK: also delete data, if it is a string that expires */
-	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
-	const char *announce; /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */
+	bool repeated;	       /* an earlier send of this command got no answer */
+	bool lists_hosts;      /* LOOK: also report the queue of hosts */
+	bool is_glance;	       /* LOOK: see there */
+	bool glances_at_queue; /* with is_glance and lists_hosts: see LOOK */
+	bool fails_fast;       /* LOOK: refuse it at once if the server is known to be down */
+	bool forced;	       /* BREAK: also delete data, if it is a string that expires */
+	bool unannounced;      /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
+	const char *announce;  /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */
 	/* The new ttl of the value. RELEASE: its last ttl, after which it expires anyway. */
 	int64_t ttl_ms;
 	/*

@@ -4,6 +4,7 @@
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import unittest
@@ -17,7 +18,7 @@ N_MARKS = 1000
 N_ASKED = 120  # LIST_QUIET_MAX, and those in flight
 LOOK_COMMANDS = 7
 MARKS = [f"event-{n}" for n in range(N_MARKS)]
-# The daemon lists the marks in this order, so it does not ask about these two.
+# The daemon lists the marks in this order, so these two come after the ones that it describes in full.
 AWAITED_HERE, AWAITED_ELSEWHERE = MARKS[-2:]
 
 
@@ -38,15 +39,19 @@ class Hosts(unittest.TestCase):
         client = self.connect(self.here)
         client.leave_marks(MARKS)
         client.ok("ACQUIRE held ttl=600000")
-        client.say(f"ACQUIRE {AWAITED_HERE} wait=forever")
-        self.connect(self.other).say(f"ACQUIRE {AWAITED_ELSEWHERE} wait=forever")
+        self.wait_on(self.here, AWAITED_HERE)
+        self.wait_on(self.other, AWAITED_ELSEWHERE)
+
+    def wait_on(self, daemon: world.Daemon, name: str) -> None:
+        """Starts a waiter, and returns when other hosts can see it."""
+        self.connect(daemon).say(f"ACQUIRE {name} wait=forever")
         observer = self.connect(self.stranger)
-        for name in (AWAITED_HERE, AWAITED_ELSEWHERE):
-            world.until("the waiter", lambda: "waiters_elsewhere=1" in observer.ok(f"INFO {name}"))
+        world.until("the waiter", lambda: "waiters_elsewhere=1" in observer.ok(f"INFO {name}"))
 
     def host(self, announce: str = "yes") -> world.Daemon:
-        section = f"[mutex *]\nurl = {self.store.url}\nkey = lock:{{name}}\nannounce = {announce}\n"
-        return world.Daemon(f"{section}command_timeout_ms = 20000\n", program=self.program)
+        defaults = f"[defaults]\nurl = {self.store.url}\nkey = lock:{{name}}\nannounce = {announce}\n"
+        sections = "[mutex *]\n[mutex pool-*]\nslots = 2\n"
+        return world.Daemon(f"{defaults}command_timeout_ms = 20000\n{sections}", program=self.program)
 
     def connect(self, daemon: world.Daemon) -> Connection:
         connection = Connection(daemon.path, skips_events=True)
@@ -85,7 +90,7 @@ class OneServer(Hosts):
         n_fixed = (N_ASKED + 20) * LOOK_COMMANDS
         with self.subTest("queue"):
             self.assertEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE])
-            self.assertLess(self.n_commands(), n_fixed)
+            self.assertLess(self.n_commands(), n_fixed + N_MARKS)
         with self.subTest("list"):
             self.assert_table(self.output(self.here, "list"), {"held", AWAITED_HERE})
             self.assertLess(self.n_commands(), n_fixed)
@@ -100,21 +105,82 @@ class OneServer(Hosts):
         with self.subTest("list --json"):
             items = json.loads(self.output(self.stranger, "list", "--all-hosts", "--json"))
             self.assertCountEqual([item["name"] for item in items if "done" in item], MARKS)
+        with self.subTest("queue, beside the keys of an application"):
+            server = self.store.servers[-1]  # in a cluster, it has the hash tag {a}
+            server.ask("EVAL", "for i = 1, 20000 do redis.call('SET', KEYS[1] .. i, '') end", 1, "{a}")
+            self.assertGreater(server.ask("DBSIZE"), 20000)
+            self.assertEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE])
+            self.assertEqual(self.n_commands("(?:scan|keys)"), 0)
+            self.assertLess(self.n_commands(), n_fixed + N_MARKS)
+
+    def test_queue_finds_waiters_behind_each_kind_of_holder(self) -> None:
+        other = self.connect(self.other)
+        for words in ("pool-idle", "pool-full", "pool-full", "shared mode=shared"):
+            self.connect(self.here).ok(f"ACQUIRE {words} ttl=600000")
+        retaken = MARKS[-3]  # `here` still remembers its mark
+        other.ok(f"BREAK {retaken}")
+        other.ok(f"ACQUIRE {retaken} ttl=600000")
+        names = ["held", "pool-full", "shared", retaken]
+        for name in names:
+            self.wait_on(self.other, name)
+        self.assertCountEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE, *names])
 
 
 class Cluster(OneServer):
     STORE = "cluster"
 
+    def last_mark_on(self, node: int) -> str:
+        ask = self.store.servers[0].ask
+        return next(name for name in MARKS[-3::-1] if ask("CLUSTER", "KEYSLOT", f"lock:{name}") // 8192 == node)
+
+    def test_queue_finds_a_waiter_while_its_hash_slot_moves(self) -> None:
+        source, target = self.store.servers
+        name = self.last_mark_on(0)
+        self.wait_on(self.other, name)
+        slot = source.ask("CLUSTER", "KEYSLOT", f"lock:{name}")
+        target.ask("CLUSTER", "SETSLOT", slot, "IMPORTING", source.ask("CLUSTER", "MYID").decode())
+        source.ask("CLUSTER", "SETSLOT", slot, "MIGRATING", target.ask("CLUSTER", "MYID").decode())
+        self.assertIn(f"[{slot}->-", source.ask("CLUSTER", "NODES").decode())
+        self.assertEqual(self.awaited(self.here), [name, AWAITED_HERE, AWAITED_ELSEWHERE])
+
+    def lose_master(self, lost: int) -> None:
+        name = self.last_mark_on(1 - lost)
+        self.wait_on(self.other, name)
+        self.store.servers[1 - lost].ask("CONFIG", "SET", "cluster-node-timeout", 3600000)  # so that it keeps serving
+        self.store.servers[lost].kill()
+        self.assertLessEqual({AWAITED_HERE, name}, set(self.awaited(self.here)))
+
+    def test_loss_of_the_first_master_hides_no_waiter_at_the_second(self) -> None:
+        self.lose_master(0)
+
+    def test_loss_of_the_second_master_hides_no_waiter_at_the_first(self) -> None:
+        self.lose_master(1)
+
 
 class Quorum(OneServer):
     STORE = "quorum"
+
+    def test_server_that_forbids_the_shortcut_hides_no_waiter(self) -> None:
+        for server in self.store.servers:
+            server.ask("ACL", "SETUSER", "default", "-exists")
+            self.assertEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE])
+            server.ask("ACL", "SETUSER", "default", "+exists")
+
+    def test_loss_of_a_server_hides_no_waiter_at_the_others(self) -> None:
+        queue = f"{{lock:{AWAITED_ELSEWHERE}}}:host-queue"
+        lost, *others = sorted(self.store.servers, key=lambda server: server.ask("EXISTS", queue))
+        lost.kill()
+        self.assertEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE])
+        for server in others:
+            server.ask("ACL", "SETUSER", "default", "-exists")
+        self.assertEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE])
 
 
 class Surroundings(Hosts):
     def test_forbidden_shortcuts_change_no_result_and_log_nothing(self) -> None:
         self.store.servers[0].ask("ACL", "SETUSER", "default", "-getrange")
         self.assert_complete()
-        self.store.servers[0].ask("ACL", "SETUSER", "default", "-scan")
+        self.store.servers[0].ask("ACL", "SETUSER", "default", "-scan", "-exists")
         self.assertEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE])
         self.assertNotIn("NOPERM", self.here.log_text() + self.stranger.log_text())
 
@@ -130,8 +196,16 @@ class Surroundings(Hosts):
         self.assert_table(table, {"held", AWAITED_HERE, AWAITED_ELSEWHERE, *foreign})
 
     def test_queue_shows_local_waiters_while_redis_is_down(self) -> None:
+        """With this many marks, the command would time out if each question waited for a reconnect."""
+        self.connect(self.here).leave_marks([f"later-{n}" for n in range(N_MARKS)])
         self.store.servers[0].kill()
         self.assertEqual(self.awaited(self.here), [AWAITED_HERE])
+
+    def test_slow_search_for_waiters_reports_progress(self) -> None:
+        with Connection(self.here.path) as client:
+            self.store.servers[0].ask("CLIENT", "PAUSE", 2000)
+            client.say(f"LIST {MARKS[0]} only=contended")
+            self.assertEqual(client.hear(), "EVENT SCANNING")
 
     def list_across_an_upgrade(self, options: str) -> list[str]:
         client = self.connect(self.here)
@@ -171,3 +245,35 @@ class OldDaemon(Hosts):
 class OldCommand(OldDaemon):
     daemon_release = ""
     command_release = "0.9.0"
+
+
+class LastDaemon(OldDaemon):
+    daemon_release = releases.last()
+
+
+class LastCommand(OldCommand):
+    command_release = releases.last()
+
+
+class ScanOfRelease100(Hosts):
+    def test_upgrade_during_the_scan_misses_no_waiter(self) -> None:
+        stalled = network.start_store("one")
+        program = os.path.join(stalled.servers[0].directory, "redmutexd")
+        shutil.copy(f"{releases.prefix('1.0.0')}/sbin/redmutexd", program)
+        defaults = "[defaults]\nkey = lock:{name}\nannounce = yes\ncommand_timeout_ms = 20000\n"
+        sections = f"[mutex first-*]\nurl = {stalled.url}\n[mutex *]\nurl = {self.store.url}\n"
+        daemon = world.Daemon(defaults + sections, program=program)
+        client = self.connect(daemon)
+        client.leave_marks([f"job-{n}" for n in range(200)])
+        self.wait_on(self.other, "job-150")
+        self.wait_on(daemon, "job-199")
+        os.remove(program)
+        shutil.copy(world.DAEMON, program)
+
+        with world.paused(stalled.servers[0].process.pid):
+            client.say("LIST * only=contended")
+            self.assertRegex(client.hear(), "^ITEM job-199 ")
+            daemon.signal(signal.SIGUSR2)
+            daemon.until_it_logs("took over")
+            self.assertCountEqual([client.hear().split()[1] for _ in range(2)], ["job-150", "job-199"])
+            self.assertEqual(client.hear(), "OK 3")

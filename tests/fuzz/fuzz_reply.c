@@ -53,6 +53,7 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	if (op.verb == STORE_SCAN && how == 2)
 		op.verb = STORE_HISTORY;
 	op.is_glance = op.verb == STORE_LOOK && how == 1;
+	op.glances_at_queue = op.is_glance && reply->type == REDIS_REPLY_INTEGER;
 	strcpy(op.value, own);
 	if (reply->type == REDIS_REPLY_ERROR) {
 		CHECK(server_error_classify(reply->str) <= SERVER_ERROR_REDIRECT);

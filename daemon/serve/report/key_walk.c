@@ -140,8 +140,3 @@ void key_walk_take(struct key_walk *walk, const struct lock_request *request)
 	walk->batch = walk->rest = xstrdup(request->found ? request->found : "");
 	walk->position = request->scan;
 }
-
-void key_walk_skip(struct key_walk *walk)
-{
-	walk->position.is_at_end = true;
-}

@@ -38,7 +38,5 @@ struct mutex *key_walk_prepare(struct key_walk *walk, struct table *table,
 			       struct lock_request *request);
 /* Takes the batch from a request that was answered OK. */
 void key_walk_take(struct key_walk *walk, const struct lock_request *request);
-/* Continues with the next family, after a request has failed. */
-void key_walk_skip(struct key_walk *walk);
 
 #endif

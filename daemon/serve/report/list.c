@@ -29,7 +29,7 @@ enum {
 	LIST_QUIET_MAX = 100,	/* mutexes without waiters that are cheap enough to ask about */
 };
 
-/* While a LIST scans stores, it sends EVENT SCANNING this often. */
+/* While a LIST searches stores, it sends EVENT SCANNING this often. */
 #define SCANNING_US SECOND_US
 
 /* An INFO request to the store about one mutex. */
@@ -53,11 +53,11 @@ struct list {
 	size_t next_section; /* the next section to visit; families are listed after all mutexes */
 	int64_t n_items;
 	char pattern[PROTO_NAME_MAX + 1];
-	bool all_hosts, only_contended, counts_cooldowns; /* the options */
+	bool only_contended, counts_cooldowns; /* the options */
 	unsigned n_quiet; /* mutexes without waiters that were asked about; see LIST_QUIET_MAX */
 	int64_t n_remembered;  /* cooldowns that were counted in the table */
 	int64_t n_scanned;     /* keys that count as cooldowns, until a look finds something else */
-	struct key_walk *walk; /* owned; NULL: the LIST does not scan */
+	struct key_walk *walk; /* owned; NULL without hosts=all */
 	bool is_scanning;      /* one of the looks asks for the next batch of keys */
 	bool has_scanned_all;
 	int64_t told_us; /* the start of the LIST, or its last EVENT SCANNING */
@@ -67,24 +67,17 @@ struct list {
 
 static void look_done(struct lock_request *request);
 
-static void list_plan_scan(struct list *list)
-{
-	list->walk = key_walk_new(list->only_contended);
-	list->has_scanned_all = false;
-}
-
 void list_open(struct call *call, const struct request *request)
 {
 	struct list *list = xcalloc(1, sizeof(*list));
 
 	list->call = call;
 	memcpy(list->pattern, request->pattern.at, request->pattern.len);
-	list->all_hosts = request->all_hosts;
 	list->only_contended = request->only_contended;
 	list->counts_cooldowns = request->counts_cooldowns && !request->only_contended;
-	list->has_scanned_all = true;
-	if (list->all_hosts)
-		list_plan_scan(list);
+	list->has_scanned_all = !request->all_hosts;
+	if (request->all_hosts)
+		list->walk = key_walk_new(list->only_contended);
 	list->told_us = server_now_us(call->session->server);
 	call->list = list;
 	TAILQ_INSERT_TAIL(&call->session->listings, call, listing_entry);
@@ -198,6 +191,16 @@ static void list_glance(struct list *list, struct mutex *mutex)
 	look_send(look, mutex);
 }
 
+/* Asks the store whether another host waits for the mutex, and for the details only if one does. */
+static void list_glance_at_queue(struct list *list, struct mutex *mutex)
+{
+	struct look *look = look_new(list);
+
+	look->request.lists_hosts = true;
+	look->request.glances_at_queue = true;
+	look_send(look, mutex);
+}
+
 /* True if further cooldowns are only counted. */
 static bool list_has_enough_cooldowns(const struct list *list)
 {
@@ -221,8 +224,6 @@ static void list_elsewhere(struct list *list, const char *name, enum key_kind ki
 		return;
 	mutex = table_find(session->server->table, name, strlen(name));
 	if (!mutex || !server_allows(mutex_section(mutex), session))
-		return;
-	if (!list->all_hosts && !describe_in_use(mutex))
 		return;
 	if (kind == KEY_LOCK && mutex_n_keys(mutex) == 1 && list_has_enough_cooldowns(list)) {
 		if (key_walk_note(list->walk, name, NAME_COUNTED) == NAME_NEW)
@@ -254,7 +255,6 @@ static void list_scan(struct list *list)
 	mutex = key_walk_prepare(list->walk, session->server->table, &look->request);
 	list->is_scanning = mutex != NULL;
 	list->has_scanned_all = mutex == NULL;
-	look->request.is_optional = !list->all_hosts;
 	if (mutex)
 		look_send(look, mutex);
 	else
@@ -272,34 +272,12 @@ static void list_fail(struct list *list, const struct lock_request *request)
 	list_cancel(call);
 }
 
-/* Without hosts=all, the scan was only a shortcut. Asks about each mutex instead. */
-static void list_abandon_scan(struct list *list)
-{
-	key_walk_free(list->walk);
-	list->walk = NULL;
-	list->is_scanning = false;
-	list->has_scanned_all = true;
-	table_cursor_close(&list->cursor);
-	table_cursor_open(list->call->session->server->table, &list->cursor);
-}
-
 /* True if the LIST will scan the keys of the mutex. */
 static bool list_will_scan(const struct list *list, const struct mutex *mutex)
 {
 	const struct section *section = mutex_section(mutex);
 
 	return list->walk && !list_is_exact(list) && section->family && !section->store->in_process;
-}
-
-/* For only=contended: must the store be asked about a mutex for which no local client waits? */
-static bool list_must_ask_for_waiters(struct list *list, const struct mutex *mutex)
-{
-	if (!describe_has_hosts(mutex))
-		return false;
-	if (mutex_section(mutex)->family && !list->walk && list->n_quiet++ == LIST_QUIET_MAX &&
-	    list_count_scans(list->call->session) < LIST_SCANS_MAX)
-		list_plan_scan(list);
-	return !list_will_scan(list, mutex);
 }
 
 /* True if the mutex is in use only because the daemon remembers its cooldown. */
@@ -319,9 +297,14 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 		return;
 	if (!describe_in_use(mutex))
 		return;
-	if (list->only_contended && mutex_n_waiters(mutex) == 0 &&
-	    !list_must_ask_for_waiters(list, mutex))
-		return;
+	if (list->only_contended && mutex_n_waiters(mutex) == 0) {
+		if (!describe_has_hosts(mutex) || list_will_scan(list, mutex))
+			return;
+		if (!list->walk && list->n_quiet++ >= LIST_QUIET_MAX) {
+			list_glance_at_queue(list, mutex);
+			return;
+		}
+	}
 	if (list_has_enough_cooldowns(list) && is_remembered_cooldown(mutex)) {
 		if (!list_will_scan(list, mutex))
 			list->n_remembered++;
@@ -330,7 +313,7 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 	if (list->walk)
 		key_walk_note(list->walk, mutex_name(mutex), NAME_LISTED);
 	lock = describe_local(mutex);
-	if (!lock || ((list->all_hosts || list->only_contended) && describe_has_hosts(mutex))) {
+	if (!lock || ((list->walk || list->only_contended) && describe_has_hosts(mutex))) {
 		list_look(list, mutex, false);
 		return;
 	}
@@ -358,14 +341,16 @@ static void list_slots_elsewhere(struct list *list)
 	list_look(list, mutex, true);
 }
 
-/* A large, distant store takes minutes to scan. The client must not take that for a hang. */
+/* A large, distant store takes minutes to search. The client must not take that for a hang. */
 static void list_tell_progress(struct list *list)
 {
 	struct session *session = list->call->session;
 	const int64_t now_us = server_now_us(session->server);
 	struct reply_writer w;
 
-	if (!list->walk || now_us - list->told_us < SCANNING_US || session_has_enough(session))
+	if (!list->walk && !list->only_contended)
+		return;
+	if (now_us - list->told_us < SCANNING_US || session_has_enough(session))
 		return;
 	list->told_us = now_us;
 	session_line_begin(session, &w, NO_TAG, "EVENT");
@@ -400,6 +385,8 @@ static void list_answer(struct list *list, const struct look *look)
 	const bool is_cooldown = has_found_cooldown(look);
 	struct reply_writer w;
 
+	if (info->glances_at_queue && !info->found)
+		return;
 	if (info->is_glance) {
 		if (is_cooldown)
 			return;
@@ -439,13 +426,7 @@ static void look_done(struct lock_request *request)
 		return;
 	}
 	list_tell_progress(list);
-	if (request->is_optional && request->is_denied) {
-		list_abandon_scan(list);
-	} else if (request->is_optional && request->outcome != OUTCOME_OK) {
-		/* Like a failed look, a failed store shows no waiters on other hosts. */
-		list->is_scanning = false;
-		key_walk_skip(list->walk);
-	} else if (request->outcome != OUTCOME_OK && (request->scans || replaces_scan)) {
+	if (request->outcome != OUTCOME_OK && (request->scans || replaces_scan)) {
 		list_fail(list, request);
 	} else if (request->scans) {
 		list->is_scanning = false;
@@ -549,7 +530,6 @@ void list_save(struct call *call, struct record_writer *w)
 	record_put_text(w, "pattern", list->pattern);
 	/* The next program counts the keys again, also after the last batch. */
 	record_put_number(w, "scans", !list->has_scanned_all || list->n_scanned > 0);
-	record_put_number(w, "this_host", !list->all_hosts);
 	record_put_number(w, "contended", list->only_contended);
 	record_put_number(w, "counts", list->counts_cooldowns);
 	record_put_number(w, "remembered", list->n_remembered);
@@ -571,8 +551,10 @@ bool list_load(struct call *call, const struct record *record)
 {
 	struct table *table = call->session->server->table;
 	const bool scans = record_number(record, "scans") != 0;
+	/* 1.0.0 scanned even without hosts=all, and skipped mutexes that the scan would find. */
+	const bool starts_over = scans && record_number(record, "this_host") != 0;
 	struct request request = {
-		.all_hosts = scans && record_number(record, "this_host") == 0,
+		.all_hosts = scans && !starts_over,
 		.only_contended = record_number(record, "contended") != 0,
 		.counts_cooldowns = record_number(record, "counts") != 0,
 	};
@@ -586,14 +568,14 @@ bool list_load(struct call *call, const struct record *record)
 	request.pattern = span_of(pattern);
 	list_open(call, &request);
 	list = call->list;
-	if (scans && !list->walk)
-		list_plan_scan(list);
 	list->n_remembered = record_number_within(record, "remembered", 0, INT32_MAX, 0);
 	list_begin(list);
 	list->n_items = record_number(record, "items");
 	list->next_section =
 		(size_t)record_number_within(record, "section", 0, INT32_MAX, INT32_MAX);
-	table_cursor_move(&list->cursor, next ? table_peek(table, next, strlen(next)) : NULL);
+	if (!starts_over)
+		table_cursor_move(&list->cursor,
+				  next ? table_peek(table, next, strlen(next)) : NULL);
 	free(next);
 	return true;
 }

@@ -8,9 +8,10 @@
  * Asking a store takes about seven commands, and there may be any number of cooldowns. So two
  * options let a LIST pass over mutexes:
  *
- * - only=contended: the waiters of other hosts have keys of their own. The LIST finds those in a
- *   scan, and asks about no other mutex. Without hosts=all, it scans only if there are too many
- *   mutexes to ask about.
+ * - only=contended: the waiters of other hosts have keys of their own. With hosts=all, the LIST
+ *   finds those in its scan, and asks about no other mutex. Without it, the LIST never scans,
+ *   because the database may have millions of other keys. After the first mutexes, it tests for the
+ *   keys of each with one command.
  * - cooldowns=count: after the first cooldowns, the LIST counts those that the daemon remembers
  *   without a command. A key from a scan may be a lock, so it takes one command.
  */

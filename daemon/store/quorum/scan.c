@@ -27,7 +27,7 @@ static void scan_done(struct store_op *sub)
 	op->scan.keys = failed ? NULL : sub->scan.keys;
 	op->status = position->n_failed > spare(scan->quorum) ? STORE_REFUSED : STORE_OK;
 	op->settled = false;
-	op->lasting = op->status == STORE_REFUSED && sub->lasting;
+	op->lasting = false;
 	op->text = sub->text;
 	op->done(op);
 	free(scan);

@@ -92,10 +92,18 @@ void link_prepare_op(const struct link_setup *setup, struct store_op *op)
 	op->deadline_us = op->submitted_us + setup->command_timeout_ms * 1000;
 }
 
+/* True after two failures in a row. A single one may only have closed an idle connection. */
+static bool link_is_in_outage(const struct link *link)
+{
+	return link->failed && link->down_since_us > link->failing_since_us;
+}
+
 void link_submit(struct link *link, struct store_op *op)
 {
 	struct store_op *before = TAILQ_LAST(&link->waiting, link_ops);
 
+	if (op->fails_fast && link_is_in_outage(link))
+		op->deadline_us = link_now_us(link);
 	/* Keep the order of deadlines: an op that a cluster submits again is older than others. */
 	while (before && before->deadline_us > op->deadline_us && !before->link.again)
 		before = TAILQ_PREV(before, link_ops, entry);
@@ -180,7 +188,8 @@ static bool link_refuse_late(struct link *link, int64_t until_us)
 			snprintf(text, sizeof(text), "%s within %lld ms",
 				 link->hung ? "no reply" : "not connected", ms);
 		TAILQ_REMOVE(&link->waiting, op, entry);
-		setup->stats->timeouts++;
+		if (!op->fails_fast)
+			setup->stats->timeouts++;
 		link_answer_failure(link, op, STORE_REFUSED, link->lasting, text);
 		any = true;
 	}
@@ -617,7 +626,9 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		link_requeue(link, op);
 		return;
 	}
-	if (class == SERVER_ERROR_REDIRECT) {
+	/* No node may have both keys of a glance at the queue. It is refused, and a LOOK follows.
+	 */
+	if (class == SERVER_ERROR_REDIRECT && !op->glances_at_queue) {
 		link_redirected(link, op, error);
 		return;
 	}
@@ -626,7 +637,7 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		return;
 	}
 	/* Locks may work although these commands don't, so the store has not failed. */
-	if ((op->verb == STORE_HISTORY || op->is_optional) && class != SERVER_ERROR_REPLICA &&
+	if ((op->verb == STORE_HISTORY || op->is_glance) && class != SERVER_ERROR_REPLICA &&
 	    class != SERVER_ERROR_LOGIN) {
 		link_answer_failure(link, op, STORE_REFUSED, class != SERVER_ERROR_BUSY, error);
 		return;
