@@ -16,6 +16,7 @@ from typing import Any
 from url_case import CONTAINER, PORT, PYTHON, URL, UrlCase, daemons, environment, for_clients, key_of, not_with, world
 from versions import need_channel_rules, version_of
 from connection import Connection
+import pages
 import releases
 from timeouts import default_timeouts
 
@@ -471,6 +472,14 @@ class Stores(LogCase):
         need_channel_rules()
         self.redis.ask("ACL", "SETUSER", "locker", *ACL)
         self.check_works(ACL_URL)
+
+    def test_rule_in_the_manual_allows_list_and_queue(self) -> None:
+        need_channel_rules()
+        (rule,) = [example for example in pages.examples_of("doc/man/redmutexd.8.md") if example.kind == "acl"]
+        self.redis.ask(*rule.text.split())
+        self.holder(ACL_URL, client="c").lock("a")
+        self.assertEqual(self.command("list", "--names", url=ACL_URL).stdout, "a\n")
+        self.assertEqual(json.loads(self.command("queue", "--json", url=ACL_URL).stdout), [])
 
     def test_cluster(self) -> None:
         nodes = [self.server(port, "--cluster-enabled", "yes") for port in (7002, 7003)]
