@@ -105,10 +105,10 @@ valgrind_tests()
 # The programs depend on the system's libraries.
 releases=$cache_dir/releases-$(debian_codename)
 
-# Prints a line such as "0.4 cdb889f" for each release. No test runs 0.1.0.
+# Prints a line such as "0.4 cdb889f" for each release; a patch number other than 0 is kept. No test runs 0.1.0.
 tested_releases()
 {
-	sed -E '/^(#|0\.1\.0 )/d; s/\.[0-9]+ / /' "$top/tests/compat/releases.txt"
+	sed -E '/^(#|0\.1\.0 )/d; s/\.0 / /' "$top/tests/compat/releases.txt"
 }
 
 # build_release COMMIT: installs it in the cache

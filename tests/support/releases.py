@@ -20,8 +20,8 @@ def last() -> str:
 
 
 def variable(version: str) -> str:
-    major, minor, _ = version.split(".")
-    return f"REDMUTEX_{major}_{minor}"
+    """Return REDMUTEX_1_0 for 1.0.0, and REDMUTEX_1_0_1 for 1.0.1."""
+    return "REDMUTEX_" + version.removesuffix(".0").replace(".", "_")
 
 
 def has(version: str) -> bool:
@@ -37,4 +37,4 @@ def prefix(version: str) -> str:
 
 def prefixes() -> list[str]:
     """Return the prefixes of all releases that are at hand."""
-    return [path for name, path in os.environ.items() if path and re.fullmatch(r"REDMUTEX_\d+_\d+", name)]
+    return [path for name, path in os.environ.items() if path and re.fullmatch(r"REDMUTEX(_\d+)+", name)]
