@@ -77,9 +77,9 @@ enum { REQUEST_WHY_SIZE = 384 }; /* holds the text of any refusal */
 /*
  * request_parse - parse a request line
  * @line: from line_next(), not empty
- * @request: out; on failure only `tag` and `verb` are valid. The refusal repeats the tag
- *	(empty: none, or a malformed one). The verb tells whether the refusal has to wait for
- *	earlier answers (N_VERBS: there is no such verb).
+ * @request: out. On failure, `given` and the positional words have what was accepted until then.
+ *	The refusal repeats `tag`, which is empty if it is missing or malformed. `verb` tells if
+ *	the refusal has to wait for earlier answers, and is N_VERBS if there is no such verb.
  * @why, @why_size: on failure, what is wrong and what is expected, for the text of the refusal;
  *	printable ASCII
  *

@@ -22,6 +22,7 @@
 #include "serve/closer.h"
 #include "serve/fd_passing.h"
 #include "serve/holders/peer.h"
+#include "serve/report/debug_log.h"
 #include "serve/scheduler.h"
 #include "serve/session.h"
 #include "serve/socket_path.h"
@@ -92,13 +93,15 @@ static void warn_throttled(struct listener *listener, const char *what, const ch
  * Tells a client why it is refused, and closes the connection. The message fits into the socket's
  * buffer, since nothing was sent to the client before.
  */
-static void refuse_client(struct listener *listener, int fd, enum proto_error error,
-			  const char *text)
+static void refuse_client(struct listener *listener, const struct peer *peer, int fd,
+			  enum proto_error error, const char *text)
 {
 	char line[PROTO_REPLY_MAX];
 	size_t len = reply_error(line, sizeof(line), NO_TAG, error, text);
 
 	listener->server->report.stats.clients_refused++;
+	if (debug_log_is_on())
+		debug_log_refused(peer, fd, error, text);
 	warn_throttled(listener, "refusing new clients", text);
 	if (send(fd, line, len, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
 		log_debug("cannot send an error to a rejected client: %s", strerror(errno));
@@ -146,19 +149,22 @@ static void serve_client(struct listener *listener, int fd)
 		fd_passing_close(fd);
 		return;
 	}
+	if (debug_log_is_on())
+		debug_log_connected(&peer, fd);
 	if (server->env.is_single_user && !user_daemon_admits(&peer, fd)) {
-		refuse_client(listener, fd, PROTO_E_DENIED, "this daemon belongs to another user");
+		refuse_client(listener, &peer, fd, PROTO_E_DENIED,
+			      "this daemon belongs to another user");
 		return;
 	}
 	if (listener->closed) {
-		refuse_client(listener, fd, PROTO_E_UNAVAILABLE, listener->closed);
+		refuse_client(listener, &peer, fd, PROTO_E_UNAVAILABLE, listener->closed);
 		return;
 	}
 	account = account_find(&server->accounts, peer.uid);
 	if (is_refused(server, account, fd, why, sizeof(why)))
-		refuse_client(listener, fd, PROTO_E_LIMIT, why);
+		refuse_client(listener, &peer, fd, PROTO_E_LIMIT, why);
 	else if (!session_open(server, fd, &peer, false))
-		refuse_client(listener, fd, PROTO_E_LIMIT, "the daemon is out of memory");
+		refuse_client(listener, &peer, fd, PROTO_E_LIMIT, "the daemon is out of memory");
 	else
 		return;
 	account_credit(account, ACCOUNT_CLIENTS, 0); /* frees the account if it is unused */

@@ -19,6 +19,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/holders/survivors.c \
 	daemon/serve/holders/unread_proofs.c \
 	daemon/serve/listener.c \
+	daemon/serve/report/debug_log.c \
 	daemon/serve/report/describe.c \
 	daemon/serve/report/elsewhere.c \
 	daemon/serve/report/gauges.c \

@@ -13,6 +13,7 @@
 #include "serve/call.h"
 #include "serve/holders/owner.h"
 #include "serve/holders/unread_proofs.h"
+#include "serve/report/debug_log.h"
 #include "serve/report/list.h"
 #include "serve/report/lock_log.h"
 #include "serve/report/log_query.h"
@@ -57,6 +58,8 @@ void session_close(struct session *session)
 {
 	struct server *server = session->server;
 
+	if (debug_log_is_on())
+		debug_log_disconnected(session);
 	event_del(&session->read_event);
 	event_del(&session->write_event);
 	/* fd_passing_close() reads the rest of the input. Otherwise the client would get

@@ -14,7 +14,7 @@ from pathlib import Path
 import own_machine
 import world
 from own_machine import ALICE, HOMES, PROGRAMS, daemons, end_daemons
-from user_case import CRON, HOME, LOGIN, REDMUTEX, REDMUTEXD, User
+from user_case import CRON, HOME, LOGIN, REDMUTEX, REDMUTEXD, UID, User
 
 LOCAL = "[mutex *]\nurl = local:\n"
 XDG = {**LOGIN, "XDG_CONFIG_HOME": "/tmp/rmx/xdg"}
@@ -278,6 +278,18 @@ class Files(User):
             self.assertRegex(self.user("run", "gpu", "--", "true")[1], rf"\Aredmutex: warning: {path}:3: .*{user}")
             self.assertEqual(self.user("run", "gpu", "--", "true"), ("", ""))
             self.assertRegex(self.user("status")[0], rf"warning: {path}:3: .*{user}")
+
+    def test_debug_log_starts_with_the_next_client(self) -> None:
+        self.write_conf(LOCAL)
+        daemon = self.popen(REDMUTEXD, "--user")
+        world.until("the daemon", lambda: world.accepts(f"\0redmutexd-{UID}"))
+        self.user("exists", "before", status=1)
+        self.write_conf(f"[redmutexd]\nlog_level = debug\n{LOCAL}")
+        self.user("exists", "after", status=1)
+        daemon.terminate()
+        log = daemon.communicate(timeout=world.WAIT_S)[1]
+        self.assertNotIn("EXISTS before", log)
+        self.assertIn("EXISTS after -> OK false", log)
 
     def test_status_reports_an_error(self):
         self.user("ping")

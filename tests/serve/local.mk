@@ -60,6 +60,7 @@ TESTS += tests/serve/check_reconnects.py
 TESTS += tests/serve/check_tls.py
 TESTS += tests/serve/check_unconfirmed.py
 TESTS += tests/serve/check_full_disk.py
+TESTS += tests/serve/check_debug_log.py
 TESTS += tests/serve/check_socket_creation.py
 
 # Whatever CFLAGS says, these need -g to report their lines.

@@ -295,6 +295,7 @@ static struct log_query *query_new(struct session *session, const struct request
 	query->wants_gaps = request->wants_gaps;
 	query->name = name.len > 0 ? shared_entry_encode_name(name) : NULL;
 	LIST_INSERT_HEAD(&session->server->report.queries, query, entry);
+	query->call->query_name = query->name;
 	return query;
 }
 
