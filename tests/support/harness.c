@@ -160,7 +160,7 @@ static void explain_failure(FILE *message)
 
 /* ------------------------------------------------------------------ daemons */
 
-/* Writes the first section, and adds the timeouts that it lacks. Return: the other sections */
+/* Writes the first section, and adds the timeouts that it lacks. Return: the other sections. */
 static const char *write_defaults(FILE *file, const char *sections)
 {
 	static const char *const keys[] = {"connect_timeout_ms", "command_timeout_ms", NULL};
@@ -501,7 +501,10 @@ void say(struct client *client, const char *format, ...)
 	free(line);
 }
 
-/* Reads once. Return: false: end of the connection (*eof is true) or timeout */
+/*
+ * Reads once.
+ * Return: false after a timeout, or at the end of the connection, where *eof is true.
+ */
 static bool client_read(struct client *client, int timeout_ms, bool *eof)
 {
 	struct pollfd poll_fd = {.fd = client->fd, .events = POLLIN};

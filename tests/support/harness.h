@@ -51,9 +51,9 @@ void daemon_expect_log(struct daemon *daemon, const char *text);
 void daemon_await_state(struct daemon *daemon, const char *states);
 /* Waits until the daemon has done all that it can with what was sent to it so far. */
 void daemon_await_idle(struct daemon *daemon);
-/* Runs another daemon with the same configuration until it ends. Return: its wait status */
+/* Runs another daemon with the same configuration until it ends. Return: its wait status. */
 int daemon_spawn_second(struct daemon *daemon);
-/* Stops the daemon with SIGTERM and frees it. Return: the exit status; 128 + N after signal N */
+/* Stops the daemon with SIGTERM and frees it. Return: the exit status; 128 + N after signal N. */
 int daemon_stop(struct daemon *daemon);
 /* Like daemon_stop(), but the caller has already sent a signal. */
 int daemon_await(struct daemon *daemon);
@@ -80,7 +80,7 @@ void say(struct client *client, const char *format, ...) __attribute__((format(p
 void say_bytes(struct client *client, const char *bytes, size_t len);
 /* Like send(2), without blocking, and passes copies of at most 16 descriptors. */
 ssize_t send_with(int fd, const char *bytes, size_t len, const int *fds, size_t n_fds);
-/* Reads the next line. Return: the line without its LF, valid until the next call */
+/* Reads the next line. Return: the line without its LF, valid until the next call. */
 const char *hear(struct client *client);
 /* Sends a line, and returns the next one as hear() does. */
 #define REPLY_TO(client, ...) (say(client, __VA_ARGS__), hear(client))
@@ -93,10 +93,13 @@ void expect_nothing_yet(struct daemon *daemon, struct client *client);
 void expect_renewal(struct client *client, const char *name, const char *lock);
 void expect_eof(struct client *client);
 
-/* Sends an ACQUIRE, which has to succeed. Return: the token; the caller frees it */
+/* Sends an ACQUIRE, which has to succeed. Return: the token; the caller frees it. */
 char *acquire(struct client *client, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Makes a named pipe that is full, as if its reader had stopped. Return: a descriptor to read it */
+/*
+ * Makes a named pipe that is full, as if its reader had stopped.
+ * Return: a descriptor to read it.
+ */
 int pipe_full(const char *path);
 /* Empties the pipe. @last: out, `size` bytes: what the last read(2) returned, as a string */
 void pipe_drain(int fd, char *last, size_t size);

@@ -26,7 +26,7 @@ struct hosts {
 void hosts_start(struct hosts *hosts, int n, const char *sections);
 /* Stops all daemons, and asserts that they left only fence counters and queues in the Redis. */
 void hosts_stop(struct hosts *hosts);
-/* Waits until a client has a line to read. Return: the index of that client */
+/* Waits until a client has a line to read. Return: the index of that client. */
 int hosts_await_any(struct hosts *hosts);
 /* Like hosts_await_any(), but returns -1 after @timeout_ms. */
 int hosts_poll(struct hosts *hosts, int timeout_ms);

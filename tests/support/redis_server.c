@@ -73,7 +73,10 @@ bool redis_server_installed(void)
 	return chosen;
 }
 
-/* Return: `port` if it is free on 127.0.0.1, or any free port if it is 0; 0: not free */
+/*
+ * Return: `port` if it is free on 127.0.0.1, and otherwise 0. If `port` is 0, any free port is
+ * returned.
+ */
 static int free_port(int port)
 {
 	struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
@@ -160,7 +163,7 @@ static bool server_is_stopped(const struct redis_server *server)
 	return process_read(server->pid, &process) && process.stopped;
 }
 
-/* Return: whether the process has ended */
+/* Return: whether the process has ended. */
 static bool server_reap(struct redis_server *server, bool wait_for_it)
 {
 	pid_t pid = waitpid(server->pid, NULL, wait_for_it ? 0 : WNOHANG);
@@ -177,7 +180,7 @@ static bool server_reap(struct redis_server *server, bool wait_for_it)
 	return true;
 }
 
-/* Return: whether the server answers. false: it has ended, since its port was taken */
+/* Return: true if the server answers, or false if it has ended because its port was taken. */
 static bool server_await(struct redis_server *server)
 {
 	for (int waited_ms = 0; waited_ms < START_TIMEOUT_MS; waited_ms += 5) {
@@ -325,7 +328,7 @@ void redis_server_resume(struct redis_server *server)
 
 /* ------------------------------------------------------------------ commands */
 
-/* Return: NULL if the connection was closed, or after a timeout */
+/* Return: NULL if the connection was closed, or after a timeout. */
 static redisReply *server_command(struct redis_server *server, const char *format, va_list ap)
 {
 	if (!server->context || server->context->err) {
@@ -364,7 +367,7 @@ static void print_reply(FILE *out, const redisReply *reply)
 	}
 }
 
-/* Frees the reply. Return: its text, valid until the next call */
+/* Frees the reply. Return: its text, valid until the next call. */
 static const char *reply_text(redisReply *reply)
 {
 	static char *text;

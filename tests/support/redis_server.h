@@ -31,7 +31,7 @@ struct redis_server {
  * $REDIS_SERVER, else the first of these that is installed.
  */
 extern const char *const redis_server_programs[];
-/* Chooses the program for all further servers. Return: whether it is installed */
+/* Chooses the program for all further servers. Return: whether it is installed. */
 bool redis_server_choose(const char *program);
 /* Is REDIS_SERVER set in the environment? */
 bool redis_server_is_given(void);
@@ -66,8 +66,8 @@ void redis_server_resume(struct redis_server *server);
 /*
  * redis_server_ask - send a command, as redisCommand(3) does
  *
- * Return: the answer as text, valid until the next call: strings as they are, integers as digits,
- * "(nil)", errors as "(error) ...", and the members of arrays with spaces between them
+ * Return: the answer as text, valid until the next call. Strings are unchanged, integers become
+ * digits, nil "(nil)", and errors "(error) ...". The members of an array are separated by spaces.
  */
 const char *redis_server_ask(struct redis_server *server, const char *format, ...);
 /* Like redis_server_ask(), but returns NULL if the connection is closed meanwhile. */

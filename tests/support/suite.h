@@ -69,7 +69,7 @@ static inline void suite_skip(const char *name, const char *reason)
 	suite_note_skip(&suite_skips->n_not_started, name, reason);
 }
 
-/* For a program that cannot run at all. Return: the exit status for main() */
+/* For a program that cannot run at all. Return: the exit status for main(). */
 static inline int suite_skip_all(const char *reason)
 {
 	puts(reason);
@@ -95,7 +95,7 @@ static inline void suite_become_root(void)
  *
  * Check reads CK_RUN_CASE, CK_FORK and CK_VERBOSITY from the environment.
  *
- * Return: the exit status for main(); a failure if no test ran, as with a mistyped CK_RUN_TEST
+ * Return: the exit status for main(); a failure if no test ran, as with a mistyped CK_RUN_TEST.
  */
 static inline int suite_run(Suite *suite)
 {

@@ -273,7 +273,7 @@ class Redis(Process):
         self.until_ready("redis-server", lambda: self.ask("PING") == b"PONG")
 
     def ask(self, *words):
-        """Sends a command. Return: the answer; None: it is nil, or the server can't be reached."""
+        """Sends a command. Return: the answer, or None if it is nil or the server can't be reached."""
         try:
             with socket.socket(socket.AF_UNIX) as peer:
                 peer.settimeout(WAIT_S)
