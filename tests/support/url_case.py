@@ -101,7 +101,7 @@ def install() -> None:
     shutil.copytree(f"{world.SRCDIR}/client/node", f"{TOOLS}/node_modules/redmutex", ignore=unused)
     subprocess.run(["chmod", "-R", "a+rX,u+w", TOOLS], check=True)
     for name in [name for name in os.environ if name.startswith(("REDMUTEX_", "SSL_CERT_", "XDG_", "TMPDIR"))]:
-        if not re.fullmatch(r"REDMUTEX_\d+_\d+", name):  # the prefix of a release
+        if not re.fullmatch(r"REDMUTEX(_\d+)+", name):  # the prefix of a release
             del os.environ[name]
     os.environ.update(PATH=f"{TOOLS}/bin:{os.environ['PATH']}", PYTHONPATH=TOOLS, NODE_PATH=f"{TOOLS}/node_modules")
     os.chdir("/")
