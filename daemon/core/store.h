@@ -392,6 +392,8 @@ struct store_op {
 	/* HELD: time left until the stored value expires; -1: it does not; -2: not known. */
 	int64_t pttl_ms;
 	bool lasting; /* REFUSED: do not retry before an administrator has changed something */
+	/* UNKNOWN: a server has carried out the command, but too few replicas confirmed that. */
+	bool is_unreplicated;
 	/* No late command for this key is left; false: one may still be carried out. */
 	bool settled;
 	/*
@@ -638,6 +640,7 @@ static inline void store_op_clear(struct store_op *op)
 	op->kind = STORE_KIND_LOCK;
 	op->period = 0;
 	op->pttl_ms = -2;
+	op->is_unreplicated = false;
 	op->leftover = op->writer_waits = false;
 	op->queued = (struct store_queued){0};
 	op->contenders = op->receivers = -1;

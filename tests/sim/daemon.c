@@ -58,7 +58,7 @@ bool daemon_idle(struct daemon *daemon)
 
 void daemon_trouble(struct daemon *daemon)
 {
-	daemon->trouble_us = daemon->world->now_us;
+	daemon->trouble_us = max_i64(daemon->trouble_us, daemon->world->now_us);
 }
 
 /* ------------------------------------------------------------------ clock and entropy */

@@ -20,6 +20,7 @@ choose_simulation()
 	quorum_*) simulation=("$sim" --nodes 3) all_seeds=1-2000 ;;
 	*_polled | deleted_* | detached_* | listen_* | grace_*) simulation=("$sim" --slow) all_seeds=1-2000 ;;
 	once_*) simulation=("$sim" --once --slow) all_seeds=1-2000 ;;
+	unreplicated_*) simulation=("$sim" --replicas) all_seeds=1-2000 ;;
 	nest_*) simulation=("$sim" --nested) all_seeds=1-2000 ;;
 	*) simulation=("$sim") all_seeds=1-10000 ;; # some show in one world of a thousand
 	esac

@@ -10,6 +10,7 @@
  *	oracle_loss.c		holders hear of a loss, and get time to stop
  *	oracle_notices.c	EXPIRING and LOST
  *	oracle_once.c		work is skipped after a success, and only then
+ *	oracle_replicas.c	a value that the replicas lack is given up
  *	oracle_requests.c	what is answered, and when
  *	oracle_waits.c		no client waits in vain, and nothing is left at the end
  */
@@ -52,6 +53,10 @@ void oracle_once_answered(const struct sim_request *request);
 void oracle_once_granted(const struct sim_lock *held);
 /* A success ends the wait on all hosts at once. */
 void oracle_check_once_waiters(struct daemon *daemon);
+
+/* For each command: it must not store or renew a value that the replicas have not confirmed. */
+void oracle_check_prolonging(struct daemon *daemon, const struct store_op *op);
+void oracle_check_replicated(const struct sim_lock *held);
 
 void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);

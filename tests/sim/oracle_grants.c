@@ -560,6 +560,7 @@ void oracle_check_grant(struct sim_lock *held, const struct sim_request *request
 {
 	check_exclusion(held);
 	check_stands(held);
+	oracle_check_replicated(held);
 	check_slots(held, request);
 	check_alone(held, request);
 	check_beside_shared(held);

@@ -39,6 +39,7 @@ void oracle_submitted(struct daemon *daemon, const struct store_op *op, int key)
 {
 	struct sim_lock *held;
 
+	oracle_check_prolonging(daemon, op);
 	/* A quorum may repeat the question later, to its next advisor. */
 	if (op->queuing.enter && !op->queuing.advice)
 		check_entry(daemon, op, key);

@@ -32,6 +32,7 @@ struct cmd {
 	struct store_op *op; /* NULL: it was answered */
 	enum stage stage;
 	bool in_backlog;
+	bool is_unreplicated; /* it was carried out, and its answer says that replicas lack it */
 	struct server_call call;
 	uint32_t fence_origin;	/* as in struct store_op */
 	TAILQ_ENTRY(cmd) entry; /* in conn->cmds or store->unwritten */
@@ -207,6 +208,11 @@ static void answer(struct cmd *cmd, enum store_status status)
 	op->lasting = cmd->call.lasting && status == STORE_REFUSED;
 	op->settled = cmd->call.settled && status != STORE_UNKNOWN;
 	server_call_answer(&cmd->call, op);
+	if (cmd->is_unreplicated && cmd->stage == STAGE_EXECUTED) {
+		store_op_clear(op);
+		op->is_unreplicated = true;
+		op->settled = cmd->call.settled;
+	}
 	op->fence.origin = op->fence.value && status == STORE_OK ? cmd->conn->fence_origin : 0;
 	if (status == STORE_HELD && op->queuing.on && cmd->call.counts_on)
 		op->fence.origin = cmd->fence_origin;
@@ -221,6 +227,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 	if (op->verb == STORE_ACQUIRE && status_is_answer(status))
 		oracle_note_attempt(daemon, op, cmd->call.key, cmd->conn->run_id);
 	oracle_note_writer(daemon, op, key_base(cmd->call.key));
+	oracle_note_replication(daemon, op, key_base(cmd->call.key));
 	op->done(op);
 }
 
@@ -255,6 +262,37 @@ static void answer_arrives(struct world *world, struct event *event)
 	cmd_free(cmd);
 }
 
+static bool needs_replicas(const struct cmd *cmd)
+{
+	const enum store_verb verb = cmd->call.verb;
+
+	if (!(cmd->world->traits.replica_waiters & 1u << cmd->call.daemon))
+		return false;
+	return verb == STORE_ACQUIRE || verb == STORE_REPLACE || verb == STORE_EXTEND;
+}
+
+/* Plays the WAIT after a command that was carried out. Return: how long it delays the answer. */
+static int64_t wait_for_replicas(struct cmd *cmd)
+{
+	struct world *world = cmd->world;
+	struct daemon *daemon = &world->daemons[cmd->call.daemon];
+	const int64_t away_us = cmd->server->replicas_back_us - world->now_us;
+	const int64_t limit_us = world->traits.timeout_ms * MS_US / 2;
+
+	if (away_us <= 0 || cmd->call.status != STORE_OK || !needs_replicas(cmd))
+		return 0;
+	/* Later answers on the connection are delayed, too. */
+	daemon->trouble_us =
+		max_i64(daemon->trouble_us, world->now_us + min_i64(away_us, limit_us));
+	way_trouble(cmd->server, daemon);
+	if (away_us <= limit_us)
+		return away_us;
+	TRACE(world, "server%d: too few replicas confirm that", cmd->server->node);
+	cmd->is_unreplicated = true;
+	cmd->call.status = STORE_UNKNOWN;
+	return limit_us;
+}
+
 static void arrives(struct world *world, struct event *event)
 {
 	struct cmd *cmd = container_of(event, struct cmd, event);
@@ -282,6 +320,7 @@ static void arrives(struct world *world, struct event *event)
 	cmd->event.run = answer_arrives;
 	int64_t at = world->now_us + way(cmd->server, cmd->call.daemon);
 
+	at += wait_for_replicas(cmd);
 	if (at <= conn->last_answer_us)
 		at = conn->last_answer_us + 1;
 	conn->last_answer_us = at;

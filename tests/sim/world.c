@@ -37,6 +37,13 @@ static struct sim_store *some_store(struct daemon *daemon)
 	return daemon_store(daemon, n ? (int)random_below(&daemon->world->random, n) : -1);
 }
 
+static struct sim_server *some_server(struct world *world)
+{
+	const int n = world->traits.n_nodes;
+
+	return n ? &world->nodes[random_below(&world->random, n)] : &world->server;
+}
+
 static void server_mends(struct world *world, struct event *event)
 {
 	struct sim_server *server = container_of(event, struct sim_server, event);
@@ -57,9 +64,7 @@ static void server_mends(struct world *world, struct event *event)
 static void server_suffers(struct world *world)
 {
 	const struct traits *traits = &world->traits;
-	struct sim_server *server =
-		traits->n_nodes ? &world->nodes[random_below(&world->random, traits->n_nodes)]
-				: &world->server;
+	struct sim_server *server = some_server(world);
 	int64_t us = random_below(&world->random,
 				  traits->forgetful ? 500 * MS : 3 * traits->timeout_ms * MS);
 
@@ -84,6 +89,23 @@ static void server_suffers(struct world *world)
 		return;
 	}
 	event_set(world, &server->event, world->now_us + us);
+}
+
+static void replicas_leave(struct world *world, struct event *event)
+{
+	const struct traits *traits = &world->traits;
+	const int64_t away_us = random_below(&world->random, 4 * traits->timeout_ms * MS);
+	const int64_t pause_us = random_below(&world->random, 20 * traits->hold_us + 100 * MS);
+
+	if (world->calm)
+		return;
+	for (int i = 0; i <= traits->n_nodes / 2; i++) {
+		struct sim_server *server = some_server(world);
+
+		TRACE(world, "server%d: its replicas are away for %d us", server->node, away_us);
+		server->replicas_back_us = world->now_us + away_us;
+	}
+	event_set(world, event, world->now_us + away_us + pause_us);
 }
 
 static void mishap(struct world *world, struct event *event)
@@ -304,12 +326,24 @@ static void slow_down(struct world *world)
 	t->flushes = !t->faultless && chance(world, 5000);
 }
 
+/* The first daemon always has wait_replicas. In half of the runs, others may lack it. */
+static void add_replicas(struct world *world)
+{
+	const unsigned all = (1 << MAX_DAEMONS) - 1;
+
+	world->traits.replica_waiters =
+		chance(world, 5000) ? all : 1 | (unsigned)random_of(world, 0, all);
+	world->traits.faultless = false;
+	world->replica_outage.run = replicas_leave;
+	event_set(world, &world->replica_outage, world->now_us + 10 * world->traits.hold_us);
+}
+
 static void world_init(struct world *world, uint64_t seed, uint64_t steps, int nodes)
 {
 	struct event_queue queue = world->queue;
 	const bool verbose = world->verbose, nested = world->nested;
 	const bool only_fleets = world->only_fleets, slow_jobs = world->slow_jobs;
-	const bool once = world->once;
+	const bool once = world->once, replicas = world->replicas;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
@@ -318,6 +352,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	world->only_fleets = only_fleets;
 	world->slow_jobs = slow_jobs;
 	world->once = once;
+	world->replicas = replicas;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -334,6 +369,8 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 		fleet_init(world);
 	world->traits.n_nodes = nodes;
 	nodes_init(world);
+	if (replicas)
+		add_replicas(world);
 	if (nested) {
 		world->traits.n_clients = 0;
 		world->traits.reloads = false;
@@ -374,6 +411,7 @@ static void step(struct world *world)
 static void server_recovers(struct sim_server *server)
 {
 	server->refuse_until_us = 0;
+	server->replicas_back_us = 0;
 	if (server->state != SERVER_UP)
 		event_set(server->world, &server->event, server->world->now_us);
 }
@@ -434,6 +472,7 @@ static void world_deinit(struct world *world)
 	event_cancel(world, &world->check);
 	event_cancel(world, &world->mishap);
 	event_cancel(world, &world->foreigner);
+	event_cancel(world, &world->replica_outage);
 	jobs_end(world);
 	for (int i = 0; i < N_SLOT_KEYS; i++) {
 		struct sim_lock *held;
@@ -453,6 +492,7 @@ static void world_deinit(struct world *world)
 	strings_deinit(&world->lost);
 	strings_deinit(&world->expired);
 	strings_deinit(&world->left);
+	strings_deinit(&world->unreplicated);
 	strings_deinit(&world->succeeded);
 }
 

@@ -277,9 +277,10 @@ struct sim_server {
 	int64_t ppm;
 	int64_t refuse_until_us;
 	bool refuse_lasting, refuse_writes_only;
-	bool loses;	 /* it is down, and will come back without its data */
-	int64_t lost_us; /* when a node last lost its data */
-	int64_t down_us; /* when it last went down */
+	int64_t replicas_back_us; /* until then, its replicas confirm nothing */
+	bool loses;		  /* it is down, and will come back without its data */
+	int64_t lost_us;	  /* when a node last lost its data */
+	int64_t down_us;	  /* when it last went down */
 	struct sim_key keys[N_SLOT_KEYS];
 	struct cmd_list backlog; /* commands that arrived while it was stopped */
 	struct event event;	 /* the end of the present fault */
@@ -408,6 +409,13 @@ struct sim_user {
 	int64_t kept_until_us;
 };
 
+/* What the replicas have made of a daemon's new values for a key. Times are by its clock. */
+struct sim_replication {
+	char confirmed[TOKEN_SIZE]; /* the last value that they have confirmed */
+	int64_t confirmed_us;	    /* when they first did */
+	int64_t failed_us;	    /* when they last failed to confirm a value; 0: never */
+};
+
 struct daemon {
 	struct world *world;
 	int index;
@@ -466,6 +474,7 @@ struct daemon {
 	int64_t outdated_us[N_KEYS];	 /* when it last believed in a lock that was over */
 	int64_t fence_seen[N_SLOT_KEYS]; /* the highest fence that this process has got */
 	struct key_watch_counts counts[N_KEYS];
+	struct sim_replication replication[N_KEYS];
 	struct mutex_settings settings[N_MUTEXES];
 	struct sim_user users[N_MUTEXES][MAX_CLIENTS];
 };
@@ -501,6 +510,7 @@ struct traits {
 	bool faultless; /* there are no faults at all */
 	/* Bit i: daemon i knows no queue of hosts, like those of old releases. */
 	unsigned outsiders;
+	unsigned replica_waiters; /* bit i: daemon i has wait_replicas */
 };
 
 struct world {
@@ -514,7 +524,7 @@ struct world {
 	struct sim_server nodes[MAX_NODES];
 	struct daemon daemons[MAX_DAEMONS];
 	TAILQ_HEAD(, conn) orphans; /* connections of processes that have ended */
-	struct event check, mishap, foreigner;
+	struct event check, mishap, foreigner, replica_outage;
 	bool calm;   /* there are no more faults: everything has to come to rest */
 	bool ending; /* daemons that stop do not start again */
 	/* Values that others than their daemon deleted, on any server. */
@@ -523,6 +533,8 @@ struct world {
 	struct tokens expired; /* values that expired on a node */
 	/* Values that may stay: their RELEASE by another daemon was answered UNAVAILABLE. */
 	struct tokens left;
+	/* New values whose daemons were told that too few replicas have them. */
+	struct tokens unreplicated;
 	struct tokens succeeded;   /* values and periods whose holders have reported success */
 	char released[TOKEN_SIZE]; /* a lock whose holder has to be notified now */
 	uint64_t n_proofs;
@@ -536,6 +548,7 @@ struct world {
 	unsigned n_jobs;
 	bool slow_jobs;	  /* few clients hold their locks for seconds */
 	bool once;	  /* most clients ask with once= */
+	bool replicas;	  /* servers have replicas, which are often away */
 	bool only_fleets; /* all runs are those of fleet.h */
 };
 
@@ -743,6 +756,10 @@ void oracle_claimed(struct world *world, int index);
 void oracle_note_attempt(struct daemon *daemon, const struct store_op *op, int key,
 			 unsigned run_id);
 void oracle_hung_up(const struct client *client);
+
+/* ------------------------------------------------------------------ oracle_replicas.c */
+/* The daemon gets the answer to any command. */
+void oracle_note_replication(struct daemon *daemon, const struct store_op *op, int key);
 
 /* ------------------------------------------------------------------ oracle_once.c */
 /* A server replaces this value by a mark. */

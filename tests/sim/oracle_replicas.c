@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT */
+/* A value that too few replicas have confirmed is neither granted nor prolonged. */
+#include "config.h"
+
+#include "oracle.h"
+
+#include <string.h>
+
+#include "core/listen.h"
+
+/* The value that the command stores for a new holder; NULL: it is no such command. */
+static const char *new_value(const struct store_op *op)
+{
+	if (op->verb == STORE_ACQUIRE)
+		return op->value;
+	return op->verb == STORE_REPLACE ? op->next : NULL;
+}
+
+/* A confirmed value keeps everybody out during a grace period, whatever the replicas do then. */
+static bool may_be_in_grace(struct daemon *daemon, int key, const char *value)
+{
+	const struct sim_replication *last = &daemon->replication[key];
+
+	return strcmp(last->confirmed, value) == 0 &&
+	       local_now(daemon) < last->confirmed_us + GRACE_US;
+}
+
+void oracle_note_replication(struct daemon *daemon, const struct store_op *op, int key)
+{
+	struct world *world = daemon->world;
+	struct sim_replication *last = &daemon->replication[key];
+	const char *value = new_value(op);
+
+	if (!value)
+		return;
+	if (op->status == STORE_OK && strcmp(last->confirmed, value) != 0) {
+		strcpy(last->confirmed, value);
+		last->confirmed_us = local_now(daemon);
+	}
+	if (!op->is_unreplicated)
+		return;
+	last->failed_us = local_now(daemon);
+	/* The other members of a quorum may have confirmed the value. */
+	if (!world->traits.n_nodes && !may_be_in_grace(daemon, key, value))
+		strings_add(&world->unreplicated, value);
+}
+
+void oracle_check_prolonging(struct daemon *daemon, const struct store_op *op)
+{
+	const char *value = op->verb == STORE_EXTEND ? op->value : new_value(op);
+
+	if (value && strings_have(&daemon->world->unreplicated, value))
+		world_fail(daemon->world, "d%d prolongs %.6s, which it could not grant",
+			   daemon->index, value);
+}
+
+void oracle_check_replicated(const struct sim_lock *held)
+{
+	struct world *world = held->daemon->world;
+
+	if (strings_have(&world->unreplicated, held->value))
+		world_fail(world, "d%d has granted %.6s, which the replicas lack",
+			   held->daemon->index, held->value);
+}
