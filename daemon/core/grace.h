@@ -28,6 +28,14 @@ static inline bool grace_has_begun(const struct mutex *mutex)
 	return mutex->pending->wait.attempt && mutex->pending->wait.grace_until_us;
 }
 
+/* Must the slot's value stay in the store, to keep other hosts out until the period is over? */
+static inline bool grace_needs_claim(const struct slot *slot)
+{
+	const struct wait_state *wait = &slot->mutex->pending->wait;
+
+	return wait->attempt == slot && mutex_now_us(slot->mutex) < wait->grace_until_us;
+}
+
 /* Notes the answer to the slot's ACQUIRE. Return: true if the ACQUIRE will be repeated later. */
 bool grace_delays(struct slot *slot);
 /* After grace_has_begun(): ends the period early if the first request cannot wait for it. */

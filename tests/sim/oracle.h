@@ -57,6 +57,8 @@ void oracle_check_once_waiters(struct daemon *daemon);
 /* For each command: it must not store or renew a value that the replicas have not confirmed. */
 void oracle_check_prolonging(struct daemon *daemon, const struct store_op *op);
 void oracle_check_replicated(const struct sim_lock *held);
+/* After giving up a value, a daemon enters the queue of hosts at its end. */
+void oracle_check_turn_used(struct daemon *daemon, const struct store_op *op, int key);
 
 void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);

@@ -319,6 +319,14 @@ static bool is_refused(const struct sim_request *request)
 	       !request->request.mutex->pending->failure.any;
 }
 
+/* Since when the waiter counts in the queue of hosts. An unconfirmed value uses up a turn. */
+static int64_t queued_since_us(const struct sim_request *waiter)
+{
+	const int64_t failed_us = waiter->daemon->replication[waiter->key].failed_us;
+
+	return max_i64(waiter->arrived_us, failed_us);
+}
+
 /*
  * Was the daemon's last entry in the queue of hosts older than this waiter of another daemon? An
  * entry keeps its place if its first waiter gives up.
@@ -327,7 +335,7 @@ static bool was_ahead(const struct daemon *daemon, int key, const struct sim_req
 {
 	const int64_t since_us = daemon->world->server.keys[key].entered_us[daemon->index];
 
-	return since_us && since_us < waiter->arrived_us + 10 * MS;
+	return since_us && since_us < queued_since_us(waiter) + 10 * MS;
 }
 
 /*
@@ -351,7 +359,7 @@ void oracle_acquired(struct daemon *daemon, int key)
 
 		if (other == daemon || !waiter || world->traits.outsiders & 1u << i ||
 		    other->reloads || !is_refused(waiter) || !waiter->request.wait_us ||
-		    waiter->arrived_us + world->server.keys[key].entry_delay_us[i] >
+		    queued_since_us(waiter) + world->server.keys[key].entry_delay_us[i] >
 			    winner->arrived_us - 10 * MS ||
 		    was_ahead(daemon, key, waiter) ||
 		    awaits_fewer_slots(other, waiter->mutex,

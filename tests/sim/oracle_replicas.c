@@ -39,10 +39,26 @@ void oracle_note_replication(struct daemon *daemon, const struct store_op *op, i
 	}
 	if (!op->is_unreplicated)
 		return;
-	last->failed_us = local_now(daemon);
+	last->failed_us = world->now_us;
 	/* The other members of a quorum may have confirmed the value. */
-	if (!world->traits.n_nodes && !may_be_in_grace(daemon, key, value))
-		strings_add(&world->unreplicated, value);
+	if (world->traits.n_nodes || may_be_in_grace(daemon, key, value))
+		return;
+	strings_add(&world->unreplicated, value);
+	last->given_up_us = world->now_us;
+}
+
+void oracle_check_turn_used(struct daemon *daemon, const struct store_op *op, int key)
+{
+	const int64_t given_up_us = daemon->replication[key].given_up_us;
+	const int64_t since_us = local_now(daemon) - daemon_local_us(daemon, given_up_us);
+
+	/* Waiters that return after a restart keep the time of their first arrival. */
+	if (!given_up_us || daemon->world->traits.resumes)
+		return;
+	if (op->queuing.waited_us > since_us + daemon->base->round_trip_us + MS)
+		world_fail(daemon->world,
+			   "d%d keeps its position for k%d, although it had its turn",
+			   daemon->index, key);
 }
 
 void oracle_check_prolonging(struct daemon *daemon, const struct store_op *op)

@@ -29,6 +29,11 @@ static void check_entry(struct daemon *daemon, const struct store_op *op, int ke
 		if (request->key == key && request->request.kind == REQUEST_ACQUIRE &&
 		    request->request.state == REQUEST_WAITING)
 			last_us = max_i64(last_us, request->request.arrived_us);
+	/* A value that the replicas did not confirm has used up the daemon's turn. */
+	if (last_us)
+		last_us = max_i64(last_us,
+				  daemon_local_us(daemon, daemon->replication[key].failed_us));
+	oracle_check_turn_used(daemon, op, key);
 	if (last_us &&
 	    op->queuing.waited_us < daemon_local_us(daemon, world->now_us) - last_us - MS)
 		world_fail(world, "d%d enters the queue of k%d as if it had waited for less time",

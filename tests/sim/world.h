@@ -409,11 +409,12 @@ struct sim_user {
 	int64_t kept_until_us;
 };
 
-/* What the replicas have made of a daemon's new values for a key. Times are by its clock. */
+/* What the replicas have made of a daemon's new values for a key. */
 struct sim_replication {
 	char confirmed[TOKEN_SIZE]; /* the last value that they have confirmed */
-	int64_t confirmed_us;	    /* when they first did */
-	int64_t failed_us;	    /* when they last failed to confirm a value; 0: never */
+	int64_t confirmed_us;	    /* when they first did, by the daemon's clock */
+	int64_t failed_us;	    /* true time of their last failure to confirm one; 0: never */
+	int64_t given_up_us;	    /* the same, for a value that the daemon had to give up */
 };
 
 struct daemon {

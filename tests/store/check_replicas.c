@@ -107,6 +107,7 @@ static void expect_unconfirmed(enum store_verb verb, const char *text)
 	int64_t took_ms = now_ms() - began_ms;
 
 	ck_assert_int_eq(answer->op.status, STORE_UNKNOWN);
+	ck_assert(answer->op.is_unreplicated);
 	ck_assert(!answer->op.lasting);
 	ck_assert_msg(strstr(answer->text, text) != NULL, "%s", answer->text);
 	expect_ok(STORE_RELEASE, stored);
@@ -266,6 +267,26 @@ START_TEST(connection_lost_while_waiting_leaves_the_command_to_be_settled)
 }
 END_TEST
 
+START_TEST(a_lock_whose_wait_is_not_answered_is_unconfirmed)
+{
+	struct answer waits;
+
+	open_store(2, 2);
+	expect_ok(STORE_ACQUIRE, 'a');
+	redis_server_pause(&replicas[0]);
+	answer_init(&waits, STORE_REPLACE, &key, 'a');
+	fixture_submit(&fixture, &waits);
+	while (redis_server_ask(&master, "GET k")[0] != 'b')
+		fixture_turn(&fixture, 5);
+	redis_server_ask(&master, "PING"); /* by now, the reply to the REPLACE has been sent */
+	redis_server_pause(&master);
+	fixture_await(&fixture, &waits);
+	redis_server_resume(&master);
+	ck_assert_int_eq(waits.op.status, STORE_UNKNOWN);
+	ck_assert(waits.op.is_unreplicated);
+}
+END_TEST
+
 /* Ends the connection that waits for replicas, and lets the server accept no other. */
 static void cut_blocked_connection(void)
 {
@@ -349,6 +370,7 @@ int main(void)
 	tcase_add_test(tcase, the_commands_for_one_key_stay_in_order);
 	tcase_add_test(tcase, a_request_without_a_connection_is_refused_in_time);
 	tcase_add_test(tcase, connection_lost_while_waiting_leaves_the_command_to_be_settled);
+	tcase_add_test(tcase, a_lock_whose_wait_is_not_answered_is_unconfirmed);
 	tcase_add_test(tcase, command_behind_a_lost_one_is_sent_by_another_connection);
 	tcase_add_test(tcase, server_that_is_down_refuses_everything_until_it_returns);
 	suite_add_tcase(suite, tcase);

@@ -255,7 +255,7 @@ static const struct record_row failure_rows[] = {
 	RECORD_FLAG(struct failure, any, "trouble"),
 	RECORD_FLAG(struct failure, lasting, "trouble_lasting"),
 	RECORD_STRING(struct failure, text, "trouble_text"),
-	/* No row: found_data. The next attempt finds the data again. */
+	/* No row: found_data, lacks_replicas. The next attempt finds that out again. */
 	RECORD_ROWS_END,
 };
 

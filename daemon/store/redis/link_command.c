@@ -41,6 +41,18 @@ static void link_answer_failure(struct link *link, struct store_op *op, enum sto
 	link_answer(link, op);
 }
 
+/*
+ * Answers an op that the master has carried out, but not enough replicas. The value must not be
+ * removed from here: only the core knows whether it will send the same value again.
+ */
+static void link_answer_unreplicated(struct link *link, struct store_op *op, const char *why)
+{
+	message_format(link->text, sizeof(link->text), "%s: %s", link->setup->name, why);
+	link_fail_op(op, STORE_UNKNOWN, false, link->text);
+	op->is_unreplicated = true;
+	link_answer(link, op);
+}
+
 bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status status,
 		     bool lasting, const char *why)
 {
@@ -196,10 +208,27 @@ static bool link_refuse_late(struct link *link, int64_t until_us)
 	return any;
 }
 
+/* Closes the connection, since a reply is overdue. */
+static void link_time_out(struct link *link)
+{
+	struct store_op *op = TAILQ_FIRST(&link->sent);
+	char text[LINK_TEXT_SIZE];
+
+	link->setup->stats->timeouts++;
+	snprintf(text, sizeof(text), "no reply within %lld ms",
+		 (long long)link->setup->command_timeout_ms);
+	/* An idle Redis ends a WAIT up to 100 ms late, which may be after the op's deadline. */
+	if (op && link->phase == PHASE_WAIT) {
+		TAILQ_REMOVE(&link->sent, op, entry);
+		link_answer_unreplicated(link, op, text);
+	}
+	link->hung = true;
+	link_fail(link, text, false);
+}
+
 void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct link *link = arg;
-	char text[LINK_TEXT_SIZE];
 	int64_t now_us;
 
 	(void)fd;
@@ -208,13 +237,8 @@ void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 	if (link_first_deadline_us(&link->sent) <= link_now_us(link))
 		conn_poll(&link->conn);
 	now_us = link_now_us(link);
-	if (link_first_deadline_us(&link->sent) <= now_us) {
-		link->setup->stats->timeouts++;
-		snprintf(text, sizeof(text), "no reply within %lld ms",
-			 (long long)link->setup->command_timeout_ms);
-		link->hung = true;
-		link_fail(link, text, false);
-	}
+	if (link_first_deadline_us(&link->sent) <= now_us)
+		link_time_out(link);
 	link_refuse_late(link, now_us);
 	link_arm_deadline(link);
 }
@@ -790,11 +814,7 @@ static void link_wait_reply(struct link *link, const redisReply *reply)
 		snprintf(link->too_few, sizeof(link->too_few), "cannot wait for replicas: %s",
 			 reply->type == REDIS_REPLY_ERROR ? reply->str : "expected an integer");
 	link->setup->stats->errors++;
-	/*
-	 * The master has the value, so the core repeats the command or removes the value. It must
-	 * not be removed from here: the removal could arrive after a repeat that is granted.
-	 */
-	link_answer_failure(link, link_take_sent(link), STORE_UNKNOWN, false, link->too_few);
+	link_answer_unreplicated(link, link_take_sent(link), link->too_few);
 }
 
 void link_command_reply(struct link *link, const redisReply *reply)
