@@ -154,7 +154,8 @@ struct link {
 	struct link_ops waiting; /* not written yet; ops with link.again come first */
 	struct link_ops sent;	 /* written and not answered, in the order of their replies */
 	enum link_phase phase;
-	char too_few[LINK_TEXT_SIZE];  /* the error text if too few replicas have the lock */
+	int64_t wait_deadline_us;     /* in PHASE_WAIT: the deadline if no op waits for the reply */
+	char too_few[LINK_TEXT_SIZE]; /* the error text if too few replicas have the lock */
 	char declined[LINK_TEXT_SIZE]; /* the last error in reply to MULTI or a queued command */
 	struct event deadline_timer;
 	int64_t wake_us; /* the time of deadline_timer, if it is set */

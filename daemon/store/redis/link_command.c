@@ -81,6 +81,14 @@ static int64_t link_first_deadline_us(const struct link_ops *ops)
 	return first_us;
 }
 
+/* Return: the earliest deadline of the commands in flight. */
+static int64_t link_reply_deadline_us(const struct link *link)
+{
+	if (link->phase == PHASE_WAIT && TAILQ_EMPTY(&link->sent))
+		return link->wait_deadline_us;
+	return link_first_deadline_us(&link->sent);
+}
+
 static void link_wake_at(struct link *link, int64_t deadline_us)
 {
 	link->wake_us = deadline_us;
@@ -90,11 +98,18 @@ static void link_wake_at(struct link *link, int64_t deadline_us)
 /* Sets the timer for the first deadline of all ops, if there is any. */
 static void link_arm_deadline(struct link *link)
 {
-	const int64_t first_us = min_i64(link_first_deadline_us(&link->sent),
-					 link_first_deadline_us(&link->waiting));
+	const int64_t first_us =
+		min_i64(link_reply_deadline_us(link), link_first_deadline_us(&link->waiting));
 
 	if (first_us != CLOCK_NEVER)
 		link_wake_at(link, first_us);
+}
+
+/* Notes that the next reply is to a WAIT. */
+static void link_expect_wait(struct link *link)
+{
+	link->phase = PHASE_WAIT;
+	link->wait_deadline_us = link_now_us(link) + link->setup->command_timeout_ms * MS_US;
 }
 
 void link_prepare_op(const struct link_setup *setup, struct store_op *op)
@@ -234,10 +249,10 @@ void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_tick(link->setup->env);
-	if (link_first_deadline_us(&link->sent) <= link_now_us(link))
+	if (link_reply_deadline_us(link) <= link_now_us(link))
 		conn_poll(&link->conn);
 	now_us = link_now_us(link);
-	if (link_first_deadline_us(&link->sent) <= now_us)
+	if (link_reply_deadline_us(link) <= now_us)
 		link_time_out(link);
 	link_refuse_late(link, now_us);
 	link_arm_deadline(link);
@@ -769,7 +784,7 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 					  link_now_us(link));
 	}
 	if (waits)
-		link->phase = PHASE_WAIT;
+		link_expect_wait(link);
 	/* A success is answered after the replicas have confirmed it, other answers at once. */
 	if (waits && is_read && op->status == STORE_OK)
 		return;
