@@ -586,6 +586,8 @@ struct store_class {
 	 * no login.
 	 */
 	bool (*take_login)(struct store *store, const struct store *other);
+	/* See store_refusal(). NULL: the store never refuses. */
+	const char *(*refusal)(struct store *store, const struct store_key *key);
 	/* See store_warnings(). NULL: the store never has any. */
 	void (*warnings)(const struct store *store, store_warning_fn *fn, void *arg);
 	/*
@@ -618,8 +620,6 @@ struct store {
 	bool has_queue;	     /* the store keeps a queue of hosts, see struct store_queuing */
 	bool has_hash_slots; /* a cluster: the keys of one command must be in one hash slot */
 	bool can_fail_over; /* it has sentinels, or was seen with replicas; never set in a quorum */
-	/* The value of store= in INFO: why the store refuses new locks; NULL: it does not. */
-	const char *refuses;
 	/*
 	 * Set by the core: number of claims whose release was not answered in time. At
 	 * UNRELEASED_MAX, no new claims are made, so that a hanging store cannot use up the
@@ -699,6 +699,12 @@ static inline void store_unwatch(struct store *store, struct store_watch *watch)
 static inline bool store_flush(struct store *store)
 {
 	return store->class->flush(store);
+}
+
+/* The value of store= in INFO: why the store refuses new locks at this key; NULL: it does not. */
+static inline const char *store_refusal(struct store *store, const struct store_key *key)
+{
+	return store->class->refusal ? store->class->refusal(store, key) : NULL;
 }
 
 /* Calls @fn for each warning that holds at present. Sends no command. */

@@ -141,7 +141,7 @@ START_TEST(missing_pubsub_is_a_warning_until_it_is_allowed)
 	open_as_user("~* +@all -publish");
 	ck_assert_int_eq(ask(STORE_LOOK, 'a', false, false), STORE_GONE);
 	ck_assert(warns(STORE_WARNING_NO_PUBSUB));
-	ck_assert_ptr_null(fixture.store->refuses);
+	ck_assert_ptr_null(store_refusal(fixture.store, &key));
 
 	redis_server_ask(&server, "ACL SETUSER locker +publish");
 	redis_server_ask(&server, "ACL SETUSER locker &{lock:*}:*"); /* not in Redis 6.0 */

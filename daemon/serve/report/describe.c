@@ -34,7 +34,7 @@ bool describe_in_use(const struct mutex *mutex)
 static void write_head(struct reply_writer *w, const char *locked, const char *holder,
 		       const struct mutex *mutex)
 {
-	const char *refuses = mutex_section(mutex)->store->refuses;
+	const char *refuses = store_refusal(mutex_section(mutex)->store, mutex_key(mutex));
 
 	reply_member(w, MEMBER_LOCKED, locked);
 	reply_member(w, MEMBER_HOLDER, holder);

@@ -72,7 +72,6 @@ static void node_done(void *arg, struct store_op *op)
 	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
 	hash_slot->n_ops--;
 	node->n_ops--;
-	cluster->front->refuses = node->store->refuses;
 	if (op->status == STORE_UNKNOWN)
 		hash_slot_doubt(cluster, hash_slot, node);
 	if (op->status != STORE_REFUSED && hash_slot->redirect)
@@ -434,6 +433,14 @@ static bool cluster_is_unverified(const struct cluster *cluster)
 	return cluster->tls && !url_verifies(&cluster->url, cluster->settings.tls_skip_verify);
 }
 
+static const char *cluster_refusal(struct store *store, const struct store_key *key)
+{
+	struct cluster *cluster = container_of(store, struct cluster, store);
+	const struct node *node = cluster_hash_slot(cluster, key)->node;
+
+	return node ? store_refusal(node->store, key) : NULL;
+}
+
 static void cluster_warnings(const struct store *store, store_warning_fn *fn, void *arg)
 {
 	const struct cluster *cluster = container_of(store, const struct cluster, store);
@@ -448,6 +455,7 @@ static void cluster_warnings(const struct store *store, store_warning_fn *fn, vo
 }
 
 static const struct store_class cluster_class = {
+	.refusal = cluster_refusal,
 	.warnings = cluster_warnings,
 	.take_login = cluster_take_login,
 	.submit = cluster_submit,

@@ -205,9 +205,9 @@ static void redis_wrote(const struct link_setup *setup, const char *error)
 	struct redis *redis = redis_of_setup(setup);
 	const char *word = error ? server_error_refusal(error) : NULL;
 
-	if (word == redis->store.refuses || (error && !word))
+	if (word == redis->refusal || (error && !word))
 		return;
-	redis->store.refuses = word;
+	redis->refusal = word;
 	if (word) {
 		redis_log_failure(redis, LOG_LEVEL_ERROR, error);
 	} else {
@@ -220,7 +220,7 @@ static void redis_done(struct link *link, struct store_op *op)
 {
 	struct redis *redis = redis_of_link(link);
 
-	if (redis->store.refuses && op->status == STORE_OK && op->verb == STORE_ACQUIRE)
+	if (redis->refusal && op->status == STORE_OK && op->verb == STORE_ACQUIRE)
 		redis_wrote(link->setup, NULL);
 	if (op->status == STORE_HELD && op->pttl_ms == -1 && !op_found_data(op))
 		redis_note_endless(redis, op->key->key);
@@ -333,7 +333,7 @@ static void redis_up(struct link *link)
 	if (redis->down_told)
 		log_info("%s: connection restored", redis->store.name);
 	redis->down_told = false;
-	redis->store.refuses = NULL;
+	redis->refusal = NULL;
 	log_throttle_end(&redis->log_throttle);
 	if (handshake_needs_cluster(&link->shake)) {
 		redis_note_cluster(redis);
@@ -524,6 +524,12 @@ static bool redis_take_login(struct store *store, const struct store *other)
 	return true;
 }
 
+static const char *redis_refusal(struct store *store, const struct store_key *key)
+{
+	(void)key;
+	return redis_of(store)->refusal;
+}
+
 static void redis_warnings(const struct store *store, store_warning_fn *fn, void *arg)
 {
 	const struct redis *redis = container_of(store, const struct redis, store);
@@ -543,6 +549,7 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 }
 
 static const struct store_class redis_class = {
+	.refusal = redis_refusal,
 	.warnings = redis_warnings,
 	.take_login = redis_take_login,
 	.submit = redis_submit,

@@ -41,6 +41,7 @@ struct redis {
 	bool was_up;		       /* a link has been up before */
 	bool down_told;		       /* a link has failed, and no link has come up since */
 	struct log_throttle log_throttle;
+	const char *refusal; /* why the server refuses writes, as a word; NULL: it does not */
 
 	redis_cluster_fn *open_cluster; /* NULL: the store never becomes a cluster */
 	bool found_cluster; /* the next flush or `cluster_timer` calls redis_become_cluster() */

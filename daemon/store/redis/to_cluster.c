@@ -33,6 +33,11 @@ static bool forward_flush(struct store *store)
 	return store_flush(redis_of(store)->cluster);
 }
 
+static const char *forward_refusal(struct store *store, const struct store_key *key)
+{
+	return store_refusal(redis_of(store)->cluster, key);
+}
+
 static void forward_warnings(const struct store *store, store_warning_fn *fn, void *arg)
 {
 	store_warnings(const_redis_of(store)->cluster, fn, arg);
@@ -58,6 +63,7 @@ static const struct store_class forward_class = {
 	.watch = forward_watch,
 	.unwatch = forward_unwatch,
 	.flush = forward_flush,
+	.refusal = forward_refusal,
 	.warnings = forward_warnings,
 	.take_login = forward_take_login,
 	.free = forward_free,
