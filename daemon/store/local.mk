@@ -24,6 +24,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/login.c \
 	daemon/store/redis/patience.c \
 	daemon/store/redis/redis.c \
+	daemon/store/redis/replicas.c \
 	daemon/store/redis/resolve.c \
 	daemon/store/redis/resp.c \
 	daemon/store/redis/script.c \

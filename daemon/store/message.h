@@ -4,6 +4,13 @@
 /* The error messages of stores, which begin with a host or path and end with what matters. */
 #include <stddef.h>
 
+#include "util/log.h"
+
+/* Logs a line that begins with the store's name. journald also gets the name as a field. */
+#define store_log(subject, level, format, ...)                                                     \
+	log_write(level, &(struct log_about){.store = (subject)->name}, "%s: " format,             \
+		  (subject)->name, ##__VA_ARGS__)
+
 /*
  * message_format - snprintf() that keeps the reason and the hint of a long message
  * @text: may also be among the arguments

@@ -63,6 +63,13 @@ enum link_pubsub {
 	N_LINK_PUBSUB
 };
 
+/* The result of a WAIT. */
+struct link_wait {
+	const char *failure; /* NULL: enough replicas have the connection's writes */
+	bool is_refused;     /* the reply was no number of replicas */
+	bool is_for_lock;    /* the command before it has stored or renewed a lock */
+};
+
 /*
  * Callbacks for the owner. None is called from inside link_submit(). A watcher (watch.h) uses
  * where(), is_up() and tried_pubsub().
@@ -93,6 +100,8 @@ struct link_class {
 			     const char *error);
 	/* The server has answered a write. @error: why it refused; NULL: the write succeeded. */
 	void (*wrote)(const struct link_setup *setup, const char *error);
+	/* The server has answered a WAIT. */
+	void (*waited)(struct link *link, const struct link_wait *wait);
 	/* Does this daemon subscribe to that key's channel? */
 	enum link_listens (*listens)(struct link *link, const struct store_key *key);
 	/*
@@ -144,7 +153,7 @@ enum link_state {
  */
 enum link_phase {
 	PHASE_COMMAND, /* the reply to an op's command */
-	PHASE_WAIT,    /* the reply to the op's WAIT; ignored if the op has failed */
+	PHASE_WAIT,    /* the reply to a WAIT; an op that has failed does not wait for it */
 };
 
 struct link {
@@ -154,8 +163,7 @@ struct link {
 	struct link_ops waiting; /* not written yet; ops with link.again come first */
 	struct link_ops sent;	 /* written and not answered, in the order of their replies */
 	enum link_phase phase;
-	int64_t wait_deadline_us;     /* in PHASE_WAIT: the deadline if no op waits for the reply */
-	char too_few[LINK_TEXT_SIZE]; /* the error text if too few replicas have the lock */
+	int64_t wait_deadline_us; /* in PHASE_WAIT: the deadline if no op waits for the reply */
 	char declined[LINK_TEXT_SIZE]; /* the last error in reply to MULTI or a queued command */
 	struct event deadline_timer;
 	int64_t wake_us; /* the time of deadline_timer, if it is set */
@@ -227,6 +235,8 @@ bool link_is_settled(struct link *link);
  * STORE_UNSETTLED_US, even if the link can't connect, for example because of too many clients.
  */
 void link_note_server_alive(struct link *link);
+/* Sends a WAIT that does not block, if the link is up and idle. waited() gets the result. */
+void link_count_replicas(struct link *link);
 /* Writes the waiting ops. Return: whether done() was called. */
 bool link_flush(struct link *link);
 /* Postpones the next attempt to connect: it is due in @ms. A running attempt continues. */

@@ -414,6 +414,14 @@ static bool link_waits_for_replicas(const struct link *link, const struct store_
 	return link->setup->wait_replicas > 0 && script_needs_replicas(op);
 }
 
+static void link_write_wait(struct link *link, unsigned n_replicas, int64_t wait_ms)
+{
+	resp_command(&link->conn.out, "WAIT", 2);
+	resp_integer(&link->conn.out, n_replicas);
+	resp_integer(&link->conn.out, wait_ms > 0 ? wait_ms : 1); /* 0: no timeout */
+	link->setup->stats->commands++;
+}
+
 static void link_write_first(struct link *link)
 {
 	struct store_op *op = TAILQ_FIRST(&link->waiting);
@@ -443,10 +451,7 @@ static void link_write_first(struct link *link)
 		/* Only half of the time, since a missed deadline closes the connection. */
 		const int64_t wait_ms = (op->deadline_us - link_now_us(link)) / 2 / MS_US;
 
-		resp_command(&link->conn.out, "WAIT", 2);
-		resp_integer(&link->conn.out, link->setup->wait_replicas);
-		resp_integer(&link->conn.out, wait_ms > 0 ? wait_ms : 1); /* 0: no timeout */
-		link->setup->stats->commands++;
+		link_write_wait(link, link->setup->wait_replicas, wait_ms);
 	}
 }
 
@@ -808,28 +813,45 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 
 /* ------------------------------------------------------------------ replicas */
 
+void link_count_replicas(struct link *link)
+{
+	if (link->state != LINK_UP || !link_has_no_ops(link))
+		return;
+	/* Asked for no replicas, Redis answers at once, and sends nothing to the replicas. */
+	link_write_wait(link, 0, 0);
+	link_expect_wait(link);
+	link_arm_deadline(link);
+	conn_flush(&link->conn);
+}
+
 /* Handles the reply to WAIT: the number of replicas that have the lock. */
 static void link_wait_reply(struct link *link, const redisReply *reply)
 {
-	bool is_number = reply->type == REDIS_REPLY_INTEGER;
-	struct store_op *op = TAILQ_FIRST(&link->sent);
+	char text[LINK_TEXT_SIZE];
+	struct link_wait wait = {
+		.failure = text,
+		.is_refused = reply->type != REDIS_REPLY_INTEGER,
+		.is_for_lock = !TAILQ_EMPTY(&link->sent),
+	};
 
 	link->phase = PHASE_COMMAND;
-	if (!op)
-		return; /* the op had failed, and was answered before */
-	if (is_number && reply->integer >= (long long)link->setup->wait_replicas) {
-		link_answer(link, link_take_sent(link));
-		return;
-	}
-	if (is_number)
-		snprintf(link->too_few, sizeof(link->too_few),
-			 "only %lld of %u replicas confirmed the lock", reply->integer,
-			 link->setup->wait_replicas);
-	else
-		snprintf(link->too_few, sizeof(link->too_few), "cannot wait for replicas: %s",
+	if (wait.is_refused)
+		snprintf(text, sizeof(text), "cannot wait for replicas: %s",
 			 reply->type == REDIS_REPLY_ERROR ? reply->str : "expected an integer");
-	link->setup->stats->errors++;
-	link_answer_unreplicated(link, link_take_sent(link), link->too_few);
+	else if (reply->integer < (long long)link->setup->wait_replicas)
+		snprintf(text, sizeof(text), "only %lld of %u replicas confirmed the lock",
+			 reply->integer, link->setup->wait_replicas);
+	else
+		wait.failure = NULL;
+	link->setup->class->waited(link, &wait);
+	if (!wait.is_for_lock)
+		return;
+	if (wait.failure) {
+		link->setup->stats->errors++;
+		link_answer_unreplicated(link, link_take_sent(link), wait.failure);
+	} else {
+		link_answer(link, link_take_sent(link));
+	}
 }
 
 void link_command_reply(struct link *link, const redisReply *reply)

@@ -216,6 +216,11 @@ static void redis_wrote(const struct link_setup *setup, const char *error)
 	}
 }
 
+static void redis_waited(struct link *link, const struct link_wait *wait)
+{
+	replicas_note_wait(&redis_of_link(link)->replicas, link, wait);
+}
+
 static void redis_done(struct link *link, struct store_op *op)
 {
 	struct redis *redis = redis_of_link(link);
@@ -437,6 +442,7 @@ static const struct link_class redis_link_class = {
 	.denied = redis_denied,
 	.tried_pubsub = redis_tried_pubsub,
 	.wrote = redis_wrote,
+	.waited = redis_waited,
 	.listens = redis_listens,
 	.redirected = redis_redirected,
 };
@@ -476,6 +482,7 @@ void redis_free(struct store *store)
 	struct redis *redis = redis_of(store);
 
 	event_del(&redis->cluster_timer);
+	replicas_deinit(&redis->replicas);
 	sentinel_free(redis->sentinel);
 	redis->sentinel = NULL;
 	for (unsigned i = 0; i < redis->setup.n_links; i++)
@@ -526,8 +533,10 @@ static bool redis_take_login(struct store *store, const struct store *other)
 
 static const char *redis_refusal(struct store *store, const struct store_key *key)
 {
+	const struct redis *redis = redis_of(store);
+
 	(void)key;
-	return redis_of(store)->refusal;
+	return redis->refusal ? redis->refusal : redis->replicas.refusal;
 }
 
 static void redis_warnings(const struct store *store, store_warning_fn *fn, void *arg)
@@ -537,6 +546,8 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 
 	if (redis->is_one_of_several && link->failed && !redis_is_up(store))
 		warning_report(store, fn, arg, STORE_WARNING_DOWN, "%s", link->last_failure);
+	if (redis->replicas.refusal)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", redis->replicas.failure);
 	if (redis->was_up)
 		warnings_of_server(store, &redis->shake, fn, arg);
 	if (redis_lacks_pubsub(redis))
@@ -630,6 +641,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 			.arg = redis,
 		});
 	event_assign(&redis->cluster_timer, env->base, -1, 0, redis_cluster_cb, redis);
+	replicas_init(&redis->replicas, &redis->store, env->base);
 	watcher_init(&redis->watcher, &redis->setup);
 	redis->links = xcalloc(redis->setup.n_links, sizeof(*redis->links));
 	for (unsigned i = 0; i < redis->setup.n_links; i++)

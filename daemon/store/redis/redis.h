@@ -2,17 +2,12 @@
 #ifndef REDMUTEXD_STORE_REDIS_REDIS_H
 #define REDMUTEXD_STORE_REDIS_REDIS_H
 /* One Redis server, or the master that Sentinel names: links for commands, and a watcher. */
+#include "store/message.h"
 #include "store/redis/link.h"
 #include "store/settings.h"
-#include "util/log.h"
 
 struct url;
 struct watcher;
-
-/* Logs a line that begins with the store's name. journald also gets the name as a field. */
-#define store_log(subject, level, format, ...)                                                     \
-	log_write(level, &(struct log_about){.store = (subject)->name}, "%s: " format,             \
-		  (subject)->name, ##__VA_ARGS__)
 
 /*
  * The owner of a store that is one node of a cluster. The store calls these functions instead of

@@ -10,6 +10,7 @@
 #include "store/redis/redis.h"
 
 #include "store/redis/log_throttle.h"
+#include "store/redis/replicas.h"
 #include "store/redis/watch.h"
 #include "store/url.h"
 #include "util/alloc.h"
@@ -33,6 +34,7 @@ struct redis {
 	/* Index of the link that gets the ops. With wait_replicas: the round-robin position. */
 	unsigned current;
 	struct watcher watcher;
+	struct replicas replicas;
 	bool denies[N_LINK_PUBSUB]; /* the server has refused the last such use of Pub/Sub */
 	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
 	unsigned n_endless;

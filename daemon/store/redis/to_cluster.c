@@ -84,6 +84,7 @@ void redis_become_cluster(struct redis *redis)
 	struct store *store = &redis->store;
 
 	event_del(&redis->cluster_timer);
+	replicas_deinit(&redis->replicas);
 	redis->cluster = redis->open_cluster(redis->setup.env, &redis->settings, store,
 					     leaves_late_commands(redis));
 	store->class = &forward_class;
