@@ -178,7 +178,8 @@ bool info_expires(const struct redmutex_info *info)
 	return info->ttl_ms >= 0 && (info->ttl_ms < NOMINAL_LEASE_MS || info_is_reserved(info));
 }
 
-struct text store_trouble(const struct redmutex_info *info)
+/* Return: NULL if the word is empty or unknown. */
+static const char *known_refusal(const char *word)
 {
 	static const char *const refusals[][2] = {
 		{"full", "is out of memory"},
@@ -186,12 +187,27 @@ struct text store_trouble(const struct redmutex_info *info)
 		{"too_few_replicas", "has too few replicas"},
 		{"readonly", "is read-only"},
 	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(refusals); i++)
+		if (strcmp(word, refusals[i][0]) == 0)
+			return refusals[i][1];
+	return NULL;
+}
+
+const char *store_refusal_text(const struct redmutex_info *info)
+{
+	const char *known = known_refusal(info->store);
+
+	return known != NULL ? known : "is not accepting new locks";
+}
+
+struct text store_trouble(const struct redmutex_info *info)
+{
 	/* Daemons before 0.6.0 send neither the store's URL nor the reason of a failure. */
 	const struct text store = printable(info->url[0] != '\0' ? info->url : "store");
 
-	for (size_t i = 0; i < ARRAY_SIZE(refusals) && info->locked != REDMUTEX_LOCKED_UNKNOWN; i++)
-		if (strcmp(info->store, refusals[i][0]) == 0)
-			return text_of("%s %s", store.s, refusals[i][1]);
+	if (known_refusal(info->store) != NULL && info->locked != REDMUTEX_LOCKED_UNKNOWN)
+		return text_of("%s %s", store.s, store_refusal_text(info));
 	if (strstr(info->failure, PROTO_TEXT_NO_LOCK) != NULL)
 		return printable(info->failure);
 	if (info->failure[0] != '\0')
@@ -199,7 +215,7 @@ struct text store_trouble(const struct redmutex_info *info)
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("%s not responding", store.s);
 	if (info->store[0] != '\0')
-		return text_of("%s is not accepting new locks", store.s);
+		return text_of("%s %s", store.s, store_refusal_text(info));
 	return (struct text){""};
 }
 

@@ -87,5 +87,7 @@ bool info_expires(const struct redmutex_info *info);
 
 /* store_trouble - which store fails for the lock, and why; "": nothing is known to be wrong */
 struct text store_trouble(const struct redmutex_info *info);
+/* Describes info->store, which must not be empty, as in "is read-only". */
+const char *store_refusal_text(const struct redmutex_info *info);
 
 #endif

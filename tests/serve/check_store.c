@@ -146,6 +146,7 @@ START_TEST(store_that_grants_no_locks_is_reported_without_a_request)
 	daemon_expect_log(daemon_, "error: unix://");
 	ck_assert_int_eq(check_status(), 2);
 	expect_told("info a");
+	expect_told("status");
 	/* An ACQUIRE makes the daemon leave a replica, which then counts as not there. */
 	if (strcmp(refusals[_i].word, "readonly") != 0)
 		expect_told("run -w 3 a true");

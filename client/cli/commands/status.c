@@ -8,6 +8,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
+#include "client/cli/holder.h"
 #include "client/cli/json.h"
 #include "client/cli/message.h"
 #include "client/cli/table.h"
@@ -225,6 +226,10 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	if (info->failure[0] != '\0') {
 		section->state = STATE_FAILING;
 		section->failure = copy_text(info->failure);
+	} else if (info->store[0] != '\0') {
+		section->state = STATE_FAILING;
+		section->failure = copy_text(
+			text_of("%s: the store %s", section->url, store_refusal_text(info)).s);
 	} else if (info->locked != REDMUTEX_LOCKED_UNKNOWN) {
 		section->state = STATE_CONNECTED;
 		if (info->holder != REDMUTEX_HOLDER_HERE)
