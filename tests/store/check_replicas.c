@@ -112,7 +112,7 @@ static void expect_unconfirmed(enum store_verb verb, const char *text)
 	ck_assert_msg(strstr(answer->text, text) != NULL, "%s", answer->text);
 	expect_ok(STORE_RELEASE, stored);
 	ck_assert_str_eq(redis_server_ask(&master, "GET k"), "(nil)");
-	/* Half of the time for an answer, and nothing that comes close to all of it. */
+	/* WAIT gets half of the timeout, and uses it up if the replicas are paused. */
 	ck_assert_int_ge(took_ms, COMMAND_MS / 2 - 20);
 	ck_assert_int_lt(took_ms, COMMAND_MS);
 }
@@ -181,7 +181,7 @@ START_TEST(waiting_for_replicas_delays_no_other_command)
 	fixture_await(&fixture, &looks);
 	fixture_submit(&fixture, &held);
 	fixture_await(&fixture, &held);
-	/* That somebody has it needs no replica to be known. */
+	/* The answer HELD does not wait for the replicas. */
 	ck_assert_int_eq(held.op.status, STORE_HELD);
 	ck_assert_int_lt(now_ms() - began_ms, COMMAND_MS / 2 - 20);
 	ck_assert(!waits.done);
