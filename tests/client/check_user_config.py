@@ -15,6 +15,7 @@ import own_machine
 import world
 from own_machine import ALICE, HOMES, PROGRAMS, daemons, end_daemons
 from user_case import CRON, HOME, LOGIN, REDMUTEX, REDMUTEXD, UID, User
+from timeouts import patient_ini
 
 LOCAL = "[mutex *]\nurl = local:\n"
 XDG = {**LOGIN, "XDG_CONFIG_HOME": "/tmp/rmx/xdg"}
@@ -49,7 +50,7 @@ class Redis(User):
 
     def write_redis(self, directory=f"{HOME}/.config", password="/tmp/rmx/password"):
         text = f"[mutex *]\nurl = unix:///tmp/rmx/redis\nkey = lock:{{name}}\npassword_file = {password}\n"
-        return self.write_conf(text, directory)
+        return self.write_conf(patient_ini(text), directory)
 
     def test_throwaway_home_starts_the_daemon(self):
         os.makedirs(f"{HOME}/.config")

@@ -8,7 +8,7 @@ import shutil
 import signal
 from pathlib import Path
 
-from url_case import OTHER_HOST, URL, WAIT_MS, for_clients, not_with, world
+from url_case import OTHER_HOST, URL, for_clients, not_with, world
 from marks_case import MarksCase
 from connection import Connection
 import own_machine
@@ -22,7 +22,7 @@ N_SHOWN = 10
 @for_clients(["command"])
 @not_with("sidecar", because="it counts and lists marks as the service does")
 class Marks(MarksCase):
-    url = f"{URL}?max_locks_per_user={MAX_LOCKS}&command_timeout_ms={WAIT_MS}"
+    url = f"{URL}?max_locks_per_user={MAX_LOCKS}"
 
     def test_locks_work_beyond_the_limit_of_locks(self) -> None:
         self.drop_root()
@@ -93,7 +93,7 @@ class Releases(MarksCase):
         old = f"{releases.prefix('0.8.0')}/sbin/redmutexd"
         installed = Path(self.redis.directory, "redmutexd")
         shutil.copy(old, installed)
-        sections = f"[mutex *]\nurl = {URL}\ncommand_timeout_ms = {WAIT_MS}\n"
+        sections = f"[mutex *]\nurl = {URL}\n"
         daemon = world.Daemon(sections, "max_locks_per_user = 3\nsocket_mode = 0666", program=str(installed))
         os.chmod(daemon.directory, 0o755)
         with Connection(daemon.path, own_machine.ALICE) as connection:
