@@ -82,15 +82,14 @@ START_TEST(info_shows_the_announcement_of_a_remote_lock)
 	redis_server_ask(&redis, "SET a somebody PX 60000");
 	say(client1, "INFO a");
 	expect(client1, "OK locked=true holder=elsewhere waiters=0 ttl=*");
-	/* It counts for the lock whose string has this
-	 * d31186cd71477f85e425102c2cf4f03af15699cc1. */
+	/* An announcement begins with the SHA-1 of its lock's token. */
 	redis_server_ask(&redis, "SET {a}:holder %s",
 			 "d31186cd71477f85e425102c2cf4f03af15699cc "
 			 "host=far pid=7 colour=red user=al%20ice note=%zz uid=3");
 	say(client1, "INFO a");
 	expect(client1, "OK locked=true holder=elsewhere waiters=0 host=far pid=7 user=al%20ice "
 			"ttl=*");
-	/* Anybody could write there: of each, the first that makes sense. */
+	/* Anybody can write that key, so the first valid value of each field counts. */
 	redis_server_ask(&redis, "SET {a}:holder %s",
 			 "d31186cd71477f85e425102c2cf4f03af15699cc "
 			 "pid=x pid=+1 host=far host=near pid=7 pid=8 host=there");
@@ -386,7 +385,7 @@ START_TEST(stop_releases_only_the_locks_of_connections)
 	began = now_ms();
 	kill(daemon_->pid, SIGTERM);
 	expect(client3, "EVENT LOST a * shutdown");
-	/* Its holder has a second to let go. */
+	/* The holder has a second to release the lock. */
 	value = redis_server_ask(&redis, "GET a");
 	if (now_ms() - began < 900)
 		ck_assert_str_ne(value, "(nil)");
@@ -471,7 +470,7 @@ START_TEST(a_stop_ends_in_two_seconds_without_a_store)
 	client_close(client1);
 	client_close(client2);
 	redis_server_resume(&redis);
-	/* The next start would remove it, but that its state file is gone. */
+	/* The next daemon has no state file, so it would not remove the key. */
 	redis_server_ask(&redis, "DEL a");
 	start_anew();
 }
@@ -556,7 +555,7 @@ START_TEST(reload_reconnects_only_where_settings_have_changed)
 	say(client1, "INFO a");
 	expect(client1, "OK locked=true holder=here *");
 	ck_assert_int_eq(n_connections(&redis), before);
-	/* One connection more is other settings. */
+	/* A different pool_size needs new connections. */
 	snprintf(sections, sizeof(sections),
 		 "[defaults]\nurl = %s\npool_size = 3\n"
 		 "[mutex a]\nkey = a\n",
