@@ -8,7 +8,7 @@ import shutil
 import signal
 from pathlib import Path
 
-from url_case import OTHER_HOST, URL, for_clients, not_with, world
+from url_case import OTHER_HOST, URL, WAIT_MS, for_clients, not_with, world
 from marks_case import MarksCase
 from connection import Connection
 import own_machine
