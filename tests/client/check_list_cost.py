@@ -51,7 +51,7 @@ class Hosts(unittest.TestCase):
     def host(self, announce: str = "yes") -> world.Daemon:
         defaults = f"[defaults]\nurl = {self.store.url}\nkey = lock:{{name}}\nannounce = {announce}\n"
         sections = "[mutex *]\n[mutex pool-*]\nslots = 2\n"
-        return world.Daemon(f"{defaults}command_timeout_ms = 20000\n{sections}", program=self.program)
+        return world.Daemon(defaults + sections, program=self.program)
 
     def connect(self, daemon: world.Daemon) -> Connection:
         connection = Connection(daemon.path, skips_events=True)
@@ -260,7 +260,7 @@ class ScanOfRelease100(Hosts):
         stalled = network.start_store("one")
         program = os.path.join(stalled.servers[0].directory, "redmutexd")
         shutil.copy(f"{releases.prefix('1.0.0')}/sbin/redmutexd", program)
-        defaults = "[defaults]\nkey = lock:{name}\nannounce = yes\ncommand_timeout_ms = 20000\n"
+        defaults = "[defaults]\nkey = lock:{name}\nannounce = yes\n"
         sections = f"[mutex first-*]\nurl = {stalled.url}\n[mutex *]\nurl = {self.store.url}\n"
         daemon = world.Daemon(defaults + sections, program=program)
         client = self.connect(daemon)

@@ -121,7 +121,7 @@ class DebugLog(unittest.TestCase):
     def test_answers_from_redis_name_the_lock(self) -> None:
         redis = world.Redis()
         self.addCleanup(redis.end)
-        keys = f"url = {redis.url}\nshared_history = yes\ncommand_timeout_ms = 30000\nconnect_timeout_ms = 30000\n"
+        keys = f"url = {redis.url}\nshared_history = yes\n"
         self.reload(DEBUG, f"{LOCAL}[mutex far-*]\n{keys}")
         self.assertEqual(self.lines_for("WAIT far-1 wait=forever")[-1], "WAIT far-1 -> OK")
         self.assertEqual(self.lines_for("LOG far-1 hosts=all")[-1], "LOG far-1 -> OK 0")
