@@ -79,24 +79,32 @@ extended_tests = \
 	tests/client/check_stopped_jobs.py \
 	tests/client/check_user.py \
 	tests/client/check_user_releases.py \
+	tests/client/check_user_sandboxes.py \
 	tests/client/check_waiting.py \
 	tests/compat/% \
 	tests/conformance/check_pairs.py \
+	tests/core/check_cost \
 	tests/machines/% \
 	tests/packages/% \
 	tests/python/check_install.sh \
+	tests/python/check_queues.py \
+	tests/python/check_redis_py.py \
 	tests/python/check_reentry.py \
 	tests/python/check_resume.py \
+	tests/python/check_surroundings.py \
 	tests/python/check_transcripts.py \
 	tests/python/check_user_daemon.py \
 	tests/python/check_user_search.py \
 	tests/recipes/% \
+	tests/serve/check_churn.py \
+	tests/serve/check_cooldown_limits \
 	tests/serve/check_fleet.py \
 	tests/serve/check_full_disk.py \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits \
 	tests/serve/check_reconnects.py \
 	tests/serve/check_shared \
+	tests/serve/check_signals \
 	tests/serve/check_upgrade_changes \
 	tests/serve/check_upgrade_load \
 	tests/service/check_log.py \
@@ -104,11 +112,13 @@ extended_tests = \
 	tests/service/check_max_age.py \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
+	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \
 	tests/sim/mistakes.sh \
 	tests/sim/scripts/check_scripts \
 	tests/sim/seeds.sh \
+	tests/store/check_cluster_divisions \
 	tests/store/check_fences \
 	tests/store/check_redlock.sh \
 	tests/store/check_tls \
