@@ -47,10 +47,12 @@ gcc_tests()
 # processors of a large host.
 first_run()
 {
+	local variables=(TEST_ALL "${!REDMUTEX_@}")
+
 	unshare --mount true || skip "this needs root"
-	unset TEST_ALL "${!REDMUTEX_@}"
 	cd "$src"
-	BUILD_DIR=$ci/first OMP_NUM_THREADS=32 .ci/in-empty-tmp .ci/in-container sh -c 'scripts/quickstart && scripts/test'
+	env "${variables[@]/#/--unset=}" BUILD_DIR="$ci/first" OMP_NUM_THREADS=32 .ci/in-empty-tmp .ci/in-container \
+		bash -c 'time scripts/quickstart && time scripts/test'
 	grep '^OK$' "$ci/first/tests/basics/check_basics.py.log" # without a skip
 }
 
