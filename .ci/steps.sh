@@ -47,8 +47,9 @@ gcc_tests()
 # processors of a large host.
 first_run()
 {
-	local variables=(TEST_ALL "${!REDMUTEX_@}")
+	local variables
 
+	mapfile -t variables < <(compgen -e | grep -E '^(TEST_ALL$|REDMUTEX_[0-9])')
 	unshare --mount true || skip "this needs root"
 	cd "$src"
 	env "${variables[@]/#/--unset=}" BUILD_DIR="$ci/first" OMP_NUM_THREADS=32 .ci/in-empty-tmp .ci/in-container \
