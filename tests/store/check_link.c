@@ -984,6 +984,9 @@ START_TEST(hung_server_causes_a_bounded_amount_of_cleanup)
 
 	fake.answer = say_to_locks;
 	says = fake_silence;
+	/* The first round must reach the server, instead of timing out during the login. */
+	while (fixture.store->stats.connects == 0)
+		fixture_turn(&fixture, 10);
 	for (int round = 0; round < 3; round++) {
 		unsigned n_unknown = 0;
 
