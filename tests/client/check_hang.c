@@ -253,8 +253,8 @@ START_TEST(lease_end_is_announced_and_reported_without_the_daemon)
 
 	redmutex_on_expiring(rm, on_event, &expiring);
 	redmutex_on_lost(rm, on_event, &lost);
-	ck_assert_int_eq(redmutex_acquire(rm, "leader", NULL, &lock), 0);
 	began_us = redmutex_now_us();
+	ck_assert_int_eq(redmutex_acquire(rm, "leader", NULL, &lock), 0);
 	ck_assert_int_eq(kill(daemon_->pid, SIGSTOP), 0);
 	dispatch_until(&expiring.n, 1);
 	ck_assert_int_gt(expiring.left_ms, 0);
