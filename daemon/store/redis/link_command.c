@@ -670,7 +670,9 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		link_requeue(link, op);
 		return;
 	}
-	/* No node may have both keys of a glance at the queue. It is refused, and a LOOK follows.
+	/*
+	 * The two keys of a glance at the queue may be on different nodes. So the glance is refused
+	 * instead of redirected, and a LOOK follows.
 	 */
 	if (class == SERVER_ERROR_REDIRECT && !op->glances_at_queue) {
 		link_redirected(link, op, error);
