@@ -65,7 +65,7 @@ class Runners(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.top)
         for directory in ("build", "scripts", "tests/sample", "tests/support"):
             (self.top / directory).mkdir(parents=True)
-        support = [f"tests/support/{name}.py" for name in ("own_machine", "releases", "resp", "world")]
+        support = [f"tests/support/{name}.py" for name in ("own_machine", "releases", "resp", "timeouts", "world")]
         for name in (
             "pyproject.toml",
             "scripts/common.sh",
