@@ -70,7 +70,7 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	CHECK(op.contenders >= -1 && op.receivers >= -1);
 	CHECK(op.acquire.slot_no <= 3 && op.look.taken < 8 &&
 	      (op.look.cooling & ~op.look.taken) == 0);
-	CHECK((op.look.found != NULL) == (op.verb == STORE_LOOK));
+	CHECK((op.look.found != NULL) == (op.verb == STORE_LOOK && !op.glances_at_queue));
 	for (unsigned i = 0; op.look.found && i < (how == 2 ? 3 : 1); i++)
 		CHECK(!op.look.found[i].holder || holds(reply, op.look.found[i].holder));
 	CHECK(!history.lines || holds(reply, history.lines));
