@@ -88,6 +88,9 @@ static inline int failure_list_calls(struct failure_call calls[FAILURE_CALLS_MAX
 		/* Go by the function, since addr2line 2.40 can name the wrong file for a header. */
 		if (strcmp(function, "suite_run") == 0)
 			break;
+		/* gcc can split a function, and attributes the inner call to its first line. */
+		if (n > 0 && strcmp(function, calls[n - 1].function) == 0)
+			continue;
 		if (strcmp(function, "failure_report") == 0)
 			n = 0;
 		else if (failure_parse_location(&calls[n], location))
