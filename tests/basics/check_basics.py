@@ -153,7 +153,9 @@ class Basics(unittest.TestCase):
         run(self.here, "check", "--max-age", "1h", self.name, status=2)
         run(self.there, "run", self.name, "--", "true")
         await_statuses(3, 0)
-        run(self.here, "check", "--max-age", "1h", self.name)
+        # The other host records the success with a command of its own.
+        check = [REDMUTEX, "check", "--max-age", "1h", self.name]
+        world.until("the success", lambda: subprocess.run(check, env=self.here, capture_output=True).returncode == 0)
 
     def test_the_list_has_the_locks_of_all_hosts(self) -> None:
         rival = self.start(COMMAND, self.there)
