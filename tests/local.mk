@@ -46,8 +46,7 @@ check-fast: $(BUILT_SOURCES)
 	@$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(fast_tests)" \
 		check_PROGRAMS="$(fast_tests)" check_LIBRARIES=
 
-check-programs: require-check $(check_PROGRAMS) $(check_LIBRARIES)
-.PHONY: check-fast check-programs require-check
+.PHONY: check-fast require-check
 
 LOG_DRIVER = $(top_srcdir)/tests/support/driver
 # The tests that need the whole machine, and run alone. Some released programs have short timeouts, and the
