@@ -49,10 +49,11 @@ check-fast: $(BUILT_SOURCES)
 .PHONY: check-fast require-check
 
 LOG_DRIVER = $(top_srcdir)/tests/support/driver
-# The tests that need the whole machine, and run alone. Some released programs have short timeouts, and the
-# last two measure a client's latency under a load of their own.
+# The tests that need the whole machine, and run alone. check_situations.py has a pool that fills all processors. Some
+# released programs have short timeouts, and the last two measure a client's latency under a load of their own.
 exclusive_tests = \
 	tests/client/check_large_tree.py \
+	tests/client/check_situations.py \
 	tests/compat/check_programs.py \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits
