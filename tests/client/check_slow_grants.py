@@ -34,7 +34,7 @@ class SlowDaemon(socketserver.StreamRequestHandler):
 
 
 class SlowGrants(unittest.TestCase):
-    def run_job(self, ttl_ms: int, *words: str) -> tuple[int, str]:
+    def run_job(self, ttl_ms: int, *words: str, command: str = "true") -> tuple[int, str]:
         """Returns the exit status, and the requests."""
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
@@ -43,12 +43,17 @@ class SlowGrants(unittest.TestCase):
             server.ttl_ms = ttl_ms
             server.requests = []
             threading.Thread(target=server.handle_request, daemon=True).start()
-            argv = [f"{world.BUILD}/client/redmutex", "-s", path, "run", *words, "--", "true"]
+            argv = [f"{world.BUILD}/client/redmutex", "-s", path, "run", *words, "--", command]
             return subprocess.run(argv, timeout=world.WAIT_S).returncode, "".join(server.requests)
 
     def test_lease_counts_from_the_request_not_from_the_reply(self) -> None:
         status, requests = self.run_job(DELAY_MS, "a")
         self.assertEqual(status, 76, requests)
+
+    def test_command_does_not_start_if_the_lease_is_already_over(self) -> None:
+        """A missing command shows any attempt to start it, with status 127."""
+        self.assertEqual(self.run_job(3_600_000, "a", command="/missing")[0], 127)
+        self.assertEqual(self.run_job(DELAY_MS, "a", command="/missing")[0], 76)
 
     def test_several_locks_share_one_timeout(self) -> None:
         status, requests = self.run_job(3_600_000, "-w", "400", "a,b")
