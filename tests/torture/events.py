@@ -187,6 +187,9 @@ class Events:
             world.until("the deletions at the replica", lambda: not replica.keys_in(slot))
             master.kill()
             self.store.promote(replica, [])
+            master.start()
+            # If the target is the first to tell it of the failover, it remains a master without hash slots.
+            self.store.make_replica(master, replica)
 
     @contextmanager
     def replicas_down(self) -> Iterator[Server]:

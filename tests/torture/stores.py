@@ -470,8 +470,7 @@ class Cluster(Store):
             world.until("the nodes", lambda s=server: b"cluster_known_nodes:%d" % n_nodes in s.ask("CLUSTER", "INFO"))
             world.until("the slots", lambda s=server: b"cluster_slots_assigned:16384" in s.ask("CLUSTER", "INFO"))
         for i, server in enumerate(self.servers[3:]):
-            master_id = self.ids[self.servers[i % 3]]
-            world.until("a replica", lambda s=server, m=master_id: s.ask("CLUSTER", "REPLICATE", m) == b"OK")
+            self.make_replica(server, self.servers[i % 3])
         self.until_it_is_well()
         self.url = f"redis-cluster://{self.servers[1].address},{self.servers[2].address}"
         self.foreign = f"cluster:{first.address}"
@@ -482,6 +481,10 @@ class Cluster(Store):
         server = self.add_server("--cluster-enabled", "yes", *settings)
         self.ids[server] = server.ask("CLUSTER", "MYID").decode()
         return server
+
+    def make_replica(self, server: Server, master: Server) -> None:
+        """A node refuses until it knows the master, and has no hash slots of its own."""
+        world.until("a replica", lambda: server.ask("CLUSTER", "REPLICATE", self.ids[master]) == b"OK")
 
     def first_slots(self, master_index: int) -> Sequence[int]:
         return range(N_SLOTS * master_index // 3, N_SLOTS * (master_index + 1) // 3)
