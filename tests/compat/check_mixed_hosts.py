@@ -60,6 +60,9 @@ class OneServer(unittest.TestCase):
         name = request.split()[0]
         world.until("the waiter", lambda: "waiters_elsewhere=1" in observer.ok(f"INFO {name}"))
 
+    def assert_sees_cooldown(self, observer: Connection, name: str) -> None:
+        self.assertIn(" resting=", observer.ok(f"INFO {name}"))
+
     def test_exclusive_lock_passes_back_and_forth_with_growing_fences(self) -> None:
         for name, holder, waiter in self.directions():
             grant = holder.ok(f"ACQUIRE {name}")
@@ -109,7 +112,7 @@ class OneServer(unittest.TestCase):
         for name, first, second in self.directions():
             first.ok(f"RELEASE {name} {token(first.ok(f'ACQUIRE {name} hold=60000'))}")
             self.assertRegex(second.ask(f"ACQUIRE {name} wait=0"), BUSY)
-            self.assertIn(" resting=", second.ok(f"INFO {name}"))
+            self.assert_sees_cooldown(second, name)
 
     def test_mark_ends_the_wait_of_the_other(self) -> None:
         for name, first, second in self.directions():
@@ -129,6 +132,10 @@ class OneServer(unittest.TestCase):
 
 class Quorum(OneServer):
     STORE = "quorum"
+
+    def assert_sees_cooldown(self, observer: Connection, name: str) -> None:
+        """RELEASE does not wait for the slowest server, which may still report the holder."""
+        world.until("the cooldown", lambda: " resting=" in observer.ok(f"INFO {name}"))
 
 
 class Cluster(OneServer):

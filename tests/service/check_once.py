@@ -44,8 +44,9 @@ class Success(OnceCase):
         waiters = [self.waiting(daemon) for daemon in hosts]
         self.assertEqual({waiter.process.poll() for waiter in waiters}, {None})
         self.finish(first)
-        for job in [*waiters, self.job(hosts[-1], "-n")]:
-            self.assert_skips(job)
+        for waiter in waiters:
+            self.assert_skips(waiter)
+        self.assert_skips(self.job(hosts[-1], "-n"))
         self.assertIs(json.loads(self.at(hosts[-1], "info", "--json", "a").stdout)["done"], True)
 
     def test_thirty_hosts(self) -> None:

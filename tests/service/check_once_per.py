@@ -26,8 +26,9 @@ class Stores(OncePerCase):
         waiters = [self.waiting(daemon) for daemon in hosts]
         self.assertEqual({waiter.process.poll() for waiter in waiters}, {None})
         self.finish(first)
-        for job in [*waiters, self.job(hosts[-1], "-n")]:
-            self.assert_skips(job)
+        for waiter in waiters:
+            self.assert_skips(waiter)
+        self.assert_skips(self.job(hosts[-1], "-n"))
         for skew in (-DAY, DAY):
             self.assert_fails(self.job(hosts[-1], "-n", skew=skew + HOUR), 1, OTHER_SUCCESS)
 
