@@ -241,7 +241,7 @@ class Events:
         assert not self.grants_locks(homes[migrant], TOO_FEW_REPLICAS), "a master that lacks a replica grants locks"
         for replica, master in homes.items():
             if not replica.follows(master):
-                replica.ask("CLUSTER", "REPLICATE", self.store.ids[master])
+                self.store.make_replica(replica, master)
 
     # ---- changing the servers
 
