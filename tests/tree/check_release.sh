@@ -26,9 +26,9 @@ sed -i '1s/UNRELEASED/unstable/' debian/changelog
 git init -q .
 git add -A
 git commit -q -m "The previous release"
-mkdir -p tests/compat tests/data/{conf,interface,programs,redmutex,state,upgrade}-0.0.1
+mkdir -p tests/compat tests/data/{conf,interface,programs,redmutex,state,upgrade}-0.0.0
 echo "0.0.1 $(git rev-parse --short HEAD)" >tests/compat/releases.txt
-echo true >tests/data/programs-0.0.1/program.sh
+echo true >tests/data/programs-0.0.0/program.sh
 git add -A
 git commit -q -m "A release"
 failed=0
@@ -79,7 +79,7 @@ echo "0.0.2 1234567" >>tests/compat/releases.txt
 refuses "a shallow clone" "is not in this clone"
 
 # Compared with the previous release.
-echo false >tests/data/programs-0.0.1/program.sh
+echo false >tests/data/programs-0.0.0/program.sh
 refuses "a released program that was edited" "programs above were edited"
 sed -i "s/^## $version .*/&\n\n### Breaking/" NEWS.md
 refuses "news of a break" "must not break programs"
