@@ -58,6 +58,7 @@ done
 known=$(grep -rhoE --include='*.c' 'OPT_[A-Z]+\([^,]+, "[a-z-]+"' "$srcdir/client/cli" | cut -d'"' -f2 | sort -u)
 [ "$(wc -w <<<"$known")" -ge 33 ]
 for option in $known; do
+	[ "$option" != u ] || continue # only an abbreviation of --user
 	has_entry doc/man/redmutex.1.md "--$option" "the option --$option"
 done
 
