@@ -54,6 +54,7 @@ nobase_dist_doc_DATA = \
 	doc/containers.md \
 	doc/install.md \
 	doc/internals/limits.md \
+	doc/internals/rare-cases.md \
 	doc/internals/reconnecting.md \
 	doc/internals/redis.md \
 	doc/internals/testing.md \
