@@ -173,6 +173,7 @@ def end_all():
     """Ends all other processes of this machine."""
     require()
     assert os.getpid() == 1
+    world.note_crashes()
     while True:
         try:
             os.kill(-1, signal.SIGKILL)

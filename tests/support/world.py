@@ -20,7 +20,9 @@ import tempfile
 import time
 import unittest
 from collections.abc import Callable, Iterable, Iterator
+from typing import Any
 
+import crashes
 import resp
 import timeouts
 
@@ -32,6 +34,7 @@ REDIS = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or shutil
 TEST_ALL = os.environ.get("TEST_ALL") == "1"  # run all seeds and combinations, as .ci/run does
 SKIPPED = 77  # exit status of a test that can't run here
 PR_SET_PDEATHSIG = 1
+PR_SET_CHILD_SUBREAPER = 36
 libc = ctypes.CDLL(None)
 owner = os.getpid()
 living = []
@@ -43,6 +46,7 @@ def clean_up():
             one.end()
 
 
+atexit.register(crashes.print_notes)  # runs after clean_up()
 atexit.register(clean_up)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
@@ -59,7 +63,22 @@ def begin_case() -> None:
     faulthandler.dump_traceback_later(case_limit_s, exit=True)
 
 
-class LimitedResult(unittest.TextTestResult):
+def adopt_orphans() -> None:
+    """Let note_crashes() see the daemons that clients start. A test on its own machine adopts them anyway."""
+    libc.prctl(PR_SET_CHILD_SUBREAPER, 1)
+
+
+def note_crashes() -> None:
+    for one in living:
+        if isinstance(one, Process):
+            one.note_crash()
+    for pid in family_of(os.getpid()):
+        crashes.check_process(pid)
+
+
+class Result(unittest.TextTestResult):
+    """Gives each test its timeouts, and adds any crash to the text of a failure."""
+
     def startTest(self, test: unittest.TestCase) -> None:
         begin_case()
         timeouts.choose_for(test)
@@ -68,9 +87,14 @@ class LimitedResult(unittest.TextTestResult):
     def stopTest(self, test: unittest.TestCase) -> None:
         super().stopTest(test)
         timeouts.choose_for(None)
+        crashes.print_notes()
+
+    def _exc_info_to_string(self, *arguments: Any) -> str:
+        note_crashes()
+        return super()._exc_info_to_string(*arguments) + crashes.take_notes()
 
 
-unittest.TextTestRunner.resultclass = LimitedResult
+unittest.TextTestRunner.resultclass = Result
 limit(300 * int(os.environ.get("CK_TIMEOUT_MULTIPLIER", "1")))
 
 
@@ -197,8 +221,16 @@ class Process:
     def signal(self, number):
         self.process.send_signal(number)
 
+    def note_crash(self) -> None:
+        if self.process is not None:
+            status = self.process.returncode
+            if status is None:
+                status = crashes.peek_status(self.process.pid)
+            crashes.check_server(self.process.pid, status, self.log)
+
     def wait(self):
         status = self.process.wait(WAIT_S)
+        self.note_crash()
         self.process = None
         return status
 
@@ -215,6 +247,7 @@ class Process:
         if self.process is not None:
             self.process.kill()
             self.process.wait()
+            self.note_crash()
             self.process = None
         shutil.rmtree(self.directory, ignore_errors=True)
         if self in living:

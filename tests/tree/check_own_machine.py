@@ -47,7 +47,7 @@ class Helpers(unittest.TestCase):
         own_machine.require()
         self.addCleanup(own_machine.remove, clone)
         os.makedirs(f"{clone}/build")
-        for name in ("network.py", "own_machine.py", "releases.py", "resp.py", "timeouts.py", "world.py"):
+        for name in ("crashes.py", "network.py", "own_machine.py", "releases.py", "resp.py", "timeouts.py", "world.py"):
             Path(clone, name).write_bytes((SUPPORT / name).read_bytes())
         program = Path(clone, "program.py")
         program.write_text(f"import os, network, own_machine\n{code}", "utf-8")

@@ -46,6 +46,26 @@ import own_machine
 own_machine.why_unavailable = lambda: "no tool"
 def setUpModule(): os._exit(1)
 """
+CRASHES = """
+import subprocess, world
+
+def crash(script="echo last words; kill -ABRT $$"):
+    server = world.Process()
+    server.process = world.spawn(["sh", "-c", f"ulimit -c 0; {script}"], server.log)
+    os.waitid(os.P_PID, server.process.pid, os.WEXITED | os.WNOWAIT)
+    return server
+
+class Crashes(unittest.TestCase):
+    def tearDown(self): self.fail()
+    def test_unnoticed(self): crash()
+    def test_awaited(self): crash().wait()
+    def test_removed(self): crash().end()
+    def test_killed(self): crash("kill -KILL $$")
+    def test_sanitized(self): crash("echo AddressSanitizer: double-free; exit 1")
+    def test_orphan(self):
+        world.adopt_orphans()
+        subprocess.check_output(["setsid", "--fork", "sh", "-c", "ulimit -c 0; kill -SEGV $$"])
+"""
 # Stands for scripts/test, which would build the tree.
 SCRIPT = """#!/bin/bash
 . tests/support/summary.sh
@@ -65,7 +85,8 @@ class Runners(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.top)
         for directory in ("build", "scripts", "tests/sample", "tests/support"):
             (self.top / directory).mkdir(parents=True)
-        support = [f"tests/support/{name}.py" for name in ("own_machine", "releases", "resp", "timeouts", "world")]
+        modules = ("crashes", "own_machine", "releases", "resp", "timeouts", "world")
+        support = [f"tests/support/{name}.py" for name in modules]
         for name in (
             "pyproject.toml",
             "scripts/common.sh",
@@ -108,6 +129,18 @@ class Runners(unittest.TestCase):
 
     def test_the_driver_runs_a_single_test(self) -> None:
         self.assertEqual(self.drive(OUTCOMES, "TEST_ONLY=Mixed.test_fails"), ["FAIL"])
+
+    def test_a_failure_names_a_crash(self) -> None:
+        notes = {
+            **dict.fromkeys(("unnoticed", "awaited", "removed"), r"the server .* died: Aborted\n.*\n +last words"),
+            "sanitized": r"the server .* died: .*\n.*\n +AddressSanitizer: double-free",
+            "orphan": r"sh .* died: Segmentation fault",
+            "killed": "-----",  # no note
+        }
+        for name, note in notes.items():
+            with self.subTest(name):
+                self.drive(CRASHES, f"TEST_ONLY=Crashes.test_{name}")
+                self.assertRegex((self.top / "log").read_text("utf-8"), rf"AssertionError: None\n\n{note}")
 
     def test_skips_with_one_remedy_share_a_line(self) -> None:
         skips = ["SKIP: p: a: zsh is not installed", "SKIP: p: b: fish is not installed", "SKIP: p: c: no moon"]
