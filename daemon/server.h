@@ -67,15 +67,4 @@ void server_reload(struct server *server, struct conf *conf);
 /* Notes for STATS that a reload has found the configuration invalid. */
 void server_reload_failed(struct server *server);
 
-/*
- * server_stop - stop the daemon, but give clients time
- *
- * Answers waiters at once. Clients have a second to release the locks of their connections. Then
- * the daemon releases these locks. server_run() returns within two seconds, even if a store has not
- * answered. For the user daemon, which any client starts again, this is server_restart().
- */
-void server_stop(struct server *server);
-/* As server_stop(), but resumable locks stay, and their clients only see the connection end. */
-void server_restart(struct server *server);
-
 #endif

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "process/service_manager.h"
+#include "server_stop.h"
 #include "util/log.h"
 
 enum { IDLE_CHECKS = 5 }; /* how often idle_cb() runs within --exit-idle-time */

@@ -27,6 +27,7 @@
 #include "serve/report/shared_history.h"
 #include "serve/state.h"
 #include "server.h"
+#include "server_stop.h"
 #include "store/open.h"
 #include "url/control.h"
 #include "url/doorbell.h"

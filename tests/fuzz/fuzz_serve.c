@@ -36,6 +36,7 @@
 #include "proto/reply.h"
 #include "proto/request.h"
 #include "server.h"
+#include "server_stop.h"
 #include "store/memory.h"
 #include "tests/support/directory.h"
 #include "util/alloc.h"

@@ -14,6 +14,7 @@
 #include "serve/session.h"
 #include "serve/state.h"
 #include "server.h"
+#include "server_stop.h"
 #include "store/open.h"
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"

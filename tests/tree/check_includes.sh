@@ -29,7 +29,7 @@ find_layer()
 		layer=${1#daemon/}
 		layer=${layer%%/*}
 		;;
-	daemon/server.[ch]) layer=server ;;
+	daemon/server*.[ch]) layer=server ;;
 	daemon/*) layer=main ;;
 	client/lib/redmutex.h) layer=public ;;
 	client/cli/*) layer=cli ;;
@@ -55,12 +55,12 @@ own_allowed()
 	journal) echo "journal/*|core/*|util/*|common/process.h|proto/*" ;;
 	history) echo 'history/*|util/*|proto/*' ;;
 	serve) echo "$serve" ;;
-	server) echo "server.h|journal/*|$serve" ;;
-	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
+	server) echo "server*.h|journal/*|$serve" ;;
+	upgrade) echo "upgrade/*|server*.h|journal/*|$serve" ;;
 	user) echo "user/*|journal/*|$serve" ;;
-	process) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
-	url) echo "url/*|process/*|server.h|$serve" ;;
-	main) echo "url/*|process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
+	process) echo "process/*|user/*|upgrade/*|server*.h|journal/*|$serve" ;;
+	url) echo "url/*|process/*|server*.h|$serve" ;;
+	main) echo "url/*|process/*|user/*|upgrade/*|server*.h|journal/*|$serve" ;;
 	public) echo '' ;;
 	cli) echo 'client/lib/redmutex.h|client/lib/login.h|client/cli/*|common/*|proto/basics.h|proto/error_texts.h' ;;
 	lib) echo 'client/lib/*|common/*|proto/*' ;;

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_SERVER_STOP_H
+#define REDMUTEXD_SERVER_STOP_H
+/* The phases in which the daemon stops, for good or for a restart. */
+#include <stdbool.h>
+
+struct server;
+
+/*
+ * server_stop - stop the daemon, but give clients time
+ *
+ * Answers waiters at once. Clients have a second to release the locks of their connections. Then
+ * the daemon releases these locks. server_run() returns within two seconds, even if a store has not
+ * answered. For the user daemon, which any client starts again, this is server_restart().
+ */
+void server_stop(struct server *server);
+/* As server_stop(), but resumable locks stay, and their clients only see the connection end. */
+void server_restart(struct server *server);
+
+/* Enters the next phase of the daemon's stop, if that is due. Return: whether the phase changed. */
+bool server_stop_step(struct server *server);
+
+#endif
