@@ -3,6 +3,7 @@
 noinst_LIBRARIES += daemon/libserver.a
 daemon_libserver_a_SOURCES = \
 	daemon/server.c \
+	daemon/server_recover.c \
 	daemon/server_stop.c \
 	daemon/upgrade/greeter.c \
 	daemon/upgrade/saved_fields.c \

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "server_recover.h"
+
+#include "core/resume.h"
+#include "journal/journal.h"
+#include "serve/holders/owner.h"
+#include "serve/state.h"
+
+/* Finds the holder of a lock of the previous daemon. Return: NULL if the holder has ended. */
+static struct holder *find_owner(void *arg, const struct journal_entry *entry)
+{
+	struct server *server = arg;
+	struct holder_id id = {.proof = entry->lock.proof, .uid = entry->lock.credentials.uid};
+
+	if (entry->kind == HOLDER_NOBODY)
+		return table_nobody(server->table);
+	if (!entry->same_boot || (entry->kind == HOLDER_CONNECTION && !id.proof))
+		return NULL;
+	if (entry->kind == HOLDER_PID) {
+		struct owner *owner;
+		uint64_t born;
+		pid_t pid;
+
+		id.pid_namespace = entry->pid_namespace;
+		id.born = entry->born;
+		id.pid = entry->pid;
+		pid = survivors_locate(&server->holders.survivors, &id, &born);
+		owner = pid > 0 ? owner_find(server, pid, born, id.uid) : NULL;
+		if (owner)
+			return &owner->holder;
+	}
+	return table_find_absent(server->table, &id, entry->unseen_us);
+}
+
+void server_recover(struct server *server)
+{
+	if (server->env.journal)
+		journal_recover(server->env.journal, server->table, find_owner, server);
+	table_expect_waiters(server->table);
+}
