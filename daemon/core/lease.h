@@ -85,6 +85,12 @@ static inline int64_t lease_left_us(const struct lease *lease, int64_t now_us)
 	return max_i64(0, lease->end_us - now_us);
 }
 
+/* The ttl that would make a value expire with this lease. */
+static inline int64_t lease_remaining_ttl_ms(const struct lease *lease, int64_t now_us)
+{
+	return max_i64(lease->from_us + lease->ttl_us - now_us, 0) / MS_US + 1;
+}
+
 /*
  * lease_gone_us - when the store must have removed the key, if nobody extended it
  *

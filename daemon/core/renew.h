@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_CORE_RENEW_H
 #define REDMUTEXD_CORE_RENEW_H
 /*
- * Extends the leases of held claims, compares them with the store, and carries out EXTEND. All
- * locks under a claim are renewed and compared with one command.
+ * Extends the leases of held claims, and compares them with the store. All locks under a claim are
+ * renewed and compared with one command.
  */
 #include "core/task.h"
 
@@ -32,9 +32,14 @@ bool mutex_has_unchecked_lock(const struct mutex *mutex, int64_t since_us);
 void mutex_check_soon(struct mutex *mutex);
 /* Handles the answer to a renewal or comparison, and frees the task. */
 void renewal_done(struct task *task);
-/* Handles an EXTEND of a client. */
-void lock_extend(struct mutex *mutex, struct lock_request *request);
-/* Handles the store's answer to a client's EXTEND, and frees the task. */
-void extend_done(struct task *task);
+/*
+ * Updates the claim's lease after the store has answered an EXTEND.
+ * @lock: the lock whose own lease changes, too; NULL: none
+ * @holder_ttl_us: the new lease of @lock; 0: unchanged
+ */
+void slot_note_extension(struct slot *slot, const struct task *task, struct lock *lock,
+			 int64_t holder_ttl_us);
+/* Ends the slot's locks, since the store has answered HELD or GONE about their claim. */
+void slot_lose_key(struct slot *slot, const struct store_op *op);
 
 #endif

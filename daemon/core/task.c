@@ -175,6 +175,13 @@ bool task_is_about(const struct task *task, const struct slot *slot)
 	       token_equal(task->op.value, slot->claim.value);
 }
 
+struct slot *task_find_slot(const struct task *task)
+{
+	struct slot *slot = mutex_find_slot(task->mutex, task->op.value);
+
+	return slot && task_is_about(task, slot) ? slot : NULL;
+}
+
 bool task_is_extension_of(const struct task *task, const struct slot *slot)
 {
 	return task->op.verb == STORE_EXTEND && task->command.busy && task_is_about(task, slot);

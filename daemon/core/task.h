@@ -70,6 +70,8 @@ void task_answer(struct task *task, enum outcome outcome);
 bool task_is_at_current_keys(const struct task *task);
 /* Is the task about the claim of this slot? */
 bool task_is_about(const struct task *task, const struct slot *slot);
+/* The slot whose claim the task is about; NULL: the claim has ended, or has another value now. */
+struct slot *task_find_slot(const struct task *task);
 /* Is the task an open EXTEND of this slot's claim? */
 bool task_is_extension_of(const struct task *task, const struct slot *slot);
 /* Are too many commands open for the mutex or the client? Answers the request if so. */
