@@ -4,6 +4,7 @@ core_sources = \
 	daemon/core/acquire.c \
 	daemon/core/adopt.c \
 	daemon/core/backlog.c \
+	daemon/core/break.c \
 	daemon/core/claim.c \
 	daemon/core/cleanup.c \
 	daemon/core/extend.c \
@@ -41,5 +42,6 @@ core_sources = \
 	daemon/core/upgrade/saved_fields.c \
 	daemon/core/upgrade/table_load.c \
 	daemon/core/upgrade/table_presave.c \
-	daemon/core/upgrade/table_save.c
+	daemon/core/upgrade/table_save.c \
+	daemon/core/wait.c
 daemon_core_libcore_a_SOURCES = $(core_sources)

@@ -5,6 +5,7 @@
 #include "core/task.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -162,6 +163,15 @@ void task_answer(struct task *task, enum outcome outcome)
 		else
 			request_answer(request, outcome);
 	}
+}
+
+void task_report_data(struct task *task)
+{
+	struct lock_request *request;
+
+	if (op_found_data(&task->op))
+		TAILQ_FOREACH (request, &task->requests, entry)
+			snprintf(request->text, sizeof(request->text), "%s", task->op.text);
 }
 
 bool task_is_at_current_keys(const struct task *task)

@@ -66,6 +66,8 @@ void task_submit_at(struct task *task, int64_t when_us);
 void task_set_timer(struct task *task, int64_t due_us);
 /* Answers all requests that wait for the task. */
 void task_answer(struct task *task, enum outcome outcome);
+/* Tells the requests what the key holds, if that is not a lock. */
+void task_report_data(struct task *task);
 /* Is the task about the keys that the mutex has now? */
 bool task_is_at_current_keys(const struct task *task);
 /* Is the task about the claim of this slot? */

@@ -3,6 +3,7 @@
 simulation_copies = \
 	tests/mistakes/copy/daemon/core/acquire.c \
 	tests/mistakes/copy/daemon/core/adopt.c \
+	tests/mistakes/copy/daemon/core/break.c \
 	tests/mistakes/copy/daemon/core/claim.c \
 	tests/mistakes/copy/daemon/core/cleanup.c \
 	tests/mistakes/copy/daemon/core/extend.c \
@@ -11,7 +12,6 @@ simulation_copies = \
 	tests/mistakes/copy/daemon/core/grace.c \
 	tests/mistakes/copy/daemon/core/grant.c \
 	tests/mistakes/copy/daemon/core/host_queue.c \
-	tests/mistakes/copy/daemon/core/inspect.c \
 	tests/mistakes/copy/daemon/core/listen.c \
 	tests/mistakes/copy/daemon/core/mutex.c \
 	tests/mistakes/copy/daemon/core/nest.c \
