@@ -27,6 +27,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/list.c \
 	daemon/serve/report/lock_log.c \
 	daemon/serve/report/log_query.c \
+	daemon/serve/report/log_verbs.c \
 	daemon/serve/report/metrics.c \
 	daemon/serve/report/name_warning.c \
 	daemon/serve/report/outage_warning.c \
