@@ -10,6 +10,7 @@
 
 #include "proto/basics.h"
 #include "proto/name.h"
+#include "proto/percent.h"
 #include "proto/proto.h"
 
 static const struct unit {

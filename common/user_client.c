@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "common/user_socket.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 
 enum { REPLY_MS = 10000 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_PROTO_NAME_H
 #define REDMUTEX_PROTO_NAME_H
-/* Validates names, tags, tokens and numbers; percent-encoding. Pure functions. */
+/* Validates names, tags and tokens, and matches patterns. Pure functions. */
 #include "proto/proto.h"
 
 /* 1 to PROTO_NAME_MAX bytes of UTF-8 without control characters. Also for patterns. */
@@ -25,41 +25,6 @@ bool tag_valid(struct span tag);
 
 /* PROTO_TOKEN_LEN characters of standard base64 that decode to 32 bytes. */
 bool token_valid(struct span token);
-
-/*
- * number_parse - an unsigned decimal number, digits only, no sign, no space
- * @word: the digits
- * @min, @max: inclusive range
- * @out: set only on success
- *
- * Return: true when word is such a number in the range.
- */
-bool number_parse(struct span word, int64_t min, int64_t max, int64_t *out);
-
-enum { NUMBER_LEN_MAX = 20 }; /* a sign and 19 digits */
-
-/* Writes a number in decimal, not terminated. Return: its length. */
-size_t number_print(int64_t number, char out[NUMBER_LEN_MAX]);
-
-/*
- * percent_encode - a text as the value of an option: the space, `%` and all bytes that are not
- * printable ASCII become %XX
- * @out, @size: the buffer for the value; always terminated when size > 0
- *
- * Whole characters only: an escape is never cut in half.
- * Return: bytes written without the terminator; characters that do not fit are left out.
- */
-size_t percent_encode(const char *text, size_t len, char *out, size_t size);
-
-/*
- * percent_decode - the text of a value; `out` is terminated
- *
- * Return: bytes written without the terminator, or -1 when an escape is malformed, the result
- * would hold a NUL byte, or it does not fit.
- */
-int percent_decode(struct span value, char *out, size_t size);
-/* percent_decode_bytes - percent_decode() for bytes, which may include NUL */
-int percent_decode_bytes(struct span value, char *out, size_t size);
 
 /*
  * pattern_matches - does a name match a pattern in which `*` stands for any run of characters?

@@ -9,6 +9,8 @@
 #include "proto/chars.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "proto/number.h"
+#include "proto/percent.h"
 
 /* How many bytes can still be written; one is kept for the LF. */
 static size_t room(const struct reply_writer *w)

@@ -12,6 +12,8 @@
 #include "proto/error_texts.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "proto/number.h"
+#include "proto/percent.h"
 #include "proto/reply.h"
 
 enum { WORDS_MAX = 2, PID_MAX = INT32_MAX };

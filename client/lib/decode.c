@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "proto/basics.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 
 void rm_span_copy(struct span span, char *out, size_t size)
 {

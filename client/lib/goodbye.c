@@ -23,7 +23,7 @@
 #include "client/lib/warning.h"
 #include "proto/basics.h"
 #include "proto/line.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 
 #define TAG "bye" /* the tags of calls are numbers */
 

@@ -11,6 +11,7 @@
 #include "client/lib/entry.h"
 #include "client/lib/error.h"
 #include "proto/name.h"
+#include "proto/percent.h"
 
 /* ---- jobs ---- */
 

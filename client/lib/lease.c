@@ -17,7 +17,8 @@
 #include "client/lib/warning.h"
 #include "proto/basics.h"
 #include "proto/error_texts.h"
-#include "proto/name.h"
+#include "proto/number.h"
+#include "proto/percent.h"
 
 enum {
 	NOTICE_MS = 5000,   /* the daemon warns of the end of a lease this long before */

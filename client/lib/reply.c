@@ -16,6 +16,7 @@
 #include "client/lib/resume.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
+#include "proto/number.h"
 
 static bool is_resumable(const struct redmutex *rm, const struct reply *reply)
 {

@@ -18,7 +18,7 @@
 #include "client/lib/system.h"
 #include "client/lib/threads.h"
 #include "proto/basics.h"
-#include "proto/name.h"
+#include "proto/number.h"
 
 enum { RESENDS = 3 }; /* more than 1: a new connection may reach the same stopping daemon */
 

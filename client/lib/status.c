@@ -4,7 +4,7 @@
 
 #include "client/lib/await.h"
 #include "client/lib/error.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 
 struct status_reader {
 	redmutex_stat_fn *fn;

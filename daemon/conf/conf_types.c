@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "common/input.h"
-#include "proto/name.h"
+#include "proto/number.h"
 
 #include "conf/conf.h"
 #include "store/redis/login.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "proto/name.h"
+#include "proto/percent.h"
 
 #include "common/suggest.h"
 #include "store/url.h"

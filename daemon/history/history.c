@@ -12,6 +12,7 @@
 
 #include "proto/line.h"
 #include "proto/name.h"
+#include "proto/percent.h"
 #include "proto/reply.h"
 
 #include "history/history_file.h"

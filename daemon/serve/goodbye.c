@@ -9,7 +9,7 @@
 #include "common/input.h"
 #include "core/goodbye.h"
 #include "proto/basics.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 #include "serve/report/shared_history.h"
 #include "serve/scheduler.h"
 #include "serve/session_end.h"

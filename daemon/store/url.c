@@ -10,7 +10,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "proto/name.h"
+#include "proto/number.h"
+#include "proto/percent.h"
 
 #include "proto/basics.h"
 #include "util/alloc.h"

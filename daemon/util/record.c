@@ -13,7 +13,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "proto/name.h"
+#include "proto/number.h"
+#include "proto/percent.h"
 #include "util/alloc.h"
 #include "util/text.h"
 

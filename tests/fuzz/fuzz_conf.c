@@ -14,7 +14,7 @@
 #include "common/url_text.h"
 #include "conf/conf.h"
 #include "proto/basics.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 #include "store/open.h"
 #include "store/url.h"
 #include "util/alloc.h"

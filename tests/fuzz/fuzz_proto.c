@@ -13,6 +13,7 @@
 #include "common/secrets.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "proto/percent.h"
 #include "proto/reply.h"
 #include "proto/request.h"
 

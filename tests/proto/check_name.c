@@ -8,6 +8,8 @@
 
 #include "proto/basics.h"
 #include "proto/name.h"
+#include "proto/number.h"
+#include "proto/percent.h"
 
 #define TEN "abcdefghij"
 #define THIRTY_TWO TEN TEN TEN "kl"

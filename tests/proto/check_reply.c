@@ -8,7 +8,7 @@
 
 #include "proto/basics.h"
 #include "proto/line.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 #include "proto/reply.h"
 
 #define NO_TAG ((struct span){NULL, 0})

@@ -48,9 +48,9 @@ own_allowed()
 	case $1 in
 	proto) echo 'proto/*|*.def' ;;
 	common) echo 'common/*|proto/*' ;;
-	util) echo 'util/*|proto/basics.h|proto/name.h|proto/span.h' ;;
+	util) echo 'util/*|proto/basics.h|proto/name.h|proto/number.h|proto/percent.h|proto/span.h' ;;
 	core) echo 'core/*|util/*|proto/basics.h|proto/name.h|proto/lock_options.h' ;;
-	store) echo 'store/*|core/*|util/*|common/getent.h|proto/basics.h|proto/name.h|proto/error_texts.h' ;;
+	store) echo 'store/*|core/*|util/*|common/getent.h|proto/basics.h|proto/name.h|proto/number.h|proto/percent.h|proto/error_texts.h' ;;
 	conf) echo "conf/*|core/*|$stores|store/url.h|store/redis/login.h|util/*|common/*|proto/*" ;;
 	journal) echo "journal/*|core/*|util/*|common/process.h|proto/*" ;;
 	history) echo 'history/*|util/*|proto/*' ;;

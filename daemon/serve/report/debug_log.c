@@ -13,6 +13,8 @@
 #include "proto/chars.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "proto/number.h"
+#include "proto/percent.h"
 #include "proto/reply.h"
 #include "serve/call.h"
 #include "util/log.h"

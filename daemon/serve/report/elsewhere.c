@@ -6,7 +6,7 @@
 #include "core/clock.h"
 #include "proto/basics.h"
 #include "proto/line.h"
-#include "proto/name.h"
+#include "proto/number.h"
 #include "proto/proto.h"
 
 enum { WAITERS_MAX = 1000000 };

@@ -12,7 +12,7 @@
 #include "core/job.h"
 #include "history/history.h"
 #include "history/shared_entries.h"
-#include "proto/name.h"
+#include "proto/percent.h"
 #include "serve/report/lock_log.h"
 #include "serve/report/log_query.h"
 #include "serve/server_sections.h"

@@ -9,7 +9,7 @@
 #include "core/state.h"
 #include "proto/error_texts.h"
 #include "proto/line.h"
-#include "proto/name.h"
+#include "proto/number.h"
 #include "serve/call.h"
 #include "serve/session_output.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/name.h"
+#include "proto/number.h"
 
 #include "util/alloc.h"
 
