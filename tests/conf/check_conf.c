@@ -683,46 +683,62 @@ START_TEST(the_manual_names_every_key_and_its_default)
 }
 END_TEST
 
-/* A default stands in the sample as a line that has only to lose its comment. */
-START_TEST(the_sample_shows_every_key_and_its_default)
+START_TEST(the_sample_has_the_settings_of_1_0_1)
+{
+	char *sample = read_source("etc/redmutexd.ini");
+	char *released = read_source("tests/data/conf-1.0.1/installed.ini");
+	struct conf *conf = load_good(sample), *released_conf = load_good(released);
+	char *settings, *released_settings;
+
+	conf->mutexes[0].line = released_conf->mutexes[0].line; /* a dump shows it */
+	settings = dump(conf);
+	released_settings = dump(released_conf);
+	ck_assert_str_eq(settings, released_settings);
+	ck_assert_str_eq(warnings_of(conf), "");
+	/* Scripts append this section, and a second one is an error. */
+	ck_assert_ptr_null(strstr(sample, "[redmutexd]"));
+	free(released_settings);
+	free(settings);
+	conf_free(released_conf);
+	conf_free(conf);
+	free(released);
+	free(sample);
+}
+END_TEST
+
+/* Tools such as Ansible's lineinfile replace the last line that matches, even a comment. */
+START_TEST(the_sample_shows_no_key_twice)
 {
 	char *sample = read_source("etc/redmutexd.ini");
 
 	for (size_t i = 0; i < conf_n_rows; i++) {
-		const struct conf_row *row = &conf_rows[i];
-		char line[128];
+		const char *key = conf_rows[i].key;
+		char setting[128];
 
-		snprintf(line, sizeof(line), "\n;%s = %s", row->key,
-			 row->default_text ? row->default_text : "");
-		ck_assert_msg(strstr(sample, line) != NULL, "the sample has no line %s", line + 1);
+		snprintf(setting, sizeof(setting), "%s =", key);
+		if (strstr(sample, setting))
+			ck_assert_msg(!strstr(strstr(sample, key) + 1, key), "%s is repeated", key);
 	}
 	free(sample);
 }
 END_TEST
 
-START_TEST(sample_loads_even_with_every_line_uncommented)
+/* Below a commented-out header, a setting would join the wrong section. */
+START_TEST(uncommenting_the_sample_renews_every_lock)
 {
-	char *sample = read_source("etc/redmutexd.ini"), *at = sample;
-	struct conf *conf = load_good(sample);
+	char *sample = read_source("etc/redmutexd.ini");
+	char *semicolon = strchr(sample, ';');
+	struct conf *conf;
 
-	ck_assert_uint_eq(conf->n_mutexes, 1);
-	ck_assert_str_eq(conf->mutexes[0].name, "*");
-	ck_assert_str_eq(conf->mutexes[0].store.url, "local:");
+	ck_assert_ptr_nonnull(semicolon);
+	memmove(semicolon, semicolon + 1, strlen(semicolon));
+	ck_assert_ptr_null(strchr(sample, ';'));
+	strcat(sample, "[mutex appended]\n");
+	conf = load_good(sample);
+	ck_assert_uint_eq(conf->n_mutexes, 2);
+	ck_assert(conf->mutexes[0].settings.renew);
+	ck_assert(conf->mutexes[1].settings.renew);
 	conf_free(conf);
-
-	/* Take the comments off what is key = value or a section; prose has a space there.
-	 */
-	while ((at = strstr(at, "\n;"))) {
-		if (at[2] != ' ' && at[2] != '\n')
-			memmove(at + 1, at + 2, strlen(at + 2) + 1);
-		at++;
-	}
-	load_text(sample);
-	/* Only users, groups and files of another host may be missing. */
-	for (char *line = strtok(faults, "\n"); line; line = strtok(NULL, "\n"))
-		ck_assert_msg(strstr(line, "unknown ") || strstr(line, "No such file") ||
-				      strstr(line, "no file matches"),
-			      "%s", line);
 	free(sample);
 }
 END_TEST
@@ -773,8 +789,9 @@ static Suite *conf_suite(void)
 	tcase = tcase_create("documents");
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, the_manual_names_every_key_and_its_default);
-	tcase_add_test(tcase, the_sample_shows_every_key_and_its_default);
-	tcase_add_test(tcase, sample_loads_even_with_every_line_uncommented);
+	tcase_add_test(tcase, the_sample_has_the_settings_of_1_0_1);
+	tcase_add_test(tcase, the_sample_shows_no_key_twice);
+	tcase_add_test(tcase, uncommenting_the_sample_renews_every_lock);
 	suite_add_tcase(suite, tcase);
 	return suite;
 }
