@@ -100,7 +100,7 @@ struct conf {
 	size_t n_files;
 	struct conf_warning *warnings; /* in the order of the files */
 	size_t n_warnings;
-	size_t n_advisories; /* the number of final warnings that --strict ignores */
+	size_t n_advisories; /* how many of the warnings --strict ignores */
 };
 
 /* --background saves a variable that a path may refer to under its name with this prefix. */

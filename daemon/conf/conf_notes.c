@@ -24,7 +24,7 @@ static void cut_at_password(char *text, size_t size)
 		snprintf(text + (at - text), size - (size_t)(at - text), "***");
 }
 
-void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location at,
+void conf_note_add(struct conf_load *load, enum conf_severity severity, struct conf_location at,
 		   const char *format, ...)
 {
 	char text[CONF_ERROR_MAX], visible[2 * CONF_ERROR_MAX];
@@ -36,13 +36,13 @@ void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location
 	cut_at_password(text, sizeof(text));
 	load->notes = xrealloc(load->notes, load->n_notes + 1, sizeof(*load->notes));
 	load->notes[load->n_notes] = (struct conf_note){
-		.is_warning = is_warning,
+		.severity = severity,
 		.at = at,
 		.order = load->n_notes,
 		.text = xstrdup(text_visible(text, visible, sizeof(visible))),
 	};
 	load->n_notes++;
-	load->n_errors += !is_warning;
+	load->n_errors += severity == SEVERITY_ERROR;
 }
 
 static int note_compare(const void *a, const void *b)
@@ -71,9 +71,11 @@ void conf_notes_end(struct conf_load *load, conf_error_fn *on_error, void *arg)
 		if (load->n_errors == 0) {
 			conf->warnings[conf->n_warnings++] =
 				(struct conf_warning){file, note->at.line, note->text};
+			conf->n_advisories += note->severity == SEVERITY_ADVISORY;
 			continue;
 		}
-		text = xasprintf("%s%s", note->is_warning ? CONF_WARNING : "", note->text);
+		text = xasprintf("%s%s", note->severity == SEVERITY_ERROR ? "" : CONF_WARNING,
+				 note->text);
 		on_error(arg, file, note->at.line, text);
 		free(text);
 		free(note->text);

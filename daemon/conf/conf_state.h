@@ -46,9 +46,15 @@ struct conf_section {
  */
 enum aspect { ASPECT_LOGIN, ASPECT_SENTINEL, ASPECT_TLS, N_ASPECTS };
 
+enum conf_severity {
+	SEVERITY_ERROR,
+	SEVERITY_WARNING,
+	SEVERITY_ADVISORY, /* a warning that --strict ignores */
+};
+
 /* An error, or a warning. */
 struct conf_note {
-	bool is_warning;
+	enum conf_severity severity;
 	struct conf_location at;
 	size_t order;
 	char *text;
@@ -83,11 +89,11 @@ struct conf_load {
  * Adds an error or a warning, with invisible characters made visible. The notes are reported at the
  * end of the load, in the order of their lines.
  */
-void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location at,
+void conf_note_add(struct conf_load *load, enum conf_severity severity, struct conf_location at,
 		   const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* An error makes the configuration unusable. After a warning, the value is used nevertheless. */
-#define conf_error(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)
-#define conf_warn(load, at, ...) conf_note_add(load, true, at, __VA_ARGS__)
+#define conf_error(load, at, ...) conf_note_add(load, SEVERITY_ERROR, at, __VA_ARGS__)
+#define conf_warn(load, at, ...) conf_note_add(load, SEVERITY_WARNING, at, __VA_ARGS__)
 /* Reports all errors and warnings. Without errors, saves the warnings in the conf instead. */
 void conf_notes_end(struct conf_load *load, conf_error_fn *on_error, void *arg);
 

@@ -90,6 +90,9 @@ static bool seconds_parse(const struct conf_row *row, const char *text, void *fi
 
 	if (duration_parse(text, &us))
 		return ms_take(row, text, us, field, why);
+	if (isdigit((unsigned char)*text) && strchr(text, '_'))
+		return refuse(why, CONF_ERROR_MAX, "expected a number without '_', got \"%s\"",
+			      text);
 	return refuse(why, CONF_ERROR_MAX, "expected " DURATION_FORMS ", got \"%s\"", text);
 }
 
@@ -349,6 +352,16 @@ static void lower_schemes(char *urls)
 	}
 }
 
+/* True if the first word is in quotes, followed by a comma, as in Elixir or JSON. */
+static bool has_comma_after_quotes(const char *text)
+{
+	const size_t len = strcspn(text, " \t\n");
+
+	if (*text != '"' && *text != '\'')
+		return false;
+	return len > 2 && text[len - 2] == *text && text[len - 1] == ',';
+}
+
 static bool urls_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	for (const char *at = text; *at;) {
@@ -361,6 +374,9 @@ static bool urls_parse(const struct conf_row *row, const char *text, void *field
 				(int)c.len, at);
 		at += c.len;
 	}
+	if (has_comma_after_quotes(text))
+		return refuse(why, CONF_ERROR_MAX,
+			      "unexpected comma after the closing quote; remove the comma");
 	if (!words_parse(row, text, field, why))
 		return false;
 	lower_schemes(*(char **)field);

@@ -191,6 +191,18 @@ static void check_placeholders(const struct value *v, const char *text)
 			"password, or use password_file");
 }
 
+/* A line from another language's configuration. Files that have one must still pass --strict. */
+static void warn_of_comma(const struct value *v, const char *text)
+{
+	const bool has_quotes = *text == '"' || *text == '\'';
+
+	conf_note_add(v->load, SEVERITY_ADVISORY, v->at, "%s: %s treated as part of the value: %s",
+		      v->key,
+		      has_quotes ? "the quotes and the trailing comma are"
+				 : "the trailing comma is",
+		      text);
+}
+
 static void check_literal(const struct value *v, char *text)
 {
 	const char last = *text ? text[strlen(text) - 1] : 'x';
@@ -206,6 +218,8 @@ static void check_literal(const struct value *v, char *text)
 		warn(v,
 		     "'#' in \"%s\" is treated as part of the value; use ';' for inline comments",
 		     text);
+	else if (last == ',')
+		warn_of_comma(v, text);
 }
 
 /* ------------------------------------------------------------------ paths */

@@ -53,6 +53,17 @@ static const struct {
 	{"[redmutexd]\nmax_output_bytes_per_user = 4095\n",
 	 "r.ini:2: max_output_bytes_per_user: expected a number from 4096 to 1099511627776, got "
 	 "\"4095\"\n"},
+	/* RedMutex's configuration, pasted */
+	{"[mutex a]\n"
+	 "  url: \"redis://localhost:6379\",\n"
+	 "  key: \"red_mutex_lock\",\n"
+	 "  expiration_in_seconds: 3_600\n",
+	 "r.ini:2: url: unexpected comma after the closing quote; remove the comma\n"
+	 "r.ini:3: warning: key: the quotes and the trailing comma are treated as part of the "
+	 "value: \"red_mutex_lock\",\n"
+	 "r.ini:4: expiration_in_seconds: expected a number without '_', got \"3_600\"\n"},
+	{"[mutex a]\nurl = 'redis://:secret@a', 'redis://b' # two\n",
+	 "r.ini:2: url: unexpected comma after the closing quote; remove the comma\n"},
 	/* values, of a mutex */
 	{"[mutex a]\nurl = local:\nexpiration_in_seconds = 1x\n",
 	 "r.ini:3: expiration_in_seconds: " TIME "\"1x\"\n"},

@@ -194,7 +194,24 @@ START_TEST(a_doubtful_value_is_read_as_before_with_a_warning)
 	snprintf(line, sizeof(line), "\n%s\n", doubtful[_i].dumped);
 	ck_assert_msg(strstr(text, line) != NULL, "%s", text);
 	ck_assert_str_eq(warnings_of(conf), doubtful[_i].warnings);
+	ck_assert_uint_eq(conf->n_advisories, 0);
 	free(text);
+	conf_free(conf);
+}
+END_TEST
+
+START_TEST(a_trailing_comma_is_kept_and_passes_strict)
+{
+	struct conf *conf = load_good("[mutex a]\nurl = 'x:a,b'\nkey: \"k\",\nname = me,\n"
+				      "[mutex b]\nurl = x:\nkey = k,l\nname = \"b,\"\n");
+
+	ck_assert_str_eq(conf->mutexes[0].key, "\"k\",");
+	ck_assert_str_eq(
+		warnings_of(conf),
+		"r.ini:3: key: the quotes and the trailing comma are treated as part of the value: "
+		"\"k\",\n"
+		"r.ini:4: name: the trailing comma is treated as part of the value: me,\n");
+	ck_assert_uint_eq(conf->n_advisories, conf->n_warnings);
 	conf_free(conf);
 }
 END_TEST
@@ -436,6 +453,7 @@ int main(void)
 			    ARRAY_SIZE(plain));
 	tcase_add_loop_test(tcase, a_doubtful_value_is_read_as_before_with_a_warning, 0,
 			    ARRAY_SIZE(doubtful));
+	tcase_add_test(tcase, a_trailing_comma_is_kept_and_passes_strict);
 	tcase_add_test(tcase, names_that_are_not_known_yet_are_listed);
 	tcase_add_test(tcase, unknown_groups_stay_when_the_socket_is_changed);
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
