@@ -298,6 +298,15 @@ class Trial(RecipeCase):
             self.assertRegex(self.shell(recipes.IS_SHARED), verdict)
 
 
+class BackgroundJob(RecipeCase):
+    recipe = recipes.RECIPES["application_cron"]
+
+    def test_job_that_ends_in_an_ampersand_hides_its_failure(self) -> None:
+        self.shell(recipes.substitute(self.recipe.script, "work'", "false'"), 1)
+        self.shell(recipes.substitute(self.recipe.script, "work'", "false &'"))
+        self.assertEqual(self.shell(self.recipe.script), "")
+
+
 class Cleanup(RecipeCase):
     """systemd skips the unit on status 1, and fails it on 255."""
 
