@@ -187,6 +187,7 @@ def save(path: str, text: str) -> str:
 
 
 INSTALLED_INI = whole("etc/redmutexd.ini")
+README_INI = INSTALLED_INI + quote(README, r"(?s)<<END\n(.*?)^END")
 TEN_HOSTS_INI = block(SERVICE, "[defaults]")
 UNITS_INI = block(UNITS, "[defaults]")
 CONFIG_MAP = textwrap.dedent(quote(f"{CONTAINERS}/kubernetes/config.yaml", r"(?s)redmutexd.ini: \|\n(.*)"))
@@ -204,10 +205,10 @@ REDLOCK_PROGRAM = substitute(block(COMING_FROM, "import { Client }"), r"`\$\{(.*
 REDLOCK_PROGRAM += f"async function transfer({{ signal }}) {{{NODE_WORK}}}"
 
 RECIPES = {
-    "readme_build": Recipe("user", "build", quote(README, r"^\$ (redmutex --user run .*)")),
+    "readme_build": Recipe("user", "build", quote(README, "`(redmutex --user run .*)`")),
     "readme_python": first_program(README, "deploy"),
     "readme_cron": Recipe("url", "nightly", crontab(README), has_time_limit=False, insists_on_url=True),
-    "readme_ini": Recipe("service", "deploy", "redmutex run deploy -- work", block(README, "[mutex deploy]")),
+    "readme_ini": Recipe("service", "deploy", "redmutex run deploy -- work", README_INI),
     "jobs_build": user_job("build", "^redmutex --user run build .*"),
     "jobs_makefile": Recipe("user", "build", "make test", setup=save("Makefile", MAKEFILE)),
     "jobs_hook": Recipe("user", "build", "./pre-commit", setup=save("pre-commit", block(JOBS, "#!/bin/sh"))),
@@ -314,7 +315,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
     ],
-    "check_minimal_client.py has the rows of the protocol": [(README, r"^\$ socat"), (PROTOCOL_MAN, "^> ACQUIRE")],
+    "check_minimal_client.py has the rows of the protocol": [(README, "^echo .ACQUIRE"), (PROTOCOL_MAN, "^> ACQUIRE")],
     "tests/python/check_redis_py.py runs it": [
         (COMING_FROM, "^with cache.lock"),
         (COMING_FROM, "^def deposit"),
@@ -347,6 +348,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     ],
     "it builds, installs or tests": [
         (README, "^scripts/quickstart"),
+        (README, "^cc "),
         (APPLICATION, "^scripts/package"),
         (SERVICE, "^scripts/install"),
         (SERVICE, "^cc "),

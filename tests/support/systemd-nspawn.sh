@@ -88,7 +88,7 @@ packages=systemd,systemd-sysv,cron,procps,redis-server
 if [ -n "${DEBS:-}" ]; then
 	packages+=,$(runtime_packages),needrestart
 else
-	packages+=,sudo,python3,$(build_packages)
+	packages+=,sudo,socat,python3,$(build_packages)
 fi
 # Another list of packages is another root.
 image=$cache/$codename-$(echo "$packages" | cksum | cut -d' ' -f1).tar

@@ -25,6 +25,12 @@ has_printed()
 	grep -q -- "$1" "$output" || fail "'$1' is not in: $(cat "$output")"
 }
 
+# readme_block BEGINNING: prints the code block of README.md that begins with this pattern
+readme_block()
+{
+	sed -n "/^$1/,/^\`\`\`/p" "$tests/../README.md" | sed '$d'
+}
+
 runs_installed_program()
 {
 	[ "$(inside readlink "/proc/$(property MainPID)/exe")" = "$daemon" ]
@@ -43,6 +49,7 @@ install_beside_job()
 	end_job "$1"
 }
 
+echo '127.0.0.1 localhost' >"$root/etc/hosts"
 inside useradd --create-home --shell /bin/bash alice
 printf 'Defaults umask=027, !fqdn\nalice ALL=(ALL) NOPASSWD: ALL\n' >"$root/etc/sudoers.d/alice"
 make -s distdir distdir="$root$tree"
@@ -58,8 +65,22 @@ done
 inside find /usr/local ! -perm -o=r | grep . && fail "users cannot read these files"
 ok "install: it starts nothing, and hides nothing under umask 027"
 
-# newgrp starts a shell, which reads the remaining commands.
 commands=$(sed -n 's/^    //p' "$output")
+
+# scripts/quickstart installs Redis, but leaves it turned off.
+inside systemctl --quiet disable --now redis-server
+readme_block '#include' | inside runuser --user alice tee "$tree/deploy.c" >/dev/null
+# newgrp starts a shell, which reads the remaining commands.
+succeeds 'bash -e' < <(readme_block 'sudo apt' && readme_block 'echo .ACQUIRE' && readme_block 'cc ')
+has_printed '^OK .* ttl=35[0-9]\{5\} fence='
+has_printed '^done$'
+[ "$(inside redis-cli exists '{red_mutex_lock:deploy}:fence')" = 1 ] || fail "README's lock was not in Redis"
+is_held deploy && fail "README's lock was not released"
+succeeds 'sudo redmutexd -t --strict'
+ok "install: README's first example works when it is pasted"
+
+inside systemctl --quiet disable --now redmutexd.socket redmutexd.service
+inside gpasswd --delete alice redmutex >/dev/null
 succeeds 'bash -e' <<<"$commands"
 has_printed '^it works$'
 inside systemctl --quiet is-enabled redmutexd.socket || fail "the socket is not enabled"
