@@ -11,7 +11,7 @@
  * A file beside the socket is lost in a reboot, and the host's locks would stay until they expire.
  * So without `state_file`, the daemon of the default socket uses /var/lib/redmutexd, if it owns
  * that directory. A file beside the socket takes precedence while it lists locks; otherwise it is
- * removed.
+ * removed. Another user's file there is ignored.
  *
  * Return: a constant, or conf->state_file.
  */
