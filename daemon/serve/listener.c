@@ -47,8 +47,9 @@ enum { SOCKETS_MAX = 2 };
 
 struct listener {
 	struct server *server;
-	char *path;  /* of the socket file that listener_close() removes; NULL: none */
-	int lock_fd; /* has the flock(2) on the file `path`.lock; -1: none */
+	char *path;	  /* of the socket file that listener_close() removes; NULL: none */
+	struct stat file; /* of `path`, when this process got it */
+	int lock_fd;	  /* has the flock(2) on the file `path`.lock; -1: none */
 	struct {
 		int fd;
 		struct event event;
@@ -294,6 +295,8 @@ void listener_inherit(struct listener *listener, char *path, int lock_fd)
 {
 	listener->path = path;
 	listener->lock_fd = lock_fd;
+	if (path)
+		lstat(path, &listener->file);
 }
 
 void listener_save(struct listener *listener, struct record_writer *w,
@@ -306,6 +309,14 @@ void listener_save(struct listener *listener, struct record_writer *w,
 	record_put_text(w, "path", listener->path);
 	if (listener->lock_fd >= 0)
 		put_fd(arg, "lock_fd", listener->lock_fd);
+}
+
+static bool names_file(const char *path, const struct stat *file)
+{
+	struct stat named;
+
+	return lstat(path, &named) == 0 && named.st_dev == file->st_dev &&
+	       named.st_ino == file->st_ino;
 }
 
 /* Return: a descriptor that holds the lock file, or a negative errno that was logged. */
@@ -443,7 +454,8 @@ void listener_close(struct listener *listener)
 	if (!listener)
 		return;
 	event_del(&listener->pause_event);
-	if (listener->path)
+	/* systemd replaces the file when it starts the socket unit, even if a daemon listens. */
+	if (listener->path && names_file(listener->path, &listener->file))
 		unlink(listener->path);
 	for (int i = 0; i < listener->n_sockets; i++) {
 		event_del(&listener->sockets[i].event);
