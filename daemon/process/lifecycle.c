@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,12 +30,28 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
+/* The paths that this start has created, and removes if it is refused. */
+struct new_paths {
+	char socket_directory[PATH_MAX]; /* empty: it existed */
+	bool has_state_file;
+};
+
+/* @journal: still open, so that no other daemon can be using its file; may be NULL */
+static void new_paths_remove(const struct new_paths *paths, struct journal_file *journal)
+{
+	if (paths->has_state_file && journal && journal_is_in_place(journal))
+		unlink(journal->path);
+	if (*paths->socket_directory)
+		rmdir(paths->socket_directory);
+}
+
 /*
  * Opens the journal.
  * Return: false if the daemon must not run, since another daemon has the file, or since --user
  * needs the file and cannot open it. Otherwise a daemon runs without a journal.
  */
-static bool open_journal(struct program *program, struct conf *conf, struct journal_file **journal)
+static bool open_journal(struct program *program, struct conf *conf, struct journal_file **journal,
+			 struct new_paths *new_paths)
 {
 	struct journal_env env = {.path = conf->state_file, .now.clock = boot_clock()};
 	char *path = NULL;
@@ -53,6 +70,7 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 	} else {
 		if (!program->is_user_daemon)
 			env.path = state_path_choose(conf, &env.now);
+		new_paths->has_state_file = access(env.path, F_OK) < 0;
 		error = journal_open(&env, journal);
 		if (!error && program->upgrade_fd >= 0)
 			journal_clear(*journal);
@@ -85,14 +103,15 @@ static bool serve(struct program *program)
 }
 
 /* Creates the directory of the socket and the state file, if no service manager has done that. */
-static bool make_socket_directory(const char *socket_path)
+static bool make_socket_directory(const char *socket_path, struct new_paths *new_paths)
 {
 	char *path = xstrdup(socket_path);
 	const char *directory = dirname(path);
 	const mode_t mask = umask(022); /* the socket's own mode decides who may connect */
+	const bool is_new = access(directory, F_OK) < 0;
 	bool exists = false;
 
-	if (socket_path[0] == '$' && access(directory, F_OK) < 0)
+	if (socket_path[0] == '$' && is_new)
 		log_error("socket: the variable in '%s' is not set to an absolute path",
 			  socket_path);
 	else if (mkdir(directory, 0755) < 0 && errno != EEXIST)
@@ -101,6 +120,9 @@ static bool make_socket_directory(const char *socket_path)
 			  directory, strerror(errno));
 	else
 		exists = true;
+	if (exists && is_new)
+		snprintf(new_paths->socket_directory, sizeof(new_paths->socket_directory), "%s",
+			 directory);
 	umask(mask);
 	free(path);
 	return exists;
@@ -130,14 +152,15 @@ static const char *before_user_accept(void *arg)
 }
 
 /* Creates the directories and opens the state file. Return: false if the daemon must not run. */
-static bool prepare_files(struct program *program, struct conf *conf, struct journal_file **journal)
+static bool prepare_files(struct program *program, struct conf *conf, struct journal_file **journal,
+			  struct new_paths *new_paths)
 {
 	if (program->is_user_daemon)
 		make_user_directory(conf->socket_path);
 	else if (program->upgrade_fd < 0 && program->listen_fd < 0 &&
-		 !make_socket_directory(conf->socket_path))
+		 !make_socket_directory(conf->socket_path, new_paths))
 		return false;
-	if (!open_journal(program, conf, journal))
+	if (!open_journal(program, conf, journal, new_paths))
 		return false;
 	if (*journal && conf->history && program->is_user_daemon)
 		user_state_move_history(*journal);
@@ -182,12 +205,14 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		.ensure_state_file = ensure_state_file,
 		.arg = program,
 	};
+	struct new_paths new_paths = {0};
 	int status = EXIT_FAILURE;
 
 	signals_block();
 	program->upgrade.leaving = report_leaving;
 	program->upgrade.arg = program;
-	if (!prepare_files(program, conf, &env.journal)) {
+	if (!prepare_files(program, conf, &env.journal, &new_paths)) {
+		new_paths_remove(&new_paths, NULL);
 		conf_free(conf);
 		return EXIT_FAILURE;
 	}
@@ -218,6 +243,8 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		status = EXIT_SUCCESS;
 	} else if (program->upgrade_fd >= 0) {
 		_exit(EXIT_FAILURE); /* the next start treats this like a crash */
+	} else {
+		new_paths_remove(&new_paths, env.journal);
 	}
 	server_free(program->server);
 	if (program->is_user_daemon && status == EXIT_SUCCESS && env.journal &&

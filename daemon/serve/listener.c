@@ -319,25 +319,34 @@ static bool names_file(const char *path, const struct stat *file)
 	       named.st_ino == file->st_ino;
 }
 
-/* Return: a descriptor that holds the lock file, or a negative errno that was logged. */
-static int take_lock_file(const char *socket_path)
+/* Return: 0, or an errno. */
+static int lock_file(int fd, const char *path)
 {
-	char *path = xasprintf("%s.lock", socket_path), text[256];
-	int error, fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	struct stat file;
 
-	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0) {
-		free(path);
+	if (flock(fd, LOCK_EX | LOCK_NB) < 0 || fstat(fd, &file) < 0)
+		return errno;
+	/* A daemon that could not bind the socket may just have removed the file. */
+	return names_file(path, &file) ? 0 : EWOULDBLOCK;
+}
+
+/* Return: a descriptor that holds the lock file, or a negative errno that was logged. */
+static int take_lock_file(const char *path, const char *socket_path)
+{
+	const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	const int error = fd < 0 ? errno : lock_file(fd, path);
+	char text[256];
+
+	if (!error)
 		return fd;
-	}
-	error = errno;
 	if (fd >= 0)
 		close(fd);
-	if (error == EWOULDBLOCK)
+	if (error == EWOULDBLOCK) {
 		log_error("another daemon is already listening on %s (lock file %s)", socket_path,
 			  path);
-	else
-		log_error("%s: %s", path, path_error(path, error, text, sizeof(text)));
-	free(path);
+		return -EADDRINUSE;
+	}
+	log_error("%s: %s", path, path_error(path, error, text, sizeof(text)));
 	return -error;
 }
 
@@ -369,30 +378,48 @@ static int socket_listen(int fd, const char *path, const struct conf *conf)
 	return 0;
 }
 
-int listener_bind(struct listener *listener, const struct conf *conf)
+/* Return: a listening socket, or a negative errno that was logged. */
+static int socket_create(const struct conf *conf)
 {
 	const char *path = conf->socket_path;
-	int lock_fd = take_lock_file(path), fd, error;
+	const int fd = socket_path_bind(path, initial_mode(conf));
+	int error;
 
-	if (lock_fd < 0)
-		return lock_fd == -EWOULDBLOCK ? -EADDRINUSE : lock_fd;
-	fd = socket_path_bind(path, initial_mode(conf));
 	if (fd < 0) {
 		log_error("%s: cannot bind the socket: %s", path,
 			  fd == -EADDRINUSE ? "another process is listening on it" : strerror(-fd));
-		close(lock_fd);
 		return fd;
 	}
 	error = socket_listen(fd, path, conf);
-	if (error) {
-		unlink(path);
-		close(fd);
+	if (!error)
+		return fd;
+	unlink(path);
+	close(fd);
+	return error;
+}
+
+char *listener_lock_path(const char *socket_path)
+{
+	return xasprintf("%s.lock", socket_path);
+}
+
+int listener_bind(struct listener *listener, const struct conf *conf)
+{
+	char *lock_path = listener_lock_path(conf->socket_path);
+	const bool is_lock_new = access(lock_path, F_OK) < 0;
+	const int lock_fd = take_lock_file(lock_path, conf->socket_path);
+	const int fd = lock_fd < 0 ? lock_fd : socket_create(conf);
+
+	if (fd >= 0) {
+		add_socket(listener, fd);
+		listener_inherit(listener, xstrdup(conf->socket_path), lock_fd);
+	} else if (lock_fd >= 0) {
+		if (is_lock_new)
+			unlink(lock_path);
 		close(lock_fd);
-		return error;
 	}
-	add_socket(listener, fd);
-	listener_inherit(listener, xstrdup(path), lock_fd);
-	return 0;
+	free(lock_path);
+	return fd < 0 ? fd : 0;
 }
 
 /* Stops listening on the socket file, whose name is gone. */
