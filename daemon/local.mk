@@ -28,6 +28,7 @@ daemon_redmutexd_SOURCES = \
 	daemon/process/program.c \
 	daemon/process/random.c \
 	daemon/process/reload.c \
+	daemon/process/root_files.c \
 	daemon/process/self_path.c \
 	daemon/process/service_manager.c \
 	daemon/process/signals.c \

@@ -19,10 +19,12 @@
 #include "process/idle_exit.h"
 #include "process/random.h"
 #include "process/reload.h"
+#include "process/root_files.h"
 #include "process/service_manager.h"
 #include "process/signals.h"
 #include "process/state_path.h"
 #include "proto/error_texts.h"
+#include "serve/socket_path.h"
 #include "store/open.h"
 #include "user/old_clients.h"
 #include "user/singleton.h"
@@ -43,6 +45,18 @@ static void new_paths_remove(const struct new_paths *paths, struct journal_file 
 		unlink(journal->path);
 	if (*paths->socket_directory)
 		rmdir(paths->socket_directory);
+}
+
+/* Return: the path of the service's state file, where none of root's files is in the way. */
+static const char *prepare_state_path(const struct program *program, const struct conf *conf,
+				      const struct journal_now *now)
+{
+	const char *path = state_path_choose(conf, now);
+	const bool has_socket = program->listen_fd >= 0 || program->upgrade_fd >= 0;
+
+	if (has_socket || socket_path_is_free(conf->socket_path))
+		root_files_set_aside(conf->socket_path, path);
+	return path;
 }
 
 /*
@@ -69,7 +83,7 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 		error = journal_inherit(&env, fd, journal);
 	} else {
 		if (!program->is_user_daemon)
-			env.path = state_path_choose(conf, &env.now);
+			env.path = prepare_state_path(program, conf, &env.now);
 		new_paths->has_state_file = access(env.path, F_OK) < 0;
 		error = journal_open(&env, journal);
 		if (!error && program->upgrade_fd >= 0)

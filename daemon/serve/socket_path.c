@@ -5,22 +5,26 @@
 #include "serve/socket_path.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Is the socket unused? Tests it by connect(2): the service manager listens without a lock file. */
-static bool socket_is_free(const struct sockaddr_un *address)
+/* Tests it by connect(2): the service manager listens without a lock file. */
+bool socket_path_is_free(const char *path)
 {
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	bool is_free = fd >= 0 &&
-		       connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
-		       (errno == ECONNREFUSED || errno == ENOENT);
+	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	bool is_free;
 
-	if (fd >= 0)
-		close(fd);
+	if (fd < 0)
+		return false;
+	snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
+	is_free = connect(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 &&
+		  (errno == ECONNREFUSED || errno == ENOENT);
+	close(fd);
 	return is_free;
 }
 
@@ -36,7 +40,7 @@ int socket_path_bind(const char *path, mode_t mode)
 	strcpy(address.sun_path, path);
 	if (lstat(path, &status) == 0 && !S_ISSOCK(status.st_mode))
 		return -EEXIST; /* a file of somebody else, not an old socket */
-	if (!socket_is_free(&address))
+	if (!socket_path_is_free(path))
 		return -EADDRINUSE;
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)

@@ -14,6 +14,9 @@
  */
 int socket_path_bind(const char *path, mode_t mode);
 
+/* True if nobody listens there. False also if this user may not connect, and so cannot tell. */
+bool socket_path_is_free(const char *path);
+
 /* True if the socket is bound to a file, or was accepted on such a socket. */
 bool socket_has_path(int fd);
 
