@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "common/listen_backlog.h"
+#include "proto/error_texts.h"
 #include "proto/reply.h"
 #include "serve/closer.h"
 #include "serve/fd_passing.h"
@@ -403,7 +404,7 @@ char *listener_lock_path(const char *socket_path)
 	return xasprintf("%s.lock", socket_path);
 }
 
-int listener_bind(struct listener *listener, const struct conf *conf)
+static int lock_and_bind(struct listener *listener, const struct conf *conf)
 {
 	char *lock_path = listener_lock_path(conf->socket_path);
 	const bool is_lock_new = access(lock_path, F_OK) < 0;
@@ -420,6 +421,27 @@ int listener_bind(struct listener *listener, const struct conf *conf)
 	}
 	free(lock_path);
 	return fd < 0 ? fd : 0;
+}
+
+/* True for another user's socket that this user cannot test by connecting. */
+static bool is_forbidden_socket(const char *path)
+{
+	struct stat file;
+
+	if (lstat(path, &file) < 0 || !S_ISSOCK(file.st_mode) || file.st_uid == geteuid())
+		return false;
+	/* Before Linux 5.8, faccessat(2) ignores capabilities, so connect(2) has the last word. */
+	return faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) < 0 && !socket_path_is_free(path);
+}
+
+int listener_bind(struct listener *listener, const struct conf *conf)
+{
+	if (!is_forbidden_socket(conf->socket_path))
+		return lock_and_bind(listener, conf);
+	log_error("the socket %s belongs to another user" PROTO_TEXT_HINT
+		  "if no other daemon is running, remove the socket",
+		  conf->socket_path);
+	return -EADDRINUSE;
 }
 
 /* Stops listening on the socket file, whose name is gone. */
