@@ -134,8 +134,12 @@ static bool take_range(const char **at, const struct field *field, struct range 
 
 enum { FIELD_E_INVALID = 1, FIELD_E_BACKWARDS };
 
-/* Reads a list of ranges. Return: 0 or one of the errors above. */
-static int parse_field(struct word word, const struct field *field, uint64_t *values)
+/*
+ * Reads a list of ranges. Return: 0 or one of the errors above.
+ * @backwards: with FIELD_E_BACKWARDS, set to the range that wraps around
+ */
+static int parse_field(struct word word, const struct field *field, uint64_t *values,
+		       struct range *backwards)
 {
 	const char *at = word.at;
 	uint64_t bits = 0;
@@ -145,8 +149,10 @@ static int parse_field(struct word word, const struct field *field, uint64_t *va
 		if (!take_range(&at, field, &range))
 			return FIELD_E_INVALID;
 		/* Debian's cron ignores such a range, and other schedulers wrap around. */
-		if (range.first > range.last)
+		if (range.first > range.last) {
+			*backwards = range;
 			return FIELD_E_BACKWARDS;
+		}
 		for (int value = range.first; value <= range.last; value += range.step)
 			bits |= UINT64_C(1) << value;
 	} while (take_char(&at, ','));
@@ -182,17 +188,11 @@ static struct text unwrap(const struct field *field, struct range range)
 	return list;
 }
 
-static struct text field_hint(struct word word, const struct field *field)
+static struct text field_hint(const struct field *field, int error, struct range backwards)
 {
-	struct range range;
-
-	while (take_range(&word.at, field, &range)) {
-		if (range.first > range.last)
-			return text_of("a range cannot wrap around; write it as %s",
-				       unwrap(field, range).s);
-		if (!take_char(&word.at, ','))
-			break;
-	}
+	if (error == FIELD_E_BACKWARDS)
+		return text_of("a range cannot wrap around; write it as %s",
+			       unwrap(field, backwards).s);
 	return text_of("use %s, or *, a list, a range or a step: 1,3 or 1-5 or */2", field->hint);
 }
 
@@ -238,11 +238,12 @@ static bool split(const char *text, struct cron_words *words)
 /* Other schedulers have a field for seconds or years, so that the sixth is a day or a year. */
 static bool may_be_zone(struct word word)
 {
+	struct range backwards;
 	uint64_t values;
 
 	if (!isalpha((unsigned char)word.at[0]) || word.len >= CRON_ZONE_SIZE)
 		return false;
-	return parse_field(word, &fields[CRON_WEEKDAY], &values) == FIELD_E_INVALID;
+	return parse_field(word, &fields[CRON_WEEKDAY], &values, &backwards) == FIELD_E_INVALID;
 }
 
 static bool has_too_many_fields(const struct cron_words *words)
@@ -277,11 +278,14 @@ static bool parse_fields(const char *text, const struct cron_words *words, struc
 {
 	for (int i = 0; i < CRON_FIELDS; i++) {
 		const struct word word = words->each[i];
+		struct range backwards = {0};
+		const int result = parse_field(word, &fields[i], &cron->values[i], &backwards);
 
-		if (parse_field(word, &fields[i], &cron->values[i]) != 0) {
-			*error = text_of("invalid %s '%.*s' in schedule '%.500s'" HINT "%s",
-					 fields[i].label, (int)min_i64((int64_t)word.len, 500),
-					 word.at, text, field_hint(word, &fields[i]).s);
+		if (result != 0) {
+			*error =
+				text_of("invalid %s '%.*s' in schedule '%.500s'" HINT "%s",
+					fields[i].label, (int)min_i64((int64_t)word.len, 500),
+					word.at, text, field_hint(&fields[i], result, backwards).s);
 			return false;
 		}
 		cron->has_star[i] = word.at[0] == '*';
