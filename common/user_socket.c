@@ -45,23 +45,33 @@ unsigned long user_socket_uid(void)
 	return found;
 }
 
-bool user_uid_is_ambiguous(uid_t uid)
+static bool id_is_ambiguous(id_t id, const char *overflow_path, const char *map_path)
 {
 	unsigned long overflow = 65534, inside, outside, n = UINT32_MAX;
-	FILE *in = fopen("/proc/sys/kernel/overflowuid", "re");
+	FILE *in = fopen(overflow_path, "re");
 
 	if (in != NULL) {
 		if (fscanf(in, "%lu", &overflow) != 1)
 			overflow = 65534;
 		fclose(in);
 	}
-	in = uid == overflow ? fopen("/proc/self/uid_map", "re") : NULL;
+	in = id == overflow ? fopen(map_path, "re") : NULL;
 	if (in != NULL) {
 		if (fscanf(in, "%lu %lu %lu", &inside, &outside, &n) != 3)
 			n = 0;
 		fclose(in);
 	}
 	return n != UINT32_MAX;
+}
+
+bool user_uid_is_ambiguous(uid_t uid)
+{
+	return id_is_ambiguous(uid, "/proc/sys/kernel/overflowuid", "/proc/self/uid_map");
+}
+
+bool user_gid_is_ambiguous(gid_t gid)
+{
+	return id_is_ambiguous(gid, "/proc/sys/kernel/overflowgid", "/proc/self/gid_map");
 }
 
 bool user_directory_is_private(const char *directory)

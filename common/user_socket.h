@@ -68,6 +68,8 @@ bool user_socket_is_own(uid_t uid);
  * appears as the overflow uid, 65534.
  */
 bool user_uid_is_ambiguous(uid_t uid);
+/* The same for a group. */
+bool user_gid_is_ambiguous(gid_t gid);
 
 /* True for a directory, not a link, that belongs to this user and has mode 0700. */
 bool user_directory_is_private(const char *directory);

@@ -16,6 +16,7 @@
 #include "client/cli/message.h"
 #include "client/cli/text.h"
 #include "client/lib/redmutex.h"
+#include "common/user_socket.h"
 #include "proto/basics.h"
 #include "proto/error_texts.h"
 
@@ -61,6 +62,9 @@ static struct text access_hint(const char *path)
 		return text_of("check the permissions of the socket's directory");
 	if (st.st_gid == 0)
 		return text_of("set socket_group in redmutexd.ini, then restart redmutexd");
+	if (user_gid_is_ambiguous(st.st_gid)) /* as with PrivateUsers= */
+		return text_of("join the socket's group outside this user namespace; in a unit, "
+			       "set SupplementaryGroups=redmutex");
 	entry = getgrgid(st.st_gid);
 	if (entry == NULL) /* as in a container, which does not know the groups of its host */
 		return text_of("the socket belongs to group %1$ld; start the container with "

@@ -148,6 +148,21 @@ class Status(Case):
         done = subprocess.run([program, "-s", daemon.path, "ping"], user=ALICE, capture_output=True, text=True)
         self.assertIn("--group-add 54321\n", done.stderr)
 
+    @needs_root
+    def test_a_group_outside_the_user_namespace_needs_supplementary_groups(self) -> None:
+        private_users = ["unshare", "--map-current-user"]
+        world.need_sandbox(private_users, user=ALICE)
+        daemon = self.start_daemon("[mutex *]\nurl = local:\n", "socket_mode = 0660")
+        os.chmod(daemon.directory, 0o755)
+        ping = [shutil.copy(REDMUTEX, daemon.directory), "-s", daemon.path, "ping"]
+
+        def errors_of(argv: list[str], *groups: int) -> str:
+            return subprocess.run(argv, user=ALICE, extra_groups=groups, capture_output=True, text=True).stderr
+
+        os.chown(daemon.path, 0, 54321)
+        self.assertIn("SupplementaryGroups=redmutex\n", errors_of(private_users + ping))
+        self.assertEqual(errors_of(private_users + ping, 54321), "")
+
     def test_an_older_service_is_running_too(self) -> None:
         prefix = releases.prefix("0.5.0")
         self.daemon = world.Daemon("[mutex *]\nurl = local:\n", start=False)

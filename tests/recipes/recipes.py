@@ -339,7 +339,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         "examples/shop/orders.py",
     ],
     "it needs Docker, and has the same mount and command as jobs_bwrap": [(JOBS, "^docker run")],
-    "it needs systemd, as in tests/systemd": [(UNITS, "^Wants="), "examples/systemd/nightly.timer"],
+    "it needs systemd, as in tests/systemd": [(UNITS, r"^\[Unit\]"), "examples/systemd/nightly.timer"],
     "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
     "it takes no lock": [
         (README, "^redmutex run ---"),
