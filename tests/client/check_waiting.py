@@ -170,6 +170,14 @@ def a_loss_that_is_ignored_is_told(daemon: Daemon) -> None:
     job.end(3)
 
 
+def an_expiry_that_is_ignored_is_told_once(daemon: Daemon) -> None:
+    """The daemon, the library and the guard race to notice it, so there are several rounds."""
+    expiry = r"redmutex: lock 'm' was lost \(expired\); .* without it\n"
+    for _ in range(10):
+        Job(daemon, "redmutex run --on-lost=ignore -t 0.3 m sh -c 'sleep 0.5; exit 3'").end(3, expiry)
+    Job(daemon, "redmutex run --on-lost=ignore -t 1h m sh -c 'exit 3'").end(3)
+
+
 def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
     job = Job(daemon, "redmutex run m sh -c 'exec 9<&0; echo $PPID >guard; cat <&9 &' && echo ended", fed=True)
     job.says("redmutex: 'm' stays locked until .*\n")
@@ -253,6 +261,7 @@ CASES = (
     a_program_that_holds_the_lock_may_release_it_for_its_child,
     its_own_new_lock_is_no_outer_one,
     a_loss_that_is_ignored_is_told,
+    an_expiry_that_is_ignored_is_told_once,
     work_in_the_background_outlives_a_loss,
     a_detached_process_that_is_left_behind_is_reported,
     an_interrupt_ends_the_sessions_that_children_waits_for,

@@ -204,10 +204,12 @@ static void check_leases(struct guard *guard)
 
 		if (!watch->wait->exchange.held)
 			continue;
-		if (redmutex_now_us() >= watch->due_us && lease_watch_check(watch))
-			expire(guard, watch);
-		else
+		if (redmutex_now_us() < watch->due_us || !lease_watch_check(watch))
 			guard->check_us = min_i64(guard->check_us, watch->due_us);
+		else if (run->ignore_loss)
+			lose(guard, watch->wait->name, "was lost (expired)", "", 0);
+		else
+			expire(guard, watch);
 	}
 }
 

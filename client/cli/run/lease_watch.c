@@ -133,7 +133,7 @@ bool lease_watch_check(struct lease_watch *watch)
 			watch->left_ms > 0
 				? after_ms(min_i64(watch->left_ms / 2, poll_renewals(watch)) + 1)
 				: INT64_MAX;
-		return false;
+		return watch->left_ms == 0;
 	}
 	if (watch->doubt_us == 0) {
 		watch->doubt_us = redmutex_now_us();

@@ -27,7 +27,12 @@ struct lease_watch {
 	char failure[512];   /* the store, and why it fails; "": it does not */
 };
 
-/* lease_watch_check - call it when due_us has come. Return: true if the command has to stop. */
+/*
+ * lease_watch_check - call it when due_us has come
+ *
+ * Return: true if the command has to stop, or with --on-lost=ignore, if the lease has ended. The
+ * library does not call on_lost for an expiry that this check finds.
+ */
 bool lease_watch_check(struct lease_watch *watch);
 
 /* lease_watch_reason - why the command has to stop, to follow the lock's name */
