@@ -58,8 +58,9 @@ def hold(daemon: Daemon, names: str = "m") -> Job:
     return job
 
 
-def await_waiters(daemon: Daemon, number: int) -> None:
-    until("the waiters", lambda: f'"waiters":{number},' in Job(daemon, "redmutex info --json m").end(0, "(?s).*"))
+def await_waiters(daemon: Daemon, number: int, name: str = "m") -> None:
+    info = f"redmutex info --json {name}"
+    until("the waiters", lambda: f'"waiters":{number},' in Job(daemon, info).end(0, "(?s).*"))
 
 
 def a_log_is_told_after_ten_seconds_and_every_half_minute(daemon: Daemon) -> None:
@@ -178,6 +179,17 @@ def an_expiry_that_is_ignored_is_told_once(daemon: Daemon) -> None:
     Job(daemon, "redmutex run --on-lost=ignore -t 1h m sh -c 'exit 3'").end(3)
 
 
+def a_loss_before_the_start_stops_no_command(daemon: Daemon) -> None:
+    for mode, consequence, status in (("kill", "not starting the command", 76), ("ignore", "continuing without it", 3)):
+        holder = hold(daemon, "n")
+        job = Job(daemon, f"redmutex run --quiet --on-lost={mode} m,n sh -c 'exit 3'")
+        await_waiters(daemon, 1, "n")
+        Job(daemon, "redmutex break m").end()
+        job.says(rf"redmutex: lock 'm' was lost \(broken\); {consequence}\n")
+        holder.end()
+        job.end(status)
+
+
 def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
     job = Job(daemon, "redmutex run m sh -c 'exec 9<&0; echo $PPID >guard; cat <&9 &' && echo ended", fed=True)
     job.says("redmutex: 'm' stays locked until .*\n")
@@ -262,6 +274,7 @@ CASES = (
     its_own_new_lock_is_no_outer_one,
     a_loss_that_is_ignored_is_told,
     an_expiry_that_is_ignored_is_told_once,
+    a_loss_before_the_start_stops_no_command,
     work_in_the_background_outlives_a_loss,
     a_detached_process_that_is_left_behind_is_reported,
     an_interrupt_ends_the_sessions_that_children_waits_for,

@@ -128,6 +128,13 @@ static void leave_detached(struct guard *guard, enum tree_look look)
 		tree_leave_detached(guard->ended ? 0 : run->command, look);
 }
 
+static const char *consequence_of_loss(const struct run *run)
+{
+	if (run->command <= 0)
+		return run->ignore_loss ? "continuing without it" : "not starting the command";
+	return run->ignore_loss ? "the command continues without it" : "stopping the command";
+}
+
 /* A lock is lost or about to expire: ends the command. If the command has already exited, its
  * background work is spared: it may be an application that a deployment has started. */
 static void lose(struct guard *guard, const char *name, const char *reason, const char *details,
@@ -145,8 +152,7 @@ static void lose(struct guard *guard, const char *name, const char *reason, cons
 	if (guard->ended && run->background != BACKGROUND_AWAIT)
 		return;
 	snprintf(guard->reason, sizeof(guard->reason), "lock '%s' %s; %s%s", name, reason,
-		 run->ignore_loss ? "the command continues without it" : "stopping the command",
-		 details);
+		 consequence_of_loss(run), details);
 	if (print_notice("%s", guard->reason))
 		guard->reason[0] = '\0';
 	if (run->ignore_loss)
