@@ -233,6 +233,36 @@ START_TEST(master_cut_off_from_its_replicas_grants_nothing)
 }
 END_TEST
 
+static void one_replica(struct store_settings *settings)
+{
+	settings->wait_replicas = 1;
+}
+
+START_TEST(glances_are_pipelined_but_nothing_follows_a_wait)
+{
+	struct answer glances[3], renewal, release;
+
+	fixture_close(&fixture);
+	fixture_open(&fixture, fake.url, one_replica);
+	ck_assert_int_eq(fixture_do(&fixture, STORE_RELEASE, &key, 'a')->op.status, STORE_OK);
+	for (size_t i = 0; i < ARRAY_SIZE(glances); i++) {
+		answer_init(&glances[i], STORE_LOOK, &key, 'a');
+		glances[i].op.is_glance = true;
+		fixture_submit(&fixture, &glances[i]);
+	}
+	answer_init(&renewal, STORE_EXTEND, &key, 'a');
+	fixture_submit(&fixture, &renewal);
+	answer_init(&release, STORE_RELEASE, &key, 'a');
+	fixture_submit(&fixture, &release);
+	store_flush(fixture.store);
+	for (size_t i = 0; i < ARRAY_SIZE(glances); i++)
+		ck_assert(glances[i].op.written);
+	ck_assert(renewal.op.written);
+	ck_assert(!release.op.written);
+	fixture_close(&fixture);
+}
+END_TEST
+
 /* ------------------------------------------------------------------ many hosts */
 
 enum { N_LINKS = 40 };
@@ -1208,6 +1238,7 @@ int main(void)
 	tcase_add_checked_fixture(timeouts, setup_impatient, teardown);
 	tcase_add_loop_test(answers, each_error_has_its_meaning, 0, ARRAY_SIZE(errors));
 	tcase_add_test(answers, a_command_echoed_by_the_server_is_not_shown);
+	tcase_add_test(answers, glances_are_pipelined_but_nothing_follows_a_wait);
 	tcase_add_test(answers, secrets_echoed_by_a_hostile_server_are_not_shown);
 	tcase_add_test(answers, reply_that_is_not_resp_ends_the_connection);
 	tcase_add_loop_test(answers, master_cut_off_from_its_replicas_grants_nothing, 0,

@@ -461,6 +461,12 @@ static bool link_has_again(const struct link *link)
 	return !TAILQ_EMPTY(&link->waiting) && TAILQ_FIRST(&link->waiting)->link.again;
 }
 
+/* A glance has no WAIT, and a LIST may send thousands. So the next op need not await its answer. */
+static bool link_may_follow_glance(const struct link *link)
+{
+	return !link->hung && TAILQ_LAST(&link->sent, link_ops)->is_glance;
+}
+
 static void link_write(struct link *link)
 {
 	/*
@@ -478,7 +484,7 @@ static void link_write(struct link *link)
 		return;
 	do
 		link_write_first(link);
-	while (!one_by_one && !TAILQ_EMPTY(&link->waiting));
+	while (!TAILQ_EMPTY(&link->waiting) && (!one_by_one || link_may_follow_glance(link)));
 }
 
 /*
