@@ -16,6 +16,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/quorum/slots.c \
 	daemon/store/quorum/watch.c \
 	daemon/store/redis/conn.c \
+	daemon/store/redis/error_reply.c \
 	daemon/store/redis/handshake.c \
 	daemon/store/redis/link.c \
 	daemon/store/redis/link_command.c \

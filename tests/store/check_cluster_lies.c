@@ -208,6 +208,27 @@ START_TEST(briefly_unknown_slot_is_retried)
 }
 END_TEST
 
+static const char *const logins_in_redirection[] = {":local", ":ASK"};
+
+START_TEST(redirection_that_contains_the_password_is_followed)
+{
+	const char *login = logins_in_redirection[_i];
+	const struct answer *answer;
+
+	snprintf(fake_lock_answers[0], sizeof(fake_lock_answers[0]), "-ASK 7629 localhost:%d\r\n",
+		 fakes[1].port);
+	snprintf(url, sizeof(url), "redis-cluster://%s@127.0.0.1:%d", login, fakes[0].port);
+	fixture_open(&fixture, url, NULL);
+	EXPECT_OK(STORE_RELEASE, &key, 'a');
+	ck_assert_uint_eq(n_locks[1], 1);
+
+	strcpy(fake_lock_answers[1], "-OOM full\r\n");
+	answer = fixture_do(&fixture, STORE_RELEASE, &key, 'a');
+	ck_assert_msg(strstr(answer->text, "host:"), "%s", answer->text);
+	ck_assert_msg(!strstr(answer->text, login + 1), "%s", answer->text);
+}
+END_TEST
+
 static char selected[8];
 
 static const char *note_database(struct fake_redis *fake, const redisReply *command)
@@ -373,6 +394,8 @@ int main(void)
 			    ARRAY_SIZE(versions_that_ask_early));
 	tcase_add_loop_test(lies, old_versions_grant_a_free_lock_while_its_slot_moves, 0,
 			    ARRAY_SIZE(versions_that_ask_early));
+	tcase_add_loop_test(lies, redirection_that_contains_the_password_is_followed, 0,
+			    ARRAY_SIZE(logins_in_redirection));
 	tcase_add_test(lies, briefly_unknown_slot_is_retried);
 	tcase_add_test(lies, a_database_of_a_cluster_is_used_at_its_nodes);
 	tcase_add_loop_test(lies, a_redirect_loop_is_refused_in_time, 0, ARRAY_SIZE(circles));

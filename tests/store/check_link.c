@@ -136,6 +136,70 @@ START_TEST(each_error_has_its_meaning)
 }
 END_TEST
 
+/* Opens the store again, with the first @len bytes of a text as the password. */
+static void reopen_with_password(const char *text, size_t len)
+{
+	char url[200];
+
+	fixture_close(&fixture);
+	snprintf(url, sizeof(url), "%s?password=%.*s", fake.url, (int)len, text);
+	fixture_open(&fixture, url, NULL);
+}
+
+START_TEST(error_that_contains_the_password_keeps_its_meaning)
+{
+	const struct answer *answer;
+
+	fake.answer = say_to_locks;
+	says = errors[_i].says;
+	reopen_with_password(says + 1, strcspn(says + 1, " \r"));
+	answer = fixture_do(&fixture, STORE_ACQUIRE, &key, 'a');
+	ck_assert_int_eq(answer->op.status, errors[_i].status);
+	ck_assert_int_eq(answer->op.lasting, errors[_i].lasting);
+	if (*says == '-')
+		ck_assert_ptr_nonnull(strstr(answer->text, "*** "));
+}
+END_TEST
+
+static const struct {
+	const char *password, *command, *says, *shown;
+	bool lasting;
+} echoes[] = {
+	{"PASS", "AUTH", "-WRONGPASS no\r\n", "WRONG**** no; hint: check the password", true},
+	{"service", "AUTH", "-ERR service is not available\r\n", "ERR ******* is", false},
+	{"max", "INFO", "-ERR max number of clients\r\n", "*** number of clients; hint: ", false},
+	{"args", "EVALSHA", "-ERR no, with args beginning with: 'secret'\r\n", "ERR no", false},
+	{"42", "EVALSHA", "-ERR secretsecretsecret42secretsecretsecret=\r\n", "ERR ***", false},
+	{"*", "EXEC", "-ERR 2 * 3\r\n", "ERR 2 * 3", false},
+	{"secret", "EVALSHA", "-ERR is it secret?\r\n", "is it ******?", false},
+	{"PERM", "ZREM", "-NOPERM no\r\n", ": NO**** no", true},
+	{"of", "EXEC", "-EXECABORT Transaction discarded because of: NOPERM\r\n", ": NOPERM", true},
+};
+static const char *echoing_command;
+
+static const char *say_to_one_command(struct fake_redis *server, const redisReply *command)
+{
+	if (fake_is(command, "EXEC") && server->n_evalsha == 0)
+		return fake_usual; /* in the handshake */
+	return fake_is(command, echoing_command) ? says : fake_usual;
+}
+
+START_TEST(masking_the_password_changes_nothing_else)
+{
+	const struct answer *answer;
+
+	fake.version = "6.0.16"; /* so that the script's reply is inside that of EXEC */
+	fake.answer = say_to_one_command;
+	echoing_command = echoes[_i].command;
+	says = echoes[_i].says;
+	reopen_with_password(echoes[_i].password, strlen(echoes[_i].password));
+	answer = fixture_do(&fixture, STORE_EXTEND, &key, 'a');
+	ck_assert_msg(strstr(answer->text, echoes[_i].shown), "%s", answer->text);
+	ck_assert_msg(!strstr(answer->text, "secret"), "%s", answer->text);
+	ck_assert_int_eq(answer->op.lasting, echoes[_i].lasting);
+}
+END_TEST
+
 START_TEST(a_command_echoed_by_the_server_is_not_shown)
 {
 	const struct answer *answer;
@@ -1239,6 +1303,10 @@ int main(void)
 	tcase_add_loop_test(answers, each_error_has_its_meaning, 0, ARRAY_SIZE(errors));
 	tcase_add_test(answers, a_command_echoed_by_the_server_is_not_shown);
 	tcase_add_test(answers, glances_are_pipelined_but_nothing_follows_a_wait);
+	tcase_add_loop_test(answers, error_that_contains_the_password_keeps_its_meaning, 0,
+			    ARRAY_SIZE(errors));
+	tcase_add_loop_test(answers, masking_the_password_changes_nothing_else, 0,
+			    ARRAY_SIZE(echoes));
 	tcase_add_test(answers, secrets_echoed_by_a_hostile_server_are_not_shown);
 	tcase_add_test(answers, reply_that_is_not_resp_ends_the_connection);
 	tcase_add_loop_test(answers, master_cut_off_from_its_replicas_grants_nothing, 0,

@@ -76,9 +76,6 @@ static void node_done(void *arg, struct store_op *op)
 		hash_slot_doubt(cluster, hash_slot, node);
 	if (op->status != STORE_REFUSED && hash_slot->redirect)
 		redirect_refuse_overtaken(cluster, hash_slot->redirect, op->key);
-	if (op->status == STORE_REFUSED &&
-	    (strstr(op->text, "CLUSTERDOWN") || strstr(op->text, "cluster is down")))
-		cluster_refresh(cluster);
 	if (!hash_slot_is_settled(cluster, hash_slot, node))
 		op->settled = false;
 	if (op->verb == STORE_SCAN && op->status == STORE_OK && op->scan.position.is_at_end)
@@ -97,7 +94,20 @@ static struct node *cluster_find_node(const struct cluster *cluster, const char 
 	return NULL;
 }
 
-static void node_redirected(void *arg, struct store_op *op, bool knows_all, const char *error);
+static void node_redirected(void *arg, struct store_op *op, bool knows_all,
+			    const struct error_reply *error);
+
+char *cluster_shown_host(const struct cluster *cluster, const char *host)
+{
+	char *shown = xstrdup(host);
+
+	for (size_t i = 0; i < cluster->url.n_hosts; i++) {
+		if (strcmp(host, cluster->url.hosts[i].host) == 0)
+			return shown;
+	}
+	error_reply_mask(shown, &cluster->setup.login);
+	return shown;
+}
 
 static struct node *node_open(struct cluster *cluster, const char *host, int port)
 {
@@ -115,13 +125,14 @@ static struct node *node_open(struct cluster *cluster, const char *host, int por
 
 	node->cluster = cluster;
 	node->host = xstrdup(host);
+	node->shown_host = cluster_shown_host(cluster, host);
 	node->port = port;
 	node->listener.event = node_event;
 	node->idle_since_us = cluster_now_us(cluster);
 	url.host = xstrdup(host);
 	url_take_login(&url, &cluster->url);
 	url.name = xasprintf(strchr(host, ':') ? "%.*s, node [%s]:%d" : "%.*s, node %s:%d",
-			     NAME_SHOWN, cluster->store.name, host, port);
+			     NAME_SHOWN, cluster->store.name, node->shown_host, port);
 	node->store = redis_open(cluster->env, &cluster->settings, &url, &node->listener, &owner);
 	LIST_INSERT_HEAD(&cluster->nodes, node, entry);
 	cluster->n_nodes++;
@@ -157,6 +168,7 @@ static void node_close(struct node *node)
 	}
 	store_free(node->store);
 	free(node->host);
+	free(node->shown_host);
 	free(node);
 }
 
@@ -246,29 +258,31 @@ static enum link_how next_how(const struct store_op *op, bool asked, bool knows_
 	return LINK_PLAINLY;
 }
 
-static void node_redirected(void *arg, struct store_op *op, bool knows_all, const char *error)
+static void node_redirected(void *arg, struct store_op *op, bool knows_all,
+			    const struct error_reply *error)
 {
 	struct node *node = arg, *target = NULL;
 	struct cluster *cluster = node->cluster;
 	struct hash_slot *hash_slot = cluster_hash_slot_of_op(cluster, op);
 	struct redirect *redirect = hash_slot_close(cluster, hash_slot);
-	bool moved = strncmp(error, "MOVED ", 6) == 0, asked = strncmp(error, "ASK ", 4) == 0;
+	const bool moved = strncmp(error->raw, "MOVED ", 6) == 0;
+	const bool asked = strncmp(error->raw, "ASK ", 4) == 0;
 	enum link_how how = LINK_PLAINLY;
 	bool pause = false;
 
 	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
 	hash_slot->n_ops--;
 	node->n_ops--;
-	snprintf(redirect->why, sizeof(redirect->why), "node %s:%d replied: %.200s", node->host,
-		 node->port, error);
+	snprintf(redirect->why, sizeof(redirect->why), "node %s:%d replied: %.200s",
+		 node->shown_host, node->port, error->shown);
 	log_debug("%s: %s", cluster->store.name, redirect->why);
 	if (moved || asked)
-		target = node_of_redirection(node, error);
+		target = node_of_redirection(node, error->raw);
 	if (moved) {
 		if (target && hash_slot->node == node)
 			hash_slot_assign(cluster, hash_slot, target);
 		cluster_refresh(cluster);
-	} else if (server_error_is_unserved(error)) {
+	} else if (server_error_is_unserved(error->raw)) {
 		/* If the next map names no node for the hash slot, the op is refused. */
 		if (hash_slot->node == node)
 			hash_slot_assign(cluster, hash_slot, NULL);

@@ -37,6 +37,7 @@ struct node {
 	struct store *store;
 	struct store_listener listener;
 	char *host;
+	char *shown_host; /* for messages */
 	int port;
 	unsigned n_hash_slots; /* number of hash slots that the node serves */
 	unsigned n_ops;	       /* number of ops that the node has not answered yet */
@@ -133,6 +134,8 @@ static inline struct hash_slot *cluster_hash_slot_of_op(struct cluster *cluster,
 void cluster_notify(struct cluster *cluster, enum store_event event);
 /* Finds the node at that address, or opens it. Return: NULL if there are too many. */
 struct node *cluster_node(struct cluster *cluster, const char *host, int port);
+/* Return: a host for messages, to be freed. Secrets are masked, unless the url names that host. */
+char *cluster_shown_host(const struct cluster *cluster, const char *host);
 
 /* ------------------------------------------------------------------ redirect.c */
 /* Parks all ops that are submitted for the hash slot from now on. */

@@ -198,13 +198,15 @@ static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 /* Called if the node that was asked has not sent the map. Asks the next node, or ends the round. */
 static void cluster_not_told(struct cluster *cluster, const char *error, bool lasting)
 {
+	char *host = cluster_shown_host(cluster, cluster->asked.host);
 	char reason[LINK_TEXT_SIZE];
 
 	conn_close(&cluster->scout);
-	server_error_with_hint(error, reason, sizeof(reason));
+	server_error_with_hint(cluster->scout.error.raw, error, reason, sizeof(reason));
 	message_format(cluster->failure, sizeof(cluster->failure),
-		       "cannot get the hash slot map from node %s:%d: %s", cluster->asked.host,
+		       "cannot get the hash slot map from node %s:%d: %s", host,
 		       cluster->asked.port, reason);
+	free(host);
 	cluster->lasting = lasting || url_has_no_valid_host(&cluster->url);
 	if (cluster_choose(cluster))
 		conn_wake_in(&cluster->scout, 0);
@@ -224,7 +226,7 @@ static void scout_reply(struct conn *conn, const redisReply *reply)
 	if (!cluster->in_round) {
 		scout_rest(cluster);
 	} else if (reply->type == REDIS_REPLY_ERROR) {
-		cluster_not_told(cluster, reply->str, server_error_is_lasting(reply->str));
+		cluster_not_told(cluster, reply->str, server_error_is_lasting(conn->error.raw));
 	} else if (reply->type != REDIS_REPLY_ARRAY) {
 		cluster_not_told(cluster, "invalid reply to CLUSTER SLOTS", false);
 	} else if (reply->elements == 0) {

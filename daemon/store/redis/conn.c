@@ -154,6 +154,9 @@ void conn_fail(struct conn *conn, const char *format, ...)
 	va_start(ap, format);
 	vsnprintf(why, sizeof(why), format, ap);
 	va_end(ap);
+	/* Only the messages of these two steps name the host. */
+	if (conn->masks_host && (conn->state == CONN_RESOLVING || conn->state == CONN_SECURING))
+		login_hide(conn->login, why);
 	conn_close(conn);
 	conn->class->closed(conn, why);
 }
@@ -745,7 +748,7 @@ static void conn_logged_in(struct conn *conn, const redisReply *reply)
 	resp_wipe(&conn->out); /* it contains the password */
 	if (reply->type != REDIS_REPLY_ERROR)
 		return;
-	conn->lasting = server_error_is_lasting(reply->str);
+	conn->lasting = server_error_is_lasting(conn->error.raw);
 	conn_fail(conn, "%s", reply->str);
 }
 
@@ -801,15 +804,16 @@ static bool conn_read(struct conn *conn)
 		conn->n_elements = 0;
 		conn->n_bytes = reader_has(context->reader);
 		if (reply->type == REDIS_REPLY_ERROR) {
-			if (server_error_is_delay(reply->str))
+			error_reply_read(&conn->error, reply->str, conn->login);
+			if (server_error_is_delay(conn->error.raw))
 				store_env_note_delay(conn->env);
-			login_hide(conn->login, reply->str);
-			server_error_trim(reply->str);
 		}
 		if (conn->logs_in)
 			conn_logged_in(conn, reply);
 		else
 			conn->class->reply(conn, reply);
+		if (reply->type == REDIS_REPLY_ERROR)
+			explicit_bzero(&conn->error, sizeof(conn->error));
 		if (reply != &queued)
 			freeReplyObject(reply);
 	}

@@ -25,6 +25,7 @@
 #include <sys/socket.h>
 
 #include "store/env.h"
+#include "store/redis/error_reply.h"
 #include "store/redis/patience.h"
 #include "store/redis/resolve.h"
 #include "store/redis/resp.h"
@@ -48,7 +49,7 @@ struct conn_address {
 struct conn_class {
 	/* The connection is open. Commands appended to conn->out here are written on return. */
 	void (*opened)(struct conn *conn);
-	/* A reply has come. It is freed when this function returns. */
+	/* A reply has come. It is freed when this function returns. See conn->error. */
 	void (*reply)(struct conn *conn, const redisReply *reply);
 	/* The connection has failed, or the server closed it. See conn->lasting. */
 	void (*closed)(struct conn *conn, const char *why);
@@ -116,7 +117,10 @@ struct conn {
 	/* Output buffer. The owner appends commands, and conn_flush() sends them. */
 	struct resp out;
 	size_t n_elements, n_bytes; /* size of the reply that is being read */
-	bool lasting; /* read in closed(): the failure lasts until an administrator acts */
+	/* The error that reply() or closed() is called for. At other times, its texts are empty. */
+	struct error_reply error;
+	bool masks_host; /* set by the owner: a server has named the host, so it may be a secret */
+	bool lasting;	 /* read in closed(): the failure lasts until an administrator acts */
 };
 
 /* @login: borrowed; its members may change */

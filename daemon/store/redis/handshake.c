@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/message.h"
 #include "store/redis/server_error.h"
 
 /*
@@ -224,25 +225,25 @@ static enum handshake_result handshake_fail(struct handshake *shake, bool lastin
  * commands because it is busy or wants a login.
  */
 static enum handshake_result handshake_take_error(struct handshake *shake, unsigned step,
-						  const char *error)
+						  const struct error_reply *error)
 {
-	enum server_error class = server_error_classify(error);
+	enum server_error class = server_error_classify(error->raw);
 
 	if (step == STEP_SELECT)
-		return handshake_fail(shake, server_error_is_lasting(error),
+		return handshake_fail(shake, server_error_is_lasting(error->raw),
 				      class == SERVER_ERROR_OTHER ? "while connecting: " : "",
-				      error);
-	if (class == SERVER_ERROR_LOGIN || strncmp(error, "DENIED", 6) == 0)
-		return handshake_fail(shake, true, "", error);
+				      error->shown);
+	if (class == SERVER_ERROR_LOGIN || strncmp(error->raw, "DENIED", 6) == 0)
+		return handshake_fail(shake, true, "", error->shown);
 	if (class == SERVER_ERROR_BUSY || class == SERVER_ERROR_REPLICA)
-		return handshake_fail(shake, false, "", error);
+		return handshake_fail(shake, false, "", error->shown);
 	switch (step) {
 	case STEP_MAP:	/* a server outside a cluster refuses it */
 	case STEP_PING: /* only the time of the reply matters */
 	case STEP_SAVE: /* few users have the right to CONFIG, and only a warning needs it */
 		break;
 	case STEP_KILL:
-		if (strstr(error, "No such client"))
+		if (strstr(error->raw, "No such client"))
 			shake->killed = true;
 		else
 			shake->missing |= step_bit(step);
@@ -250,9 +251,9 @@ static enum handshake_result handshake_take_error(struct handshake *shake, unsig
 	case STEP_EVAL:
 	case STEP_EVALSHA:
 		/* Errors about the unknown digest, or the right to PROBE_KEY, are expected. */
-		if (server_error_is_about_scripts(error)) {
+		if (server_error_is_about_scripts(error->raw)) {
 			shake->missing |= step_bit(step);
-			snprintf(shake->why, sizeof(shake->why), "%s", error);
+			message_format(shake->why, sizeof(shake->why), "%s", error->shown);
 		}
 		break;
 	default:
@@ -269,14 +270,15 @@ static bool handshake_may_run_scripts(const struct handshake *shake)
 	       !(shake->missing & (step_bit(STEP_EVALSHA) | step_bit(STEP_SCRIPT)));
 }
 
-enum handshake_result handshake_take(struct handshake *shake, const redisReply *reply)
+enum handshake_result handshake_take(struct handshake *shake, const redisReply *reply,
+				     const struct error_reply *error)
 {
 	const unsigned step = shake->step++;
 	const bool is_text = reply->type == REDIS_REPLY_STRING || reply->type == REDIS_REPLY_STATUS;
 	char refusal[HANDSHAKE_TEXT_SIZE];
 
 	if (reply->type == REDIS_REPLY_ERROR) {
-		if (handshake_take_error(shake, step, reply->str) == HANDSHAKE_FAILED)
+		if (handshake_take_error(shake, step, error) == HANDSHAKE_FAILED)
 			return HANDSHAKE_FAILED;
 	} else if (step == STEP_ID && reply->type == REDIS_REPLY_INTEGER) {
 		shake->client_id = reply->integer;

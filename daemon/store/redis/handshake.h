@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "store/redis/error_reply.h"
 #include "store/redis/resp.h"
 #include "store/redis/script.h"
 
@@ -68,8 +69,12 @@ void handshake_ask_map(struct handshake *shake, struct resp *out);
 void handshake_ping(struct handshake *shake, struct resp *out);
 /* Is the server a node of a cluster, and are some of the locks at another node? */
 bool handshake_needs_cluster(const struct handshake *shake);
-/* Reads the next reply. To be called for each reply until the result is not HANDSHAKE_CONTINUES. */
-enum handshake_result handshake_take(struct handshake *shake, const redisReply *reply);
+/*
+ * Reads the next reply. To be called for each reply until the result is not HANDSHAKE_CONTINUES.
+ * @error: the texts of the reply, if it is an error
+ */
+enum handshake_result handshake_take(struct handshake *shake, const redisReply *reply,
+				     const struct error_reply *error);
 /* Does the server allow MULTI and EXEC? */
 bool handshake_allows_transactions(const struct handshake *shake);
 /* Does the server ignore min-replicas-to-write for commands of a script? */

@@ -93,13 +93,15 @@ struct link_class {
 	void (*down)(struct link *link, const char *text, bool lasting);
 	/* The server has become a replica. This link reconnects, and all others should, too. */
 	void (*demoted)(struct link *link);
+	/* The server has refused an op because its cluster is down. */
+	void (*cluster_down)(struct link *link);
 	/* The server refuses an op until an administrator acts. The connection stays open. */
 	void (*denied)(const struct link_setup *setup, const char *text);
 	/* The server has answered a use of Pub/Sub. @error: why it refused; NULL: it did not. */
 	void (*tried_pubsub)(const struct link_setup *setup, enum link_pubsub use,
 			     const char *error);
 	/* The server has answered a write. @error: why it refused; NULL: the write succeeded. */
-	void (*wrote)(const struct link_setup *setup, const char *error);
+	void (*wrote)(const struct link_setup *setup, const struct error_reply *error);
 	/* The server has answered a WAIT. */
 	void (*waited)(struct link *link, const struct link_wait *wait);
 	/* Does this daemon subscribe to that key's channel? */
@@ -109,7 +111,7 @@ struct link_class {
 	 * should try again (TRYAGAIN). The owner gets the op back, and must submit it again or
 	 * answer it. Return: false if the store is no cluster; then the link refuses the op.
 	 */
-	bool (*redirected)(struct link *link, struct store_op *op, const char *error);
+	bool (*redirected)(struct link *link, struct store_op *op, const struct error_reply *error);
 };
 
 /* Settings that the links and the watcher of a server share; borrowed by them. */
@@ -163,8 +165,8 @@ struct link {
 	struct link_ops waiting; /* not written yet; ops with link.again come first */
 	struct link_ops sent;	 /* written and not answered, in the order of their replies */
 	enum link_phase phase;
-	int64_t wait_deadline_us; /* in PHASE_WAIT: the deadline if no op waits for the reply */
-	char declined[LINK_TEXT_SIZE]; /* the last error in reply to MULTI or a queued command */
+	int64_t wait_deadline_us;    /* in PHASE_WAIT: the deadline if no op waits for the reply */
+	struct error_reply declined; /* the last error in reply to MULTI or a queued command */
 	struct event deadline_timer;
 	int64_t wake_us; /* the time of deadline_timer, if it is set */
 	int64_t down_since_us;

@@ -315,10 +315,10 @@ static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const
 	if (link_takes_pubsub_reply(link, op, reply))
 		return true;
 	if (reply->type == REDIS_REPLY_ERROR)
-		snprintf(link->declined, sizeof(link->declined), "%s", reply->str);
+		link->declined = link->conn.error;
 	if (link_probes(op))
-		link->setup->class->wrote(link->setup,
-					  reply->type == REDIS_REPLY_ERROR ? reply->str : NULL);
+		link->setup->class->wrote(
+			link->setup, reply->type == REDIS_REPLY_ERROR ? &link->conn.error : NULL);
 	return true;
 }
 
@@ -607,15 +607,15 @@ static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
 }
 
 /* Handles MOVED, ASK or TRYAGAIN: a node of a cluster has not carried out the op. */
-static void link_redirected(struct link *link, struct store_op *op, const char *error)
+static void link_redirected(struct link *link, struct store_op *op, const struct error_reply *error)
 {
-	const bool names_node = server_error_names_node(error);
+	const bool names_node = server_error_names_node(error->raw);
 	char text[LINK_TEXT_SIZE];
 
 	if (link->setup->class->redirected(link, op, error))
 		return;
 	if (!names_node) {
-		link_answer_failure(link, op, STORE_REFUSED, false, error);
+		link_answer_failure(link, op, STORE_REFUSED, false, error->shown);
 		return;
 	}
 	/* The map can be read, so the store becomes a cluster, which takes over the waiting ops. */
@@ -623,50 +623,38 @@ static void link_redirected(struct link *link, struct store_op *op, const char *
 		link_requeue(link, op);
 		return;
 	}
-	snprintf(text, sizeof(text), "the server is a cluster node, which requires %s: %s",
-		 link->setup->detects_cluster ? "+cluster|slots in the ACL rule"
-					      : "a redis-cluster:// url",
-		 error);
+	message_format(text, sizeof(text), "the server is a cluster node, which requires %s: %s",
+		       link->setup->detects_cluster ? "+cluster|slots in the ACL rule"
+						    : "a redis-cluster:// url",
+		       error->shown);
 	link->setup->class->denied(link->setup, text);
 	link_answer_failure(link, op, STORE_REFUSED, true, text);
-}
-
-/* Return: the length of the error without its end, which names the script's digest and line. */
-static int link_error_len(const char *whole)
-{
-	static const char mark[] = " script: ";
-	const char *tail = strstr(whole, mark);
-
-	while (tail && strspn(tail + sizeof(mark) - 1, "0123456789abcdef") < SCRIPT_SHA_LEN)
-		tail = strstr(tail + 1, mark);
-	return tail ? (int)(tail - whole) : (int)strlen(whole);
 }
 
 /*
  * An idle daemon learns of a failover only from its next write. By then, the host name or the
  * sentinels usually lead to the new master, so the op gets one more connection.
  */
-static void link_follow_failover(struct link *link, struct store_op *op, const char *error)
+static void link_follow_failover(struct link *link, struct store_op *op,
+				 const struct error_reply *error)
 {
 	op->link.returned = true;
 	link_requeue(link, op);
 	if (link->state != LINK_UP)
 		return;
 	link->conn.shun = true;
-	link_drain(link, error);
+	link_drain(link, error->shown);
 	link->setup->class->demoted(link);
 }
 
-static void link_op_error(struct link *link, struct store_op *op, const char *whole)
+static void link_op_error(struct link *link, struct store_op *op, const struct error_reply *error)
 {
-	char error[LINK_TEXT_SIZE];
-	enum server_error class;
-	bool needs_scripts, lasting;
+	const enum server_error class = server_error_classify(error->raw);
+	const bool needs_scripts = server_error_is_about_scripts(error->raw);
+	char text[LINK_TEXT_SIZE];
+	bool lasting;
 
-	snprintf(error, sizeof(error), "%.*s", link_error_len(whole), whole);
-	class = server_error_classify(error);
-	needs_scripts = server_error_is_about_scripts(error);
-	if (op->verb == STORE_CHECK && strncmp(error, "WRONGTYPE", 9) == 0) {
+	if (op->verb == STORE_CHECK && strncmp(error->raw, "WRONGTYPE", 9) == 0) {
 		link_fail_op(op, STORE_HELD, false, NULL);
 		script_read_other_type(op, &link->room, NULL);
 		link_answer(link, op);
@@ -688,16 +676,19 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		link_follow_failover(link, op, error);
 		return;
 	}
+	if (server_error_is_cluster_down(error->raw))
+		link->setup->class->cluster_down(link);
 	/* Locks may work although these commands don't, so the store has not failed. */
 	if ((op->verb == STORE_HISTORY || op->is_glance) && class != SERVER_ERROR_REPLICA &&
 	    class != SERVER_ERROR_LOGIN) {
-		link_answer_failure(link, op, STORE_REFUSED, class != SERVER_ERROR_BUSY, error);
+		link_answer_failure(link, op, STORE_REFUSED, class != SERVER_ERROR_BUSY,
+				    error->shown);
 		return;
 	}
 	link->setup->stats->errors++;
 	if (class == SERVER_ERROR_OTHER && !needs_scripts) {
-		log_warning("%s: unexpected error: %s", link->setup->name, error);
-		link_answer_failure(link, op, STORE_UNKNOWN, false, error);
+		log_warning("%s: unexpected error: %s", link->setup->name, error->shown);
+		link_answer_failure(link, op, STORE_UNKNOWN, false, error->shown);
 		return;
 	}
 	/*
@@ -705,21 +696,24 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 	 * run scripts. On the old connection, a bare SET would acquire locks that nobody could
 	 * release.
 	 */
-	if (class == SERVER_ERROR_REPLICA || class == SERVER_ERROR_LOGIN || needs_scripts)
-		link_drain(link, error);
+	if (class == SERVER_ERROR_REPLICA || class == SERVER_ERROR_LOGIN || needs_scripts) {
+		server_error_with_hint(error->raw, error->shown, text, sizeof(text));
+		link_drain(link, text);
+	}
 	lasting = class != SERVER_ERROR_BUSY && class != SERVER_ERROR_REPLICA;
-	if (server_error_is_about_keys(error))
-		snprintf(error, sizeof(error),
+	message_format(text, sizeof(text), "%s", error->shown);
+	if (server_error_is_about_keys(error->raw))
+		snprintf(text, sizeof(text),
 			 "NOPERM the ACL rule must allow the keys %.80s and %.80s:*", op->key->key,
 			 op->key->stem);
 	if (op->verb == STORE_SCAN && class == SERVER_ERROR_DENIED)
-		snprintf(error, sizeof(error),
+		snprintf(text, sizeof(text),
 			 "NOPERM listing all hosts requires +scan in the ACL rule");
 	if (lasting)
-		link->setup->class->denied(link->setup, error);
+		link->setup->class->denied(link->setup, text);
 	else
 		link->setup->class->wrote(link->setup, error);
-	link_answer_failure(link, op, STORE_REFUSED, lasting, error);
+	link_answer_failure(link, op, STORE_REFUSED, lasting, text);
 }
 
 /*
@@ -746,30 +740,45 @@ static void link_count_others(struct link *link, struct store_op *op)
 	op->receivers = link_others(op->receivers, op->link.listens, now);
 }
 
-/* Handles an error in answer to EXEC. */
-static void link_transaction_error(struct link *link, struct store_op *op, const char *error)
+/* Handles an EXECABORT like the error that has caused it. */
+static void link_aborted(struct link *link, struct store_op *op, const struct error_reply *error)
 {
 	static const char because[] = "because of: ";
-	const char *reason = strstr(error, because);
-	const bool aborted = strncmp(error, "EXECABORT", 9) == 0;
+	const char *mark = strstr(error->raw, because);
+	struct error_reply cause = link->declined;
+
+	if (mark) {
+		const size_t offset = (size_t)(mark - error->raw) + strlen(because);
+
+		strcpy(cause.raw, error->raw + offset);
+		strcpy(cause.shown, error->shown + offset);
+	}
+	link_op_error(link, op, &cause);
+}
+
+/* Handles an error in answer to EXEC. */
+static void link_transaction_error(struct link *link, struct store_op *op,
+				   const struct error_reply *error)
+{
+	const bool aborted = strncmp(error->raw, "EXECABORT", 9) == 0;
 
 	/*
 	 * No command was carried out: the server has refused one of them, or a node of a cluster
 	 * has refused the EXEC because the hash slot has moved meanwhile.
 	 */
-	if (aborted || server_error_classify(error) == SERVER_ERROR_REDIRECT) {
+	if (aborted || server_error_classify(error->raw) == SERVER_ERROR_REDIRECT) {
 		if (script_is_transaction(op))
 			link_requeue(link, op); /* written again as a script, without MULTI */
-		else if (reason)
-			link_op_error(link, op, reason + sizeof(because) - 1);
+		else if (aborted)
+			link_aborted(link, op, error);
 		else
-			link_op_error(link, op, aborted ? link->declined : error);
+			link_op_error(link, op, error);
 		return;
 	}
 	/* If MULTI was refused, the other commands may have been carried out: answer UNKNOWN. */
 	link->setup->stats->errors++;
-	link_drain(link, error);
-	link_answer_failure(link, op, STORE_UNKNOWN, false, error);
+	link_drain(link, error->shown);
+	link_answer_failure(link, op, STORE_UNKNOWN, false, error->shown);
 }
 
 static void link_op_reply(struct link *link, const redisReply *reply)
@@ -777,12 +786,18 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 	struct store_op *op = TAILQ_FIRST(&link->sent);
 	const bool waits = link_waits_for_replicas(link, op);
 	bool in_transaction = script_is_transaction(op), is_error, is_read;
+	const struct error_reply *error = &link->conn.error;
+	struct error_reply nested;
 
 	if (link_takes_reply_ahead(link, op, reply))
 		return;
 	if (link_probes_write(link, op)) {
 		in_transaction = reply->type == REDIS_REPLY_ERROR;
 		reply = script_probed_reply(reply);
+		if (!in_transaction && reply->type == REDIS_REPLY_ERROR) {
+			error_reply_read(&nested, reply->str, &link->setup->login);
+			error = &nested;
+		}
 	}
 	is_error = reply->type == REDIS_REPLY_ERROR;
 	op->lasting = false;
@@ -805,9 +820,9 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 	if (link_has_again(link) && !is_error && link_overtakes(link, op, is_read))
 		return;
 	if (is_error && in_transaction) {
-		link_transaction_error(link, op, reply->str);
+		link_transaction_error(link, op, error);
 	} else if (is_error) {
-		link_op_error(link, op, reply->str);
+		link_op_error(link, op, error);
 	} else if (is_read) {
 		link_answer(link, op);
 	} else {

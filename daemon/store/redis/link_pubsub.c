@@ -43,7 +43,7 @@ static void link_publish_reply(struct link *link, const redisReply *reply)
 
 	if (!error)
 		link->probe_publish_us = CLOCK_NEVER;
-	if (!error || server_error_is_lasting(error))
+	if (!error || server_error_is_lasting(link->conn.error.raw))
 		link->setup->class->tried_pubsub(link->setup, LINK_PUBLISH, error);
 }
 

@@ -96,8 +96,10 @@ void login_hide(const struct login *login, char *text)
 	const char *password;
 	const ssize_t len = login_password(login, from_file, &password, why, sizeof(why));
 
-	while (len > 0 && (at = memmem(at, strlen(at), password, (size_t)len)))
+	while (len > 0 && (at = memmem(at, strlen(at), password, (size_t)len))) {
 		memset(at, '*', (size_t)len);
+		at += len;
+	}
 	explicit_bzero(from_file, sizeof(from_file));
 }
 

@@ -200,16 +200,16 @@ static void redis_log_failure(struct redis *redis, enum log_level level, const c
 }
 
 /* Records whether the server refuses writes, for the request INFO, and logs a change. */
-static void redis_wrote(const struct link_setup *setup, const char *error)
+static void redis_wrote(const struct link_setup *setup, const struct error_reply *error)
 {
 	struct redis *redis = redis_of_setup(setup);
-	const char *word = error ? server_error_refusal(error) : NULL;
+	const char *word = error ? server_error_refusal(error->raw) : NULL;
 
 	if (word == redis->refusal || (error && !word))
 		return;
 	redis->refusal = word;
 	if (word) {
-		redis_log_failure(redis, LOG_LEVEL_ERROR, error);
+		redis_log_failure(redis, LOG_LEVEL_ERROR, error->shown);
 	} else {
 		log_info("%s: the server is accepting locks again", redis->store.name);
 		log_throttle_end(&redis->log_throttle);
@@ -262,12 +262,13 @@ static void redis_cluster_cb(evutil_socket_t fd, short what, void *arg)
  * that the node has none of the command's keys; before that, that at least one is missing
  * (getNodeByQuery() in src/cluster.c).
  */
-static bool redis_redirected(struct link *link, struct store_op *op, const char *error)
+static bool redis_redirected(struct link *link, struct store_op *op,
+			     const struct error_reply *error)
 {
 	struct redis_owner *owner = &redis_of_link(link)->owner;
 
 	/* The cluster has got another master since the handshake. */
-	if (link->shake.n_masters > 0 && server_error_names_node(error))
+	if (link->shake.n_masters > 0 && server_error_names_node(error->raw))
 		redis_note_cluster(redis_of_link(link));
 	if (!owner->redirected)
 		return false;
@@ -387,7 +388,7 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 {
 	struct redis *redis = redis_of_link(link);
 
-	if (redis_is_up(&redis->store) && server_error_is_about_connections(text)) {
+	if (redis_is_up(&redis->store) && strstr(text, STORE_HINT_MAXCLIENTS)) {
 		link_postpone(link, SPARE_REFUSED_MS);
 		return;
 	}
@@ -400,6 +401,14 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 	redis_log_failure(redis, lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
 	if (redis->owner.down)
 		redis->owner.down(redis->owner.arg);
+}
+
+static void redis_cluster_down(struct link *link)
+{
+	const struct redis_owner *owner = &redis_of_link(link)->owner;
+
+	if (owner->down)
+		owner->down(owner->arg);
 }
 
 static void redis_denied(const struct link_setup *setup, const char *text)
@@ -439,6 +448,7 @@ static const struct link_class redis_link_class = {
 	.idled = redis_idled,
 	.down = redis_down,
 	.demoted = redis_demoted,
+	.cluster_down = redis_cluster_down,
 	.denied = redis_denied,
 	.tried_pubsub = redis_tried_pubsub,
 	.wrote = redis_wrote,

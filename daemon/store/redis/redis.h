@@ -3,6 +3,7 @@
 #define REDMUTEXD_STORE_REDIS_REDIS_H
 /* One Redis server, or the master that Sentinel names: links for commands, and a watcher. */
 #include "store/message.h"
+#include "store/redis/error_reply.h"
 #include "store/redis/link.h"
 #include "store/settings.h"
 
@@ -20,8 +21,9 @@ struct redis_owner {
 	 * See link_class.redirected. @knows_all: true: if this node answers ASK, it has none of the
 	 * command's keys; false: it lacks at least one of them
 	 */
-	void (*redirected)(void *arg, struct store_op *op, bool knows_all, const char *error);
-	/* The connection was lost, or an attempt to connect failed. */
+	void (*redirected)(void *arg, struct store_op *op, bool knows_all,
+			   const struct error_reply *error);
+	/* The connection was lost, an attempt to connect failed, or the cluster is down. */
 	void (*down)(void *arg);
 	void *arg;
 	struct store_stats *stats; /* statistics of the whole cluster */

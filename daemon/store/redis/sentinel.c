@@ -143,7 +143,7 @@ static void peer_log_failure(struct sentinel_peer *peer, const char *text)
 {
 	struct sentinel *sentinel = peer->sentinel;
 	const char *hint =
-		server_error_classify(text) == SERVER_ERROR_LOGIN
+		server_error_classify(peer->ask.error.raw) == SERVER_ERROR_LOGIN
 			? "; hint: check sentinel_password in the URL, or sentinel_password_file"
 			: "";
 
@@ -319,15 +319,16 @@ static void ear_opened(struct conn *conn)
 }
 
 /* The connection stays open. A new one would only repeat the refused SUBSCRIBE. */
-static void ear_refused(struct sentinel_peer *peer, const char *error)
+static void ear_refused(struct sentinel_peer *peer, const struct error_reply *error)
 {
-	if (!server_error_is_lasting(error)) {
+	if (!server_error_is_lasting(error->raw)) {
 		conn_wake_in(&peer->ear, conn_next_pause_ms(&peer->ear));
 	} else if (!peer->deaf_told) {
 		peer->deaf_told = true;
 		log_warning("sentinel %s:%d rejected SUBSCRIBE; failover detection may be delayed "
 			    "by up to %d s: %s",
-			    peer->address.host, peer->address.port, ASK_INTERVAL_MS / 1000, error);
+			    peer->address.host, peer->address.port, ASK_INTERVAL_MS / 1000,
+			    error->shown);
 	}
 }
 
@@ -337,7 +338,7 @@ static void ear_reply(struct conn *conn, const redisReply *reply)
 	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ear);
 
 	if (reply->type == REDIS_REPLY_ERROR)
-		ear_refused(peer, reply->str);
+		ear_refused(peer, &conn->error);
 	else if (topology_is_announcement(reply))
 		sentinel_ask(peer->sentinel);
 }

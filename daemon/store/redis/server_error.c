@@ -64,37 +64,6 @@ static const struct {
 };
 
 /*
- * Replaces words in base64 by asterisks. They may be tokens, and anybody who knows a
- * token can release the lock. Hexadecimal digests stay, since servers name scripts by them.
- */
-static void hide_tokens(char *text)
-{
-	static const char base64[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=";
-	enum { SUSPICIOUS_LEN = 32 };
-	size_t len;
-
-	for (char *word = text; *word; word += len ? len : 1) {
-		len = strspn(word, base64);
-		if (len >= SUSPICIOUS_LEN && strspn(word, "0123456789abcdef") < len)
-			memset(word, '*', len);
-	}
-}
-
-void server_error_trim(char *text)
-{
-	char *repeated = strstr(text, ", with args beginning");
-
-	if (repeated)
-		explicit_bzero(repeated, strlen(repeated));
-	hide_tokens(text);
-	for (char *c = text; *c; c++) {
-		if (*c < ' ' || *c > '~')
-			*c = '?';
-	}
-}
-
-/*
  * Servers have different texts for a forbidden or unknown EVAL, so this function only looks for
  * single words. Errors about a missing script, or from inside a script, do not count.
  */
@@ -119,19 +88,19 @@ bool server_error_is_about_keys(const char *text)
 	       !strstr(text, "channel");
 }
 
-bool server_error_is_about_connections(const char *text)
+static bool server_error_is_about_connections(const char *text)
 {
 	return strstr(text, "max number of clients");
 }
 
-void server_error_with_hint(const char *reason, char *text, size_t size)
+void server_error_with_hint(const char *error, const char *reason, char *text, size_t size)
 {
 	const size_t len = strlen(reason);
 	const char *hint = NULL;
 
-	if (server_error_classify(reason) == SERVER_ERROR_LOGIN)
+	if (server_error_classify(error) == SERVER_ERROR_LOGIN)
 		hint = "check the password in the URL or in password_file";
-	else if (server_error_is_about_connections(reason))
+	else if (server_error_is_about_connections(error))
 		hint = STORE_HINT_MAXCLIENTS;
 	if (!hint || strstr(reason, "; hint: "))
 		snprintf(text, size, "%s", reason);
@@ -194,6 +163,11 @@ bool server_error_names_node(const char *text)
 bool server_error_is_unserved(const char *text)
 {
 	return strstr(text, "slot not served");
+}
+
+bool server_error_is_cluster_down(const char *text)
+{
+	return strstr(text, "CLUSTERDOWN") || strstr(text, "cluster is down");
 }
 
 enum server_error server_error_classify(const char *text)

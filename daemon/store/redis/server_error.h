@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_STORE_REDIS_SERVER_ERROR_H
 #define REDMUTEXD_STORE_REDIS_SERVER_ERROR_H
-/* The meaning of a Redis server's error replies for a command. */
+/* The meaning of a Redis server's error replies for a command. Pass error_reply.raw as the text. */
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -37,6 +37,9 @@ bool server_error_is_lasting(const char *text);
  */
 bool server_error_is_unserved(const char *text);
 
+/* Does a node say that its cluster is down? */
+bool server_error_is_cluster_down(const char *text);
+
 /* Is the error MOVED or ASK? */
 bool server_error_names_node(const char *text);
 
@@ -46,11 +49,11 @@ bool server_error_is_about_scripts(const char *text);
 /* Does the error say that an ACL rule forbids one of the command's keys? */
 bool server_error_is_about_keys(const char *text);
 
-/* Does the text say that the server has reached its limit of connections? */
-bool server_error_is_about_connections(const char *text);
-
-/* Copies the reason why a connection failed. Adds a hint for that limit, or a rejected login. */
-void server_error_with_hint(const char *reason, char *text, size_t size);
+/*
+ * Copies the @reason why a connection failed. Adds a hint if @error, which may be empty, reports a
+ * rejected login or too many connections.
+ */
+void server_error_with_hint(const char *error, const char *reason, char *text, size_t size);
 
 /*
  * server_error_refusal - why does a server refuse writes, while it may still answer reads?
@@ -58,13 +61,5 @@ void server_error_with_hint(const char *reason, char *text, size_t size);
  * Return: the value for store= (see PROTOCOL.md), such as "full", or NULL for any other error.
  */
 const char *server_error_refusal(const char *text);
-
-/*
- * server_error_trim - remove secrets from an error, before it is logged or passed on
- *
- * Removes the arguments that the server echoes after "unknown command", replaces possible
- * tokens with asterisks, and unprintable characters with question marks.
- */
-void server_error_trim(char *text);
 
 #endif

@@ -532,15 +532,17 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 							   : STORE_MESSAGE_FREE);
 }
 
-static bool is_refused_for_now(const redisReply *reply)
+static bool is_refused_for_now(const struct watcher *watcher, const redisReply *reply)
 {
-	return reply->type == REDIS_REPLY_ERROR && !server_error_is_lasting(reply->str);
+	return reply->type == REDIS_REPLY_ERROR &&
+	       !server_error_is_lasting(watcher->conn.error.raw);
 }
 
 /* Handles the reply for the daemon's own channel. The reply for the key's channel comes next. */
-static void watcher_own_answered(struct watcher_channel *channel, const redisReply *reply)
+static void watcher_own_answered(const struct watcher *watcher, struct watcher_channel *channel,
+				 const redisReply *reply)
 {
-	if (!is_refused_for_now(reply))
+	if (!is_refused_for_now(watcher, reply))
 		channel->own_denied = reply->type == REDIS_REPLY_ERROR;
 	else if (channel->n_pending == 1)
 		channel->is_postponed = true;
@@ -560,11 +562,11 @@ static void watcher_answered(struct watcher *watcher, struct watcher_channel *ch
 	const enum link_pubsub use = channel->is_for_loss ? LINK_LISTEN_FOR_LOSS : LINK_SUBSCRIBE;
 	const char *error = reply->type == REDIS_REPLY_ERROR ? reply->str : NULL;
 
-	if (kind == REPLY_SUBSCRIBE && !is_refused_for_now(reply))
+	if (kind == REPLY_SUBSCRIBE && !is_refused_for_now(watcher, reply))
 		watcher->setup->class->tried_pubsub(watcher->setup, use, error);
 	if (--channel->n_pending > 0)
 		return; /* a later command decides */
-	channel->is_postponed |= is_refused_for_now(reply);
+	channel->is_postponed |= is_refused_for_now(watcher, reply);
 	watcher_continue_retry(watcher, channel);
 	if (channel->is_postponed)
 		return;
@@ -597,7 +599,7 @@ static void watcher_reply(struct conn *conn, const redisReply *reply)
 		break;
 	case REPLY_SETNAME: /* a refusal is ignored, unless the login is wrong */
 		if (reply->type == REDIS_REPLY_ERROR &&
-		    server_error_classify(reply->str) == SERVER_ERROR_LOGIN)
+		    server_error_classify(conn->error.raw) == SERVER_ERROR_LOGIN)
 			watcher_close(watcher);
 		else
 			watcher_set_up(watcher);
@@ -606,7 +608,7 @@ static void watcher_reply(struct conn *conn, const redisReply *reply)
 		watcher->pinged = false;
 		break;
 	case REPLY_OWN:
-		watcher_own_answered(next.channel, reply);
+		watcher_own_answered(watcher, next.channel, reply);
 		break;
 	case REPLY_SUBSCRIBE:
 	case REPLY_UNSUBSCRIBE:
