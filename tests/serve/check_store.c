@@ -126,13 +126,14 @@ static void expect_told(const char *words)
 	char command[300];
 
 	snprintf(command, sizeof(command),
-		 "client/redmutex -s %s %s 2>&1 | grep -qE '(store|sock) (is|has|cannot) '",
+		 "client/redmutex -s %s %s 2>&1 | grep -qE '(store|sock|server) (is|has|cannot) '",
 		 daemon_->socket_path, words);
 	ck_assert_msg(system(command) == 0, "%s", command);
 }
 
 START_TEST(store_that_grants_no_locks_is_reported_without_a_request)
 {
+	const bool is_replica = strcmp(refusals[_i].word, "readonly") == 0;
 	char pattern[80];
 
 	say(client1, "INFO a");
@@ -146,13 +147,15 @@ START_TEST(store_that_grants_no_locks_is_reported_without_a_request)
 	ck_assert_int_eq(check_status(), 2);
 	expect_told("info a");
 	expect_told("status");
-	/* An ACQUIRE makes the daemon leave a replica, which then counts as not there. */
-	if (strcmp(refusals[_i].word, "readonly") != 0)
-		expect_told("run -w 3 a true");
+	expect_told("run -w 3 a true");
 	redis_server_ask(&redis, refusals[_i].end);
+	/* The daemon has left a replica, and may be in the middle of an attempt to connect. */
+	if (is_replica)
+		daemon_expect_log(daemon_, "connection restored");
 	say(client1, "INFO a");
 	expect(client1, "OK locked=false holder=none waiters=0");
-	daemon_expect_log(daemon_, "the server is accepting locks again");
+	if (!is_replica)
+		daemon_expect_log(daemon_, "the server is accepting locks again");
 	ck_assert_int_eq(check_status(), 0);
 }
 END_TEST

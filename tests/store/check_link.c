@@ -297,6 +297,27 @@ START_TEST(master_cut_off_from_its_replicas_grants_nothing)
 }
 END_TEST
 
+static const char *refuse_set(struct fake_redis *server, const redisReply *command)
+{
+	(void)server;
+	if (fake_is(command, "SET"))
+		return "-READONLY You can't write against a read only replica.\r\n";
+	/* Any answer to the LOOK will do if it keeps the connection. */
+	return fake_is(command, "EVALSHA") ? "-BUSY Redis is busy\r\n" : fake_usual;
+}
+
+START_TEST(looks_at_a_hidden_replica_rarely_reconnect)
+{
+	const int64_t begun_ms = now_ms();
+
+	fake.answer = refuse_set;
+	for (int i = 0; i < 20; i++)
+		fixture_do(&fixture, STORE_LOOK, &key, 'a');
+	ck_assert_uint_ge(fixture.store->stats.disconnects, 1);
+	ck_assert_uint_le(fixture.store->stats.disconnects, 1 + (now_ms() - begun_ms) / 9000);
+}
+END_TEST
+
 static void one_replica(struct store_settings *settings)
 {
 	settings->wait_replicas = 1;
@@ -1307,6 +1328,7 @@ int main(void)
 			    ARRAY_SIZE(errors));
 	tcase_add_loop_test(answers, masking_the_password_changes_nothing_else, 0,
 			    ARRAY_SIZE(echoes));
+	tcase_add_test(answers, looks_at_a_hidden_replica_rarely_reconnect);
 	tcase_add_test(answers, secrets_echoed_by_a_hostile_server_are_not_shown);
 	tcase_add_test(answers, reply_that_is_not_resp_ends_the_connection);
 	tcase_add_loop_test(answers, master_cut_off_from_its_replicas_grants_nothing, 0,

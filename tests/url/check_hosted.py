@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from typing import Any
 
 from url_case import PORT, URL, WAIT_MS, UrlCase, key_of, world
@@ -61,6 +62,24 @@ class Failover(UrlCase):
         self.holder(f"redis://primary.test:{PORT}", client="c").lock("b")
         holder.release()
         self.assertEqual([self.new_master.ask("EXISTS", key_of(name)) for name in "ab"], [0, 1])
+
+    def test_check_alone_makes_idle_daemons_reach_the_new_master(self) -> None:
+        url = f"redis://primary.test:{PORT}"
+        self.assertEqual(self.holder(url, client="c").ask("ping"), "ok")
+        service = world.Daemon(f"[mutex *]\nurl = {url}\n")
+
+        def statuses() -> list[int]:
+            checks = (["redmutex", *daemon, "check", "a"] for daemon in ([], ["-s", service.path]))
+            return [
+                subprocess.call(argv, env=self.client_environment(url), stdout=subprocess.DEVNULL) for argv in checks
+            ]
+
+        self.assertEqual(statuses(), [0, 0])
+        self.fail_over("127.0.0.1")
+        for _ in range(3):
+            self.assertEqual(statuses(), [2, 2])
+        self.fail_over("127.0.0.2")
+        world.until("the end of the alarm", lambda: statuses() == [0, 0])
 
     def test_name_may_still_list_the_old_master_first(self) -> None:
         holder = self.holder(f"redis://primary.test:{PORT}", client="c")

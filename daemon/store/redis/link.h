@@ -131,7 +131,8 @@ struct link_setup {
 	const unsigned *n_nodes; /* of the server's cluster; NULL: the store is no cluster */
 	/* The digests of the scripts that another link has loaded; NULL: no link is up. */
 	const struct script_names *loaded;
-	int64_t n_clients; /* connections that the server had when a link last came up */
+	int64_t n_clients;	/* connections that the server had when a link last came up */
+	int64_t stays_until_us; /* until then, a probe that meets a replica causes no reconnect */
 };
 
 /*

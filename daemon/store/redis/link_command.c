@@ -306,6 +306,28 @@ static void link_write_probe(struct link *link, struct store_op *op)
 	op->link.n_ahead++;
 }
 
+/* Reconnects all links. The host name or the sentinels may lead to a new master by now. */
+static void link_leave_replica(struct link *link, const struct error_reply *error)
+{
+	if (link->state != LINK_UP)
+		return;
+	link->conn.shun = true;
+	link_drain(link, error->shown);
+	link->setup->class->demoted(link);
+}
+
+static void link_probe_reply(struct link *link, const redisReply *reply)
+{
+	const struct error_reply *error =
+		reply->type == REDIS_REPLY_ERROR ? &link->conn.error : NULL;
+
+	link->setup->class->wrote(link->setup, error);
+	if (!error || server_error_classify(error->raw) != SERVER_ERROR_REPLICA)
+		return;
+	if (link_now_us(link) >= link->setup->stays_until_us)
+		link_leave_replica(link, error);
+}
+
 /* Consumes a reply that comes before the op's own reply. Return: false if none is left. */
 static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const redisReply *reply)
 {
@@ -317,8 +339,7 @@ static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const
 	if (reply->type == REDIS_REPLY_ERROR)
 		link->declined = link->conn.error;
 	if (link_probes(op))
-		link->setup->class->wrote(
-			link->setup, reply->type == REDIS_REPLY_ERROR ? &link->conn.error : NULL);
+		link_probe_reply(link, reply);
 	return true;
 }
 
@@ -631,20 +652,13 @@ static void link_redirected(struct link *link, struct store_op *op, const struct
 	link_answer_failure(link, op, STORE_REFUSED, true, text);
 }
 
-/*
- * An idle daemon learns of a failover only from its next write. By then, the host name or the
- * sentinels usually lead to the new master, so the op gets one more connection.
- */
+/* A former master has refused the op, so the op gets one more connection. */
 static void link_follow_failover(struct link *link, struct store_op *op,
 				 const struct error_reply *error)
 {
 	op->link.returned = true;
 	link_requeue(link, op);
-	if (link->state != LINK_UP)
-		return;
-	link->conn.shun = true;
-	link_drain(link, error->shown);
-	link->setup->class->demoted(link);
+	link_leave_replica(link, error);
 }
 
 static void link_op_error(struct link *link, struct store_op *op, const struct error_reply *error)

@@ -25,6 +25,11 @@ enum {
 	SPARE_REFUSED_MS = 60000,
 	/* A spare link that the server has closed as idle stays closed for this time. */
 	SPARE_IDLE_MS = 3600000,
+	/*
+	 * The least time between reconnects while probes keep meeting a replica. One that hides its
+	 * role passes the handshake, and each reconnect makes the waiters probe again.
+	 */
+	REPLICA_STAY_MS = 10000,
 };
 
 static struct redis *redis_of_setup(const struct link_setup *setup)
@@ -169,7 +174,11 @@ static void redis_moved(void *arg)
 
 static void redis_demoted(struct link *link)
 {
-	redis_moved(redis_of_link(link));
+	struct redis *redis = redis_of_link(link);
+
+	redis->setup.stays_until_us =
+		clock_now_us(redis->setup.env->clock) + REPLICA_STAY_MS * MS_US;
+	redis_moved(redis);
 }
 
 /* Logs a key without expiry, once: waiters would wait for it for ever. */
@@ -205,6 +214,8 @@ static void redis_wrote(const struct link_setup *setup, const struct error_reply
 	struct redis *redis = redis_of_setup(setup);
 	const char *word = error ? server_error_refusal(error->raw) : NULL;
 
+	if (!error)
+		redis->setup.stays_until_us = 0;
 	if (word == redis->refusal || (error && !word))
 		return;
 	redis->refusal = word;
