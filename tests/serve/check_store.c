@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "proto/basics.h"
+#include "tests/support/await.h"
 #include "tests/support/harness.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"
@@ -111,12 +112,13 @@ static const struct {
 	{"REPLICAOF 127.0.0.1 1", "REPLICAOF NO ONE", "readonly"},
 };
 
-/* Return: the exit status of `redmutex check a`. */
-static int check_status(void)
+/* Return: the exit status of `redmutex check`. */
+static int check_status(const char *name)
 {
 	char command[200];
 
-	snprintf(command, sizeof(command), "client/redmutex -s %s check a", daemon_->socket_path);
+	snprintf(command, sizeof(command), "client/redmutex -s %s check %s", daemon_->socket_path,
+		 name);
 	return WEXITSTATUS(system(command));
 }
 
@@ -144,7 +146,7 @@ START_TEST(store_that_grants_no_locks_is_reported_without_a_request)
 	say(client1, "INFO a");
 	expect(client1, pattern);
 	daemon_expect_log(daemon_, "error: unix://");
-	ck_assert_int_eq(check_status(), 2);
+	ck_assert_int_eq(check_status("a"), 2);
 	expect_told("info a");
 	expect_told("status");
 	expect_told("run -w 3 a true");
@@ -156,7 +158,35 @@ START_TEST(store_that_grants_no_locks_is_reported_without_a_request)
 	expect(client1, "OK locked=false holder=none waiters=0");
 	if (!is_replica)
 		daemon_expect_log(daemon_, "the server is accepting locks again");
-	ck_assert_int_eq(check_status(), 0);
+	ck_assert_int_eq(check_status("a"), 0);
+}
+END_TEST
+
+static bool has_both_connections(void)
+{
+	char command[300];
+
+	snprintf(command, sizeof(command),
+		 "client/redmutex -s %s stats | grep -q '^redmutexd_store_connections{.* 2$'",
+		 daemon_->socket_path);
+	return system(command) == 0;
+}
+
+/* Without announce, INFO about a lock that is held here sends no command. */
+START_TEST(alarm_about_a_held_lock_ends_with_its_cause)
+{
+	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
+
+	/* A new connection would also end the alarm, so wait for the spare. */
+	AWAIT_BY(until_ms, has_both_connections(), nap_ms(50), "the spare does not connect");
+	free(acquire(client1, "b ttl=3600000"));
+	redis_server_ask(&redis, refusals[_i].begin);
+	say(client1, "INFO a");
+	expect(client1, "OK * store=*");
+	for (int i = 0; i < 3; i++)
+		ck_assert_int_eq(check_status("b"), 2);
+	redis_server_ask(&redis, refusals[_i].end);
+	AWAIT_BY(until_ms, check_status("b") == 0, nap_ms(20), "the alarm stays");
 }
 END_TEST
 
@@ -581,6 +611,8 @@ static Suite *store_suite(void)
 	tcase_add_test(tcase, store_has_the_token_while_the_lock_is_held);
 	tcase_add_test(tcase, info_shows_the_announcement_of_a_remote_lock);
 	tcase_add_loop_test(tcase, store_that_grants_no_locks_is_reported_without_a_request, 0,
+			    ARRAY_SIZE(refusals));
+	tcase_add_loop_test(tcase, alarm_about_a_held_lock_ends_with_its_cause, 0,
 			    ARRAY_SIZE(refusals));
 	tcase_add_test(tcase, lock_that_reappears_after_its_release_is_released_again);
 	tcase_add_test(tcase, release_and_the_next_acquire_share_one_command);

@@ -701,6 +701,11 @@ void conn_flush(struct conn *conn)
 		event_add(&conn->write_event, NULL);
 }
 
+void conn_flush_later(struct conn *conn)
+{
+	event_add(&conn->write_event, NULL);
+}
+
 static void conn_write_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct conn *conn = arg;

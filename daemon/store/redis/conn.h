@@ -143,6 +143,8 @@ void conn_established(struct conn *conn);
 void conn_describe_timeout(const struct conn *conn, char *text, size_t size);
 /* Writes conn->out, with one write(2) if the kernel takes all of it. May call closed(). */
 void conn_flush(struct conn *conn);
+/* Leaves conn_flush() to the event loop, so that no callback runs now. */
+void conn_flush_later(struct conn *conn);
 /*
  * Reads the replies that have arrived, and may call reply() and closed(). Call it before a timeout
  * is reported: if this process was held up, the reply may have arrived in time.

@@ -157,6 +157,7 @@ enum link_state {
 enum link_phase {
 	PHASE_COMMAND, /* the reply to an op's command */
 	PHASE_WAIT,    /* the reply to a WAIT; an op that has failed does not wait for it */
+	PHASE_PROBE,   /* the reply to link_send_probe() */
 };
 
 struct link {
@@ -166,7 +167,7 @@ struct link {
 	struct link_ops waiting; /* not written yet; ops with link.again come first */
 	struct link_ops sent;	 /* written and not answered, in the order of their replies */
 	enum link_phase phase;
-	int64_t wait_deadline_us;    /* in PHASE_WAIT: the deadline if no op waits for the reply */
+	int64_t phase_deadline_us;   /* for a WAIT or a probe, if no op waits for its reply */
 	struct error_reply declined; /* the last error in reply to MULTI or a queued command */
 	struct event deadline_timer;
 	int64_t wake_us; /* the time of deadline_timer, if it is set */
@@ -240,6 +241,8 @@ bool link_is_settled(struct link *link);
 void link_note_server_alive(struct link *link);
 /* Sends a WAIT that does not block, if the link is up and idle. waited() gets the result. */
 void link_count_replicas(struct link *link);
+/* Sends a test write on a link that is up and idle. Later, wrote() gets the result. */
+void link_send_probe(struct link *link, const struct store_key *key);
 /* Writes the waiting ops. Return: whether done() was called. */
 bool link_flush(struct link *link);
 /* Postpones the next attempt to connect: it is due in @ms. A running attempt continues. */

@@ -84,8 +84,8 @@ static int64_t link_first_deadline_us(const struct link_ops *ops)
 /* Return: the earliest deadline of the commands in flight. */
 static int64_t link_reply_deadline_us(const struct link *link)
 {
-	if (link->phase == PHASE_WAIT && TAILQ_EMPTY(&link->sent))
-		return link->wait_deadline_us;
+	if (link->phase != PHASE_COMMAND && TAILQ_EMPTY(&link->sent))
+		return link->phase_deadline_us;
 	return link_first_deadline_us(&link->sent);
 }
 
@@ -105,11 +105,11 @@ static void link_arm_deadline(struct link *link)
 		link_wake_at(link, first_us);
 }
 
-/* Notes that the next reply is to a WAIT. */
-static void link_expect_wait(struct link *link)
+/* Notes that the next reply is to a WAIT or a lone probe. */
+static void link_expect(struct link *link, enum link_phase phase)
 {
-	link->phase = PHASE_WAIT;
-	link->wait_deadline_us = link_now_us(link) + link->setup->command_timeout_ms * MS_US;
+	link->phase = phase;
+	link->phase_deadline_us = link_now_us(link) + link->setup->command_timeout_ms * MS_US;
 }
 
 void link_prepare_op(const struct link_setup *setup, struct store_op *op)
@@ -297,13 +297,21 @@ static bool link_probes(const struct store_op *op)
 	return op->verb == STORE_LOOK && !op->is_glance && op->link.how == LINK_PLAINLY;
 }
 
-static void link_write_probe(struct link *link, struct store_op *op)
+static void link_write_probe(struct link *link, const struct store_key *key)
 {
 	resp_command(&link->conn.out, "SET", 3);
-	resp_joined(&link->conn.out, op->key->stem, store_key_suffix(op->key, STORE_CHANNEL));
+	resp_joined(&link->conn.out, key->stem, store_key_suffix(key, STORE_CHANNEL));
 	resp_text(&link->conn.out, "");
 	resp_text(&link->conn.out, "XX");
-	op->link.n_ahead++;
+}
+
+void link_send_probe(struct link *link, const struct store_key *key)
+{
+	assert(link->state == LINK_UP && link_has_no_ops(link));
+	link_write_probe(link, key);
+	link_expect(link, PHASE_PROBE);
+	link_arm_deadline(link);
+	conn_flush_later(&link->conn);
 }
 
 /* Reconnects all links. The host name or the sentinels may lead to a new master by now. */
@@ -453,8 +461,10 @@ static void link_write_first(struct link *link)
 	link_note_listens(link, op);
 	link_write_pubsub_probes(link, op);
 	link_write_prefix(link, op);
-	if (link_probes(op))
-		link_write_probe(link, op);
+	if (link_probes(op)) {
+		link_write_probe(link, op->key);
+		op->link.n_ahead++;
+	}
 	if (op->fence.wanted)
 		link_prepare_fence(link, op, form);
 	if (op->fence.wanted || op->verb == STORE_RAISE || op->release.fence) {
@@ -826,7 +836,7 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 					  link_now_us(link));
 	}
 	if (waits)
-		link_expect_wait(link);
+		link_expect(link, PHASE_WAIT);
 	/* A success is answered after the replicas have confirmed it, other answers at once. */
 	if (waits && is_read && op->status == STORE_OK)
 		return;
@@ -856,7 +866,7 @@ void link_count_replicas(struct link *link)
 		return;
 	/* Asked for no replicas, Redis answers at once, and sends nothing to the replicas. */
 	link_write_wait(link, 0, 0);
-	link_expect_wait(link);
+	link_expect(link, PHASE_WAIT);
 	link_arm_deadline(link);
 	conn_flush(&link->conn);
 }
@@ -897,6 +907,10 @@ void link_command_reply(struct link *link, const redisReply *reply)
 	switch (link->phase) {
 	case PHASE_COMMAND:
 		link_op_reply(link, reply);
+		break;
+	case PHASE_PROBE:
+		link->phase = PHASE_COMMAND;
+		link_probe_reply(link, reply);
 		break;
 	case PHASE_WAIT:
 		link_wait_reply(link, reply);

@@ -552,12 +552,21 @@ static bool redis_take_login(struct store *store, const struct store *other)
 	return true;
 }
 
+/*
+ * Each report of a refusal tests it again, for the next report. Otherwise it could outlast its
+ * cause, since INFO may send no command while the lock is held on this host.
+ */
 static const char *redis_refusal(struct store *store, const struct store_key *key)
 {
 	const struct redis *redis = redis_of(store);
+	struct link *quiet;
 
-	(void)key;
-	return redis->refusal ? redis->refusal : redis->replicas.refusal;
+	if (!redis->refusal)
+		return redis->replicas.refusal;
+	quiet = redis_find_quiet(redis);
+	if (quiet)
+		link_send_probe(quiet, key);
+	return redis->refusal;
 }
 
 static void redis_warnings(const struct store *store, store_warning_fn *fn, void *arg)
