@@ -8,7 +8,7 @@
 #include "core_world.h"
 #include "tests/support/suite.h"
 
-enum { LONG_WAIT_MS = 600000, FIRST_PAUSE_MS = 20 };
+enum { SHORT_WAIT_MS = 500, LONG_WAIT_MS = 600000, FIRST_PAUSE_MS = 20 };
 
 /* The new value of the command that reply_unreplicated() has answered last. */
 static char unreplicated[TOKEN_SIZE];
@@ -53,6 +53,22 @@ static void fail_handover(void)
 	world_release(&release, acquire_a.token);
 	reply_unreplicated(STORE_REPLACE);
 	OUTCOME(release, OUTCOME_UNAVAILABLE);
+}
+
+static void fail_attempt_of_short_wait(void)
+{
+	world_acquire(&acquire_a, &a, SHORT_WAIT_MS);
+	world_store_refusal = "too_few_replicas";
+	reply_unreplicated(STORE_ACQUIRE);
+	expect_release(unreplicated, STORE_OK);
+	pass_until_command();
+}
+
+static void end_wait_behind_other_host(void)
+{
+	world_expect(STORE_ACQUIRE)->pttl_ms = LONG_WAIT_MS;
+	world_reply(STORE_ACQUIRE, STORE_HELD);
+	world_pass_ms(SHORT_WAIT_MS);
 }
 
 START_TEST(waiter_gets_the_lock_under_a_new_value)
@@ -165,6 +181,50 @@ START_TEST(wait_that_ends_in_a_pause_is_unavailable)
 }
 END_TEST
 
+START_TEST(attempt_of_another_host_does_not_hide_the_outage)
+{
+	world_begin();
+	fail_attempt_of_short_wait();
+	end_wait_behind_other_host();
+	OUTCOME(acquire_a, OUTCOME_UNAVAILABLE);
+	world_end();
+}
+END_TEST
+
+START_TEST(held_lock_is_busy_after_the_recovery)
+{
+	world_begin();
+	fail_attempt_of_short_wait();
+	world_store_refusal = NULL;
+	end_wait_behind_other_host();
+	OUTCOME(acquire_a, OUTCOME_ALREADY_LOCKED);
+	world_end();
+}
+END_TEST
+
+START_TEST(held_lock_is_busy_for_a_later_waiter)
+{
+	world_begin();
+	fail_attempt_of_short_wait();
+	world_acquire(&acquire_b, &b, SHORT_WAIT_MS);
+	end_wait_behind_other_host();
+	OUTCOME(acquire_b, OUTCOME_ALREADY_LOCKED);
+	world_end();
+}
+END_TEST
+
+START_TEST(held_lock_is_busy_after_refused_writes)
+{
+	world_begin();
+	fail_attempt_of_short_wait();
+	world_reply(STORE_ACQUIRE, STORE_REFUSED); /* as with min-replicas-to-write */
+	pass_until_command();
+	end_wait_behind_other_host();
+	OUTCOME(acquire_a, OUTCOME_ALREADY_LOCKED);
+	world_end();
+}
+END_TEST
+
 START_TEST(try_gets_its_attempt_without_a_pause)
 {
 	world_begin();
@@ -213,6 +273,10 @@ int main(void)
 	tcase_add_test(tcase, value_is_removed_again_after_a_late_acquire);
 	tcase_add_test(tcase, pauses_grow_although_other_hosts_release_the_key);
 	tcase_add_test(tcase, wait_that_ends_in_a_pause_is_unavailable);
+	tcase_add_test(tcase, attempt_of_another_host_does_not_hide_the_outage);
+	tcase_add_test(tcase, held_lock_is_busy_after_the_recovery);
+	tcase_add_test(tcase, held_lock_is_busy_for_a_later_waiter);
+	tcase_add_test(tcase, held_lock_is_busy_after_refused_writes);
 	tcase_add_test(tcase, try_gets_its_attempt_without_a_pause);
 	tcase_add_test(tcase, value_stays_until_its_grace_period_is_over);
 	suite_add_tcase(suite, tcase);

@@ -103,12 +103,22 @@ static void free_store(struct store *store)
 	(void)store;
 }
 
+const char *world_store_refusal;
+
+static const char *refusal(struct store *store, const struct store_key *key)
+{
+	(void)store;
+	(void)key;
+	return world_store_refusal;
+}
+
 static const struct store_class class = {
 	.submit = submit,
 	.watch = watch,
 	.unwatch = unwatch,
 	.flush = flush,
 	.free = free_store,
+	.refusal = refusal,
 };
 struct store world_store = {.class = &class, .name = "scripted:"};
 
@@ -163,6 +173,7 @@ __attribute__((constructor)) static void world_reset(void)
 	world_settings = default_settings;
 	world_refuses = false;
 	world_forgets_cooldowns = false;
+	world_store_refusal = NULL;
 	world_store.class = &class;
 	world_store.in_process = false;
 }

@@ -38,6 +38,7 @@ extern struct call acquire_a, acquire_b, acquire_c, acquire_d, acquire_e;
 extern struct call release, second_release, extend, second_extend, breaking, info;
 extern struct call exists, second_exists, third_exists, waiting, second_waiting;
 extern struct store world_store;
+extern const char *world_store_refusal; /* the result of store_refusal() */
 /* Makes the store act as one with several servers. @may_follow: its answer to store_may_follow() */
 void world_be_several(bool may_follow);
 extern int64_t world_now_us;

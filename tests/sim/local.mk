@@ -16,6 +16,7 @@ world_sources = \
 	tests/sim/oracle_notices.c \
 	tests/sim/oracle_once.c \
 	tests/sim/oracle_order.c \
+	tests/sim/oracle_outages.c \
 	tests/sim/oracle_replicas.c \
 	tests/sim/oracle_requests.c \
 	tests/sim/oracle_waits.c \

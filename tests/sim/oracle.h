@@ -10,6 +10,7 @@
  *	oracle_loss.c		holders hear of a loss, and get time to stop
  *	oracle_notices.c	EXPIRING and LOST
  *	oracle_once.c		work is skipped after a success, and only then
+ *	oracle_outages.c	an outage is reported while it lasts, and only then
  *	oracle_replicas.c	a value that the replicas lack is given up
  *	oracle_requests.c	what is answered, and when
  *	oracle_waits.c		no client waits in vain, and nothing is left at the end
@@ -66,6 +67,8 @@ void oracle_check_listening(struct daemon *daemon);
 void oracle_loss_reported(const struct sim_lock *held);
 /* Checks that the answer to an ACQUIRE was delayed as long as needed, and no longer. */
 void oracle_check_grace(const struct sim_request *request);
+/* Checks the choice between "locked" and "unavailable" in the answer to an ACQUIRE. */
+void oracle_check_outage(const struct sim_request *request);
 void oracle_check_waiters(struct daemon *daemon);
 void oracle_check_budget(struct daemon *daemon);
 /* The next daemon must find the present leases of an exclusive lock and its claim. */

@@ -581,6 +581,7 @@ void oracle_answered(struct sim_request *request)
 	switch (base->kind) {
 	case REQUEST_ACQUIRE:
 		oracle_check_grace(request);
+		oracle_check_outage(request);
 		if (base->outcome == OUTCOME_ALREADY_LOCKED)
 			check_refused(request);
 		break;

@@ -87,6 +87,7 @@ struct sim_store {
 	unsigned run_id;
 	bool refuse_fast; /* refuse commands at once while no connection is up */
 	bool was_down;
+	int64_t replicas_back_us; /* the end of the last outage of replicas that it has seen */
 };
 
 static const struct store_class sim_class;
@@ -211,6 +212,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 	if (cmd->is_unreplicated && cmd->stage == STAGE_EXECUTED) {
 		store_op_clear(op);
 		op->is_unreplicated = true;
+		cmd->store->replicas_back_us = cmd->server->replicas_back_us;
 		op->settled = cmd->call.settled;
 	}
 	op->fence.origin = op->fence.value && status == STORE_OK ? cmd->conn->fence_origin : 0;
@@ -227,6 +229,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 	if (op->verb == STORE_ACQUIRE && status_is_answer(status))
 		oracle_note_attempt(daemon, op, cmd->call.key, cmd->conn->run_id);
 	oracle_note_writer(daemon, op, key_base(cmd->call.key));
+	oracle_note_outage(daemon, op, key_base(cmd->call.key));
 	oracle_note_replication(daemon, op, key_base(cmd->call.key));
 	op->done(op);
 }
@@ -911,6 +914,19 @@ bool sim_store_idle(struct sim_store *store)
 	return TAILQ_EMPTY(&store->open) && TAILQ_EMPTY(&store->broken_conns);
 }
 
+bool sim_store_lacks_replicas(const struct sim_store *store)
+{
+	return store->world->now_us < store->replicas_back_us;
+}
+
+static const char *sim_refusal(struct store *base, const struct store_key *key)
+{
+	const struct sim_store *store = container_of(base, struct sim_store, base);
+
+	(void)key;
+	return sim_store_lacks_replicas(store) ? "too_few_replicas" : NULL;
+}
+
 static void sim_free(struct store *base)
 {
 	struct sim_store *store = container_of(base, struct sim_store, base);
@@ -930,6 +946,7 @@ static const struct store_class sim_class = {
 	.unwatch = sim_unwatch,
 	.flush = sim_flush,
 	.free = sim_free,
+	.refusal = sim_refusal,
 };
 
 /* ------------------------------------------------------------------ faults of a server */

@@ -334,6 +334,8 @@ struct sim_request {
 	unsigned denied_run_id; /* of the server that last had a lock and a counter; 0: none */
 	int64_t claimed_us;	/* when an ACQUIRE first succeeded while it waited; 0: none has */
 	int64_t done_until_us;	/* RELEASE: the end of the mark that it asks for; 0: none */
+	int64_t outage_end_us;	/* of the outage in which its attempt last failed; 0: none */
+	bool has_met_holder; /* an attempt found the key taken, and no command has failed since */
 	struct sim_period period;
 	bool owned_by_process;
 	bool main; /* the ACQUIRE that the client waits for */
@@ -589,6 +591,8 @@ int64_t sim_store_watching_since_us(struct sim_store *store, int key);
 int64_t sim_store_trouble_us(struct sim_store *store);
 /* Are all connections intact? A daemon may not know yet that one is broken. */
 bool sim_store_connected(struct sim_store *store);
+/* Are the replicas away, as far as the daemon knows? */
+bool sim_store_lacks_replicas(const struct sim_store *store);
 /* Can commands of broken connections still arrive, as far as the daemon knows? */
 bool sim_store_has_broken_conns(struct sim_store *store);
 /* Is no command open, and can none of a broken connection arrive? */
@@ -757,6 +761,10 @@ void oracle_claimed(struct world *world, int index);
 void oracle_note_attempt(struct daemon *daemon, const struct store_op *op, int key,
 			 unsigned run_id);
 void oracle_hung_up(const struct client *client);
+
+/* ------------------------------------------------------------------ oracle_outages.c */
+/* The daemon gets the answer to any command. */
+void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int key);
 
 /* ------------------------------------------------------------------ oracle_replicas.c */
 /* The daemon gets the answer to any command. */

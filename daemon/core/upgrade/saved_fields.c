@@ -246,6 +246,7 @@ static const struct record_row wait_rows[] = {
 	TIME(struct wait_state, cooldown_ended_us, "rested_us"),
 	TIME(struct wait_state, grace_until_us, "grace_until_us"),
 	/* No row: holder_seen_us. The next attempt finds the holder again. */
+	/* No row: given_up_us. The new process finds out again that replicas are missing. */
 	/* No row: state, attempt. They follow from the states of the mutex and its slots. */
 	/* No row: backoff_us. The new process starts with the shortest pause. */
 	RECORD_ROWS_END,

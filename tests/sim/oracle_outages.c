@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * At the end of a wait, an outage is reported while it lasts, and only then.
+ *
+ * The oracle sees the answers of single servers, so these checks don't cover a quorum.
+ */
+#include "config.h"
+
+#include "oracle.h"
+
+/* When the outage ends that has made this command fail; 0: only its connection has failed. */
+static int64_t outage_end_us(const struct sim_server *server, const struct store_op *op)
+{
+	if (op->is_unreplicated)
+		return server->replicas_back_us;
+	if (server->state != SERVER_UP)
+		return server->event.at_us;
+	return op->status == STORE_REFUSED ? server->refuse_until_us : 0;
+}
+
+void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int key)
+{
+	const bool is_attempt = op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE;
+	struct sim_request *request;
+
+	if (daemon->world->traits.n_nodes)
+		return;
+	TAILQ_FOREACH (request, &daemon->requests, entry) {
+		if (request->key != key || request->request.state != REQUEST_WAITING)
+			continue;
+		if (op->verb == STORE_ACQUIRE && op->status == STORE_HELD)
+			request->has_met_holder = op->pttl_ms >= 0;
+		if (op_is_answered(op))
+			continue;
+		request->has_met_holder = false;
+		if (is_attempt)
+			request->outage_end_us = outage_end_us(&daemon->world->server, op);
+		else if (op->status == STORE_REFUSED && op->written)
+			request->outage_end_us = 0; /* the server has begun another outage */
+	}
+}
+
+/* A waiter whose own attempt has failed is not told "locked" while that outage lasts. */
+static void check_outage_reported(const struct sim_request *request)
+{
+	struct world *world = request->daemon->world;
+
+	/* Outages end early when the world calms down. An upgraded daemon has a new store. */
+	if (world->calm || request->was)
+		return;
+	if (world->now_us < request->outage_end_us)
+		world_fail(world, "d%d: %s was refused as locked during an outage",
+			   request->daemon->index, mutex_word(request->mutex));
+}
+
+/* After the recovery, a waiter behind another host's lock is not told "unavailable". */
+static void check_outage_forgotten(const struct sim_request *request)
+{
+	struct daemon *daemon = request->daemon;
+
+	if (request->has_met_holder && !sim_store_lacks_replicas(daemon->stores[0]))
+		world_fail(daemon->world, "d%d: %s was refused as unavailable after the recovery",
+			   daemon->index, mutex_word(request->mutex));
+}
+
+void oracle_check_outage(const struct sim_request *request)
+{
+	/* A try, or a waiter that has become a try, is answered by the result of one attempt. */
+	if (!request->request.wait_us)
+		return;
+	if (request->request.outcome == OUTCOME_ALREADY_LOCKED)
+		check_outage_reported(request);
+	else if (request->request.outcome == OUTCOME_UNAVAILABLE)
+		check_outage_forgotten(request);
+}
