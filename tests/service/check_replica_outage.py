@@ -1,25 +1,30 @@
 # SPDX-License-Identifier: MIT
-"""A replica is away, with wait_replicas: no key stays without a holder, and the daemon reports the outage."""
+"""Outages, mostly of a replica with wait_replicas: no key stays without a holder, and the outage is reported."""
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
 import signal
+import time
 from pathlib import Path
-from typing import Any, ContextManager, Sequence
+from typing import Any, ContextManager, Iterator, Sequence
 
 from connection import Connection
+from holders import Holder
 from resp import ServerError
-from url_case import DAEMON, PORT, WAIT_MS, Peer, UrlCase, key_of, start_server, world
+from url_case import DAEMON, PORT, WAIT_MS, Peer, UrlCase, environment, key_of, start_server, world
 
 PLAIN_URL = f"redis://127.0.0.1:{PORT}"
+QUORUM_URL = " ".join(f"redis://127.0.0.1:{PORT + n}" for n in range(3))
 KEY = key_of("{name}")  # as with a URL
 COMMAND_MS = 3000  # WAIT gets half of it
 # Each lock is named after its kind. These are the options of its ACQUIRE.
 KINDS = {"plain": "", "slots": "", "shared": "mode=shared", "once": "renew=yes once=60000"}
 SETTINGS = {"wait_replicas": 1, "command_timeout_ms": COMMAND_MS, "pool_size": len(KINDS) + 1}
+BUSY = 1  # the exit status
 OUTAGE = "only 0 of 1 replicas confirmed"
 RECOVERY = "the replicas are confirming locks again"
 
@@ -43,6 +48,22 @@ def begins_failover(sentinel: Any) -> bool:
         return bool(world.Redis.ask(sentinel, "SENTINEL", "FAILOVER", "m") == b"OK")
     except ServerError:
         return False
+
+
+@contextlib.contextmanager
+def down(*servers: Any) -> Iterator[None]:
+    for server in servers:
+        server.kill()
+    yield
+    for server in servers:
+        server.start()
+
+
+@contextlib.contextmanager
+def changed(server: Any, command: str, undo: str) -> Iterator[None]:
+    server.ask(*command.split())
+    yield
+    server.ask(*undo.split())
 
 
 class OutageCase(UrlCase):
@@ -71,6 +92,12 @@ class OutageCase(UrlCase):
         client.say(f"ACQUIRE {name} wait={wait_ms} {KINDS.get(name, '')}".strip())
         return client
 
+    def take(self, path: str, names: Sequence[str] = (*KINDS, "slots")) -> tuple[Connection, list[str]]:
+        """Take the locks exclusively. Return their holder, and the requests that release them."""
+        holder = self.connect(path)
+        grants = holder.ok_all([f"@{i} ACQUIRE {name} wait={WAIT_MS}" for i, name in enumerate(names)])
+        return holder, [f"{tag} RELEASE {names[int(tag[1:])]} {token}" for tag, _, token, *_ in grants]
+
 
 class Locks(OutageCase):
     def url_daemon(self) -> str:
@@ -88,12 +115,6 @@ class Locks(OutageCase):
         keys = self.redis.ask("KEYS", "*")
         names = tuple(key_of(name).encode() for name in KINDS)
         return [key for key in keys if key.endswith((*names, b":slot:2", b":shared"))]
-
-    def take(self, path: str, names: Sequence[str] = (*KINDS, "slots")) -> tuple[Connection, list[str]]:
-        """Take the locks exclusively. Return their holder, and the requests that release them."""
-        holder = self.connect(path)
-        grants = holder.ok_all([f"@{i} ACQUIRE {name} wait={WAIT_MS}" for i, name in enumerate(names)])
-        return holder, [f"{tag} RELEASE {names[int(tag[1:])]} {token}" for tag, _, token, *_ in grants]
 
     def queue_behind_holder(self, path: str) -> tuple[Connection, list[Connection]]:
         holder, _ = self.take(path)
@@ -166,7 +187,7 @@ class Locks(OutageCase):
 
     def test_quorum_removes_an_abandoned_handover(self) -> None:
         replicas = [add_replica(self.server(port), port) for port in (PORT + 1, PORT + 2)]
-        service = self.service(" ".join(f"redis://127.0.0.1:{PORT + n}" for n in range(3)))
+        service = self.service(QUORUM_URL)
         holder, waiters = self.queue_behind_holder(service.path)
         with world.paused(*(replica.process.pid for replica in replicas)):
             holder.close()
@@ -220,6 +241,56 @@ class Locks(OutageCase):
 
     def test_upgrade_from_1_0_ends_its_repeated_commands(self) -> None:
         self.check_upgrade_from(self.release_1_0())
+
+
+class Answers(OutageCase):
+    """Three hosts wait for each kind of lock. One must report an outage, and afterwards a held lock is busy for all."""
+
+    def job(self, host: Any, name: str, wait_ms: int) -> Holder:
+        distant_hour = (time.localtime().tm_hour + 12) % 24
+        options = {"shared": ["--shared"], "once": ["--once-per", f"0 {distant_hour} * * *"]}.get(name, [])
+        argv = ["redmutex", "-s", host.path, "run", "-w", f"{wait_ms}ms", *options, name, "true"]
+        self.holders.append(Holder(argv, environment(None)))
+        return self.holders[-1]
+
+    def statuses(self, hosts: list[Any], wait_ms: int) -> dict[str, set[int]]:
+        jobs = {name: [self.job(host, name, wait_ms) for host in hosts] for name in KINDS}
+        return {name: {job.process.wait(world.WAIT_S) for job in jobs[name]} for name in KINDS}
+
+    def until_all_can_lock(self, hosts: list[Any]) -> None:
+        for host in hosts:
+            holder, releases = self.take(host.path)
+            holder.ok_all(releases)
+
+    def check(self, outage: ContextManager[None], url: str = PLAIN_URL, wait_replicas: int = 0) -> None:
+        hosts = [self.service(url, wait_replicas=wait_replicas) for _ in range(3)]
+        self.until_all_can_lock(hosts)
+        with outage:
+            # Without replicas, the wait ends after one host's attempt has failed, and during the next host's.
+            statuses = self.statuses(hosts, COMMAND_MS * 3 // 4)
+        for name in KINDS:
+            self.assertEqual(statuses[name] - {BUSY}, {os.EX_UNAVAILABLE}, statuses)
+        self.until_all_can_lock(hosts)
+        self.take(hosts[0].path)
+        self.assertEqual(self.statuses(hosts, 100), {name: {BUSY} for name in KINDS})
+
+    def test_server_that_is_down_is_reported(self) -> None:
+        self.check(down(self.redis))
+
+    def test_hung_server_is_reported(self) -> None:
+        self.check(world.paused(self.redis.process.pid))
+
+    def test_full_server_is_reported(self) -> None:
+        self.check(changed(self.redis, "CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0"))
+
+    def test_read_only_server_is_reported(self) -> None:
+        self.check(changed(self.redis, f"REPLICAOF 127.0.0.1 {PORT + 1}", "REPLICAOF NO ONE"))
+
+    def test_missing_replica_is_reported(self) -> None:
+        self.check(self.replica_away(), wait_replicas=1)
+
+    def test_missing_majority_is_reported(self) -> None:
+        self.check(down(self.server(PORT + 1), self.server(PORT + 2)), QUORUM_URL)
 
 
 class Reports(OutageCase):
