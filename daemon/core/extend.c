@@ -4,7 +4,6 @@
 
 #include "core/extend.h"
 
-#include "core/grant.h"
 #include "core/nest.h"
 #include "core/queue.h"
 #include "core/renew.h"

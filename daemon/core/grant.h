@@ -36,6 +36,8 @@ void mutex_proceed(struct mutex *mutex);
 void mutex_stop_keeping(struct mutex *mutex, bool only_shared);
 /* May another local client get the claim? Not if a reload changed its keys or the daemon stops. */
 bool slot_stays_here(const struct slot *slot);
+/* Is the value sure to be gone from every server when its lease is over? */
+bool slot_expires_with_lease(const struct slot *slot);
 /* Ends a lock. @request: the RELEASE, which may be answered later; NULL: the owner is gone */
 void slot_release_lock(struct lock *lock, struct lock_request *request);
 /* Handles the loss of the claim: ends all its locks and notifies their holders. */
@@ -44,15 +46,5 @@ void slot_lose(struct slot *slot, enum lost_reason reason);
 void lock_run_due(struct lock *lock);
 /* Handles a RELEASE. */
 void lock_release(struct mutex *mutex, struct lock_request *request);
-/* Handles the answer to a REPLACE. */
-void slot_replace_done(struct slot *slot);
-/*
- * Handles an ACQUIRE or REPLACE that too few replicas have confirmed. Each repeat would renew a
- * lock that nobody holds, so the new value is released instead. It is never stored or granted
- * again, so a late RELEASE cannot remove a client's lock. Waiters get a new attempt after a pause.
- */
-void slot_give_up_value(struct slot *slot);
-/* Handles the answer to a RELEASE or COOLDOWN. */
-void slot_release_done(struct slot *slot);
 
 #endif

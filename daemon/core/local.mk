@@ -6,6 +6,7 @@ core_sources = \
 	daemon/core/backlog.c \
 	daemon/core/break.c \
 	daemon/core/claim.c \
+	daemon/core/claim_replies.c \
 	daemon/core/cleanup.c \
 	daemon/core/extend.c \
 	daemon/core/fairness.c \

@@ -5,6 +5,7 @@ simulation_copies = \
 	tests/mistakes/copy/daemon/core/adopt.c \
 	tests/mistakes/copy/daemon/core/break.c \
 	tests/mistakes/copy/daemon/core/claim.c \
+	tests/mistakes/copy/daemon/core/claim_replies.c \
 	tests/mistakes/copy/daemon/core/cleanup.c \
 	tests/mistakes/copy/daemon/core/extend.c \
 	tests/mistakes/copy/daemon/core/fairness.c \
