@@ -8,7 +8,7 @@
 
 #include "core/acquire.h"
 #include "core/cleanup.h"
-#include "core/grant.h"
+#include "core/lock_end.h"
 #include "core/queue.h"
 #include "core/renew.h"
 #include "core/slot.h"

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "core/cleanup.h"
-#include "core/grant.h"
 #include "core/host_queue.h"
+#include "core/lock_end.h"
 #include "core/queue.h"
 #include "core/slot.h"
 #include "proto/basics.h"

@@ -32,19 +32,11 @@ enum next_action {
 enum next_action next_action(const struct slot *slot);
 /* Carries out next_action() for each claim without a holder. */
 void mutex_proceed(struct mutex *mutex);
+/* Lets a claim without a holder linger until slot->blocked_us. */
+void slot_keep_while_blocked(struct slot *slot);
 /* Makes the next mutex_proceed() release the kept claims for which no client waits. */
 void mutex_stop_keeping(struct mutex *mutex, bool only_shared);
 /* May another local client get the claim? Not if a reload changed its keys or the daemon stops. */
 bool slot_stays_here(const struct slot *slot);
-/* Is the value sure to be gone from every server when its lease is over? */
-bool slot_expires_with_lease(const struct slot *slot);
-/* Ends a lock. @request: the RELEASE, which may be answered later; NULL: the owner is gone */
-void slot_release_lock(struct lock *lock, struct lock_request *request);
-/* Handles the loss of the claim: ends all its locks and notifies their holders. */
-void slot_lose(struct slot *slot, enum lost_reason reason);
-/* Handles the timer of a lock: ends the lock, renews it, or warns its holder of the expiry. */
-void lock_run_due(struct lock *lock);
-/* Handles a RELEASE. */
-void lock_release(struct mutex *mutex, struct lock_request *request);
 
 #endif

@@ -19,6 +19,7 @@ core_sources = \
 	daemon/core/job.c \
 	daemon/core/keys.c \
 	daemon/core/listen.c \
+	daemon/core/lock_end.c \
 	daemon/core/mutex.c \
 	daemon/core/nest.c \
 	daemon/core/once.c \

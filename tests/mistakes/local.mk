@@ -14,6 +14,7 @@ simulation_copies = \
 	tests/mistakes/copy/daemon/core/grant.c \
 	tests/mistakes/copy/daemon/core/host_queue.c \
 	tests/mistakes/copy/daemon/core/listen.c \
+	tests/mistakes/copy/daemon/core/lock_end.c \
 	tests/mistakes/copy/daemon/core/mutex.c \
 	tests/mistakes/copy/daemon/core/nest.c \
 	tests/mistakes/copy/daemon/core/once.c \
