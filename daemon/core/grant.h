@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_CORE_GRANT_H
 #define REDMUTEXD_CORE_GRANT_H
-/*
- * Locks are granted, released and lost here. next_action() decides what happens to a claim without
- * a holder (promise 6).
- */
+/* Granting: gives a client a lock under a claim, and lets further clients join a shared lock. */
 #include "core/state.h"
 
+/* Gives the request a lock under the slot's claim, and answers it. */
+void slot_grant(struct slot *slot, struct lock_request *request, const struct lease *lease);
+/* The lease that the request would get if it began now. */
+struct lease request_lease_from_now(const struct mutex *mutex, const struct lock_request *request);
+/* The next holder after the present local ones: a local client, other hosts, or nobody. */
+enum fair_choice slot_next_choice(const struct slot *slot);
 /*
  * A shared lock closes to new clients for a while, so that other hosts can get the mutex.
  * Return: when it opens again, or CLOCK_NEVER if it is not closed, or no client waits to join it.
@@ -18,25 +21,5 @@ bool slot_lacks_time(const struct slot *slot, const struct lock_request *request
 bool slot_awaits_writer(const struct slot *slot);
 /* Grants the shared lock to all clients that can join it now. */
 void slot_share_out(struct slot *slot);
-
-/* What happens next to a claim that no client holds. */
-enum next_action {
-	NEXT_GRANT,   /* the first request in the queue gets a lock under the claim */
-	NEXT_REPLACE, /* the claim gets a new value, for the first request in the queue */
-	NEXT_KEEP,    /* the claim is kept for a client that may come soon */
-	NEXT_RELEASE, /* the claim is removed from the store */
-	NEXT_WAIT,    /* nothing happens yet: the last holder may still use the lock */
-};
-
-/* Decides what happens to a claim without a holder, and changes nothing. Rules: see grant.c. */
-enum next_action next_action(const struct slot *slot);
-/* Carries out next_action() for each claim without a holder. */
-void mutex_proceed(struct mutex *mutex);
-/* Lets a claim without a holder linger until slot->blocked_us. */
-void slot_keep_while_blocked(struct slot *slot);
-/* Makes the next mutex_proceed() release the kept claims for which no client waits. */
-void mutex_stop_keeping(struct mutex *mutex, bool only_shared);
-/* May another local client get the claim? Not if a reload changed its keys or the daemon stops. */
-bool slot_stays_here(const struct slot *slot);
 
 #endif

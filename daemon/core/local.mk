@@ -22,6 +22,7 @@ core_sources = \
 	daemon/core/lock_end.c \
 	daemon/core/mutex.c \
 	daemon/core/nest.c \
+	daemon/core/next_action.c \
 	daemon/core/once.c \
 	daemon/core/order.c \
 	daemon/core/placeholder.c \

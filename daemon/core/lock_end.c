@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "core/cleanup.h"
-#include "core/grant.h"
 #include "core/job.h"
 #include "core/nest.h"
+#include "core/next_action.h"
 #include "core/once.h"
 #include "core/queue.h"
 #include "core/slot.h"

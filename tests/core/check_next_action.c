@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "core/grant.h"
+#include "core/next_action.h"
 #include "core/queue.h"
 #include "proto/basics.h"
 #include "tests/support/suite.h"

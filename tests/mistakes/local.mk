@@ -17,6 +17,7 @@ simulation_copies = \
 	tests/mistakes/copy/daemon/core/lock_end.c \
 	tests/mistakes/copy/daemon/core/mutex.c \
 	tests/mistakes/copy/daemon/core/nest.c \
+	tests/mistakes/copy/daemon/core/next_action.c \
 	tests/mistakes/copy/daemon/core/once.c \
 	tests/mistakes/copy/daemon/core/order.c \
 	tests/mistakes/copy/daemon/core/placeholder.c \
