@@ -123,6 +123,19 @@ static void placeholder_line(struct sim_request *request)
 	TAILQ_INSERT_TAIL(&request->daemon->requests, request, entry);
 }
 
+/* Chooses what a RELEASE reports about the work. A holder may finish it after losing the lock. */
+static void choose_result(struct sim_request *release)
+{
+	struct world *world = release->daemon->world;
+	const struct sim_lock *held = oracle_find(world, release->request.token);
+
+	release->request.is_done = chance(world, 5000);
+	if (held && held->client == release->client && chance(world, 1000)) {
+		release->request.is_lost = true;
+		strcpy(world->reported_lost, held->token);
+	}
+}
+
 static void hand_over(struct sim_request *request, enum request_kind kind)
 {
 	struct mutex *mutex = daemon_mutex(request->daemon, request->mutex);
@@ -137,7 +150,7 @@ static void hand_over(struct sim_request *request, enum request_kind kind)
 	}
 	request->request.kind = kind;
 	if (kind == REQUEST_RELEASE && request->daemon->world->once)
-		request->request.is_done = chance(request->daemon->world, 5000);
+		choose_result(request);
 	oracle_requested(request);
 	if (kind == REQUEST_RELEASE &&
 	    (held = oracle_find(request->daemon->world, request->request.token))) {

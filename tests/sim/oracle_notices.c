@@ -29,6 +29,9 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 		world->released[0] = '\0';
 		return;
 	}
+	/* The daemon confirms a loss that the holder has reported. */
+	if (strcmp(world->reported_lost, lock->token) == 0)
+		return;
 	if (!held || held->daemon != daemon || !held->known)
 		world_fail(world, "d%d: LOST of a lock that nobody has", daemon->index);
 	world->n_lost++;

@@ -45,6 +45,9 @@ void oracle_once_released(struct sim_request *release, const struct sim_lock *he
 
 	if (!release->request.is_done || !held->once_ms || held->daemon != release->daemon)
 		return;
+	/* Work that has lost its lock does not count as a success. */
+	if (release->request.is_lost)
+		return;
 	strings_add(&world->succeeded, held->value);
 	if (held->period.number) {
 		note_period_done(release, held);

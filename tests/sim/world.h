@@ -538,8 +538,9 @@ struct world {
 	struct tokens left;
 	/* New values whose daemons were told that too few replicas have them. */
 	struct tokens unreplicated;
-	struct tokens succeeded;   /* values and periods whose holders have reported success */
-	char released[TOKEN_SIZE]; /* a lock whose holder has to be notified now */
+	struct tokens succeeded;	/* values and periods whose holders have reported success */
+	char released[TOKEN_SIZE];	/* a lock whose holder has to be notified now */
+	char reported_lost[TOKEN_SIZE]; /* the last lock that was released with lost=yes */
 	uint64_t n_proofs;
 	uint64_t n_order_events;
 	uint64_t n_grants, n_refused, n_lost, n_unavailable, n_commands;
