@@ -318,6 +318,24 @@ static void note_extended(struct world *world, const char *token)
 		held->may_be_notified_again = true;
 }
 
+/* Without faults, an EXTEND gets the whole ttl that it asks for, even if a renewal follows it. */
+static void check_extended_fully(const struct sim_request *request, const struct sim_lock *held)
+{
+	struct daemon *daemon = request->daemon;
+	const struct lock_request *extend = &request->request;
+	const struct lease asked = lease_make(extend->arrived_us, extend->options.ttl_ms * MS);
+	const int64_t missing_us = asked.end_us - local_now(daemon) - extend->ttl_left_ms * MS;
+
+	if (!daemon->world->traits.faultless || daemon->world->traits.n_nodes)
+		return;
+	/* Unless the claim is internal, the holder's next EXTEND may have shortened the lease. */
+	if (!held || held->is_cut || strcmp(held->token, held->value) == 0)
+		return;
+	if (missing_us > MS)
+		world_fail(daemon->world, "d%d: EXTEND %.6s got %lld ms less than it asked for",
+			   daemon->index, held->token, (long long)(missing_us / MS));
+}
+
 /* Only a lock that is held can be extended. */
 static void check_extend(struct sim_request *request)
 {
@@ -331,6 +349,7 @@ static void check_extend(struct sim_request *request)
 		    request->request.ttl_left_ms < 0)
 			world_fail(world, "d%d: EXTEND %.6s was answered OK and was not held",
 				   daemon->index, request->request.token);
+		check_extended_fully(request, held);
 	} else if (request->request.outcome == OUTCOME_UNLOCK_FAIL) {
 		/* A holder without a session is not told that its value has vanished. */
 		const bool is_lost_quietly = held && held->vanished && !held->lock;
