@@ -79,8 +79,9 @@ void oracle_removed(struct world *world, int index, const char *value, enum remo
 	struct sim_lock *held;
 
 	/*
-	 * A hold that is as long as the lease ends with it, perhaps a little early by the server's
-	 * clock. For a resting token the daemon allows for that.
+	 * A hold that is as long as the lease ends when the key expires, which is a little early if
+	 * the server's clock is fast. A cooldown value may not end early, since the daemon adds the
+	 * drift to its ttl.
 	 */
 	if (cause == REMOVED_EXPIRED && *value != '~' &&
 	    key->kept_until_us - at_us <= lease_drift_us(at_us - key->since_us))
@@ -189,8 +190,8 @@ unsigned oracle_n_slots(struct world *world, int mutex)
 }
 
 /*
- * The journal entry of a lock's claim. It also has to name an exclusive lock. All local clients of
- * a shared lock have one member, and so one entry.
+ * Finds the journal entry of a lock's claim. For an exclusive lock, the entry must also have the
+ * lock's token. All local holders of a shared lock use the same entry.
  */
 static const struct journal_cell *cell_of(struct daemon *daemon, const struct lock *lock)
 {
@@ -212,7 +213,10 @@ bool oracle_has_host_timeout(const struct lock_request *request,
 	       !request->options.ttl_ms;
 }
 
-/* A hold begins with the first lease. After a slow reply, that is renewed before the answer. */
+/*
+ * Does the lock's hold last hold_ms from the start of its first lease? After a slow reply from the
+ * store, the daemon may have renewed that lease before it answers the client.
+ */
 static bool has_hold(const struct lock *lock, int64_t hold_ms)
 {
 	const int64_t from_us = lock->hold_until_us - hold_ms * MS;

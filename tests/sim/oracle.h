@@ -6,13 +6,15 @@
  * of all servers, each request and each answer.
  *
  *	oracle.c		locks as their holders see them, for all checks
- *	oracle_grants.c		what a grant could break
+ *	oracle_grants.c		exclusion, order, fairness between hosts, and fences
  *	oracle_loss.c		holders hear of a loss, and get time to stop
+ *	oracle_nest.c		nested locks
  *	oracle_notices.c	EXPIRING and LOST
  *	oracle_once.c		work is skipped after a success, and only then
+ *	oracle_order.c		priorities, turns among users, and kept places
  *	oracle_outages.c	an outage is reported while it lasts, and only then
  *	oracle_replicas.c	a value that the replicas lack is given up
- *	oracle_requests.c	what is answered, and when
+ *	oracle_requests.c	each answer is true, and arrives in time
  *	oracle_waits.c		no client waits in vain, and nothing is left at the end
  */
 #include "world.h"
@@ -27,22 +29,25 @@ static inline int64_t local_now(struct daemon *daemon)
 
 /* Could the holder rely on the lock at this moment of true time? */
 bool sim_lock_is_valid_at(const struct sim_lock *held, int64_t at_us);
-/* Does a valid lock use this key that was granted by then? */
+/* Is a lock at this key valid now that was granted at since_us or earlier? */
 bool oracle_has_live_lock(struct world *world, int at_key, int64_t since_us);
 /*
- * May the daemon believe in a lock that is over? Another daemon has released it, or the store has
- * lost it, and this daemon has not compared it since.
+ * True if the daemon may still treat an ended lock as held. That happens if another daemon releases
+ * the lock or the store loses it, and lasts until this daemon's next comparison.
  */
 bool oracle_is_outdated(struct daemon *daemon, int key);
-/* Was the daemon's way to the store undisturbed for this time? */
+/* True if the daemon, its connections and the store have had no fault for the last for_us. */
 bool oracle_is_clear(struct daemon *daemon, int64_t for_us);
 
 /* Checks everything that a grant could break. */
 void oracle_check_grant(struct sim_lock *held, const struct sim_request *request);
 void oracle_check_promised(struct sim_lock *held);
-/* Asserts that no client waits that came before this one. */
+/* For a granted request: checks that no earlier request is still waiting. */
 void oracle_check_order(const struct sim_request *request);
-/* oracle_order.c, for ACQUIREs. The last one is oracle_check_order() of the other worlds. */
+/*
+ * The next four are for ACQUIREs. If clients use priorities, turns or kept places,
+ * oracle_check_exceptions() replaces oracle_check_order().
+ */
 bool oracle_is_outranked(const struct sim_request *request);
 void oracle_order_requested(struct sim_request *request);
 void oracle_order_answered(const struct sim_request *request);
@@ -55,7 +60,7 @@ void oracle_once_granted(const struct sim_lock *held);
 /* A success ends the wait on all hosts at once. */
 void oracle_check_once_waiters(struct daemon *daemon);
 
-/* For each command: it must not store or renew a value that the replicas have not confirmed. */
+/* No command may store or renew a value that the replicas have failed to confirm. */
 void oracle_check_prolonging(struct daemon *daemon, const struct store_op *op);
 void oracle_check_replicated(const struct sim_lock *held);
 /* After giving up a value, a daemon enters the queue of hosts at its end. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a grant must not break. */
+/* Checks each grant: exclusion, order, fairness between hosts, and fences. */
 #include "config.h"
 
 #include "oracle.h"
@@ -45,8 +45,9 @@ static void check_stands(const struct sim_lock *held)
 }
 
 /*
- * Was the slot taken when this daemon sent its ACQUIRE? Slots above N are left from a reload. Only
- * this daemon's locks count there: others may not know of them, and use the rest of N.
+ * Did the slot have a holder when this daemon sent its ACQUIRE? Slots above n_slots are left over
+ * from a reload. In those slots, only this daemon's locks count, because other daemons may not know
+ * that the slots exist.
  */
 static bool is_slot_held(const struct sim_lock *held, unsigned slot, unsigned n_slots)
 {
@@ -68,8 +69,8 @@ static bool is_slot_held(const struct sim_lock *held, unsigned slot, unsigned n_
 }
 
 /*
- * Promise 1: N slots have at most N holders, with numbers from 1 to N. After a reload to fewer
- * slots, nothing is granted before fewer are taken.
+ * Promise 1: N slots have at most N holders, with numbers from 1 to N. After a reload has reduced
+ * N, nothing is granted until fewer than N slots are taken.
  */
 static void check_slots(const struct sim_lock *held, const struct sim_request *request)
 {
@@ -91,8 +92,9 @@ static void check_slots(const struct sim_lock *held, const struct sim_request *r
 }
 
 /*
- * A mutex is not shared while locks in its former slots are valid. Only the first lock of a shared
- * claim is checked: other daemons may not know of the reload, and take a slot later.
+ * After a reload to one slot, no shared lock is granted while a former slot has a holder. Only the
+ * first lock of a shared claim is checked, because a daemon that has not reloaded may take a slot
+ * later.
  */
 static void check_alone(const struct sim_lock *held, const struct sim_request *request)
 {
@@ -102,7 +104,7 @@ static void check_alone(const struct sim_lock *held, const struct sim_request *r
 	const struct sim_lock *other;
 	char *joined;
 
-	/* A reload reaches the mutexes in batches, so ask this one for its settings. */
+	/* A reload updates the mutexes in batches, so read the settings from the mutex. */
 	if (held->shared && mutex_section(held->lock->mutex)->settings.n_slots > 1)
 		world_fail(world, "d%d: k%d is shared, and has slots", daemon->index, held->key);
 	if (!held->shared || held->mutex >= N_EXACT || held->vanished ||
@@ -154,7 +156,7 @@ void oracle_check_promised(struct sim_lock *held)
 	const struct sim_key *key = &world->server.keys[held->at_key];
 	int64_t over_us;
 
-	/* With nodes, nodes_check_locks() checks more than that. */
+	/* At a quorum, nodes_check_locks() makes a stricter check. */
 	if (!held->live || held->vanished || world->traits.n_nodes || !key_is(key, held->value))
 		return;
 	over_us = server_us(&world->server, daemon_true_us(daemon, held->end_us)) -
@@ -218,7 +220,7 @@ static const struct sim_request *contender(struct daemon *daemon, int key)
 	    world->now_us - daemon->granted_us[key] < known)
 		return NULL;
 	TAILQ_FOREACH (request, &daemon->requests, entry) {
-		/* With linger_ms, others know of a waiter only after its daemon has looked. */
+		/* With linger_ms, other daemons learn of a waiter only from its next attempt. */
 		if (request->key == key && daemon->settings[request->mutex].linger_ms > 0 &&
 		    (daemon->yielded_us[request->mutex] == CLOCK_NEVER ||
 		     world->now_us - daemon->yielded_us[request->mutex] < known))
@@ -254,8 +256,9 @@ static void check_pauses(const struct sim_lock *held)
 }
 
 /*
- * Does the daemon have fewer slots than others, or than it knows from before? Then it gets none
- * until fewer are taken, and other daemons may be faster.
+ * True if the daemon is configured with fewer slots than n_slots, or than it had before a reload.
+ * It must then wait until the number of holders is below its own limit, so other daemons may
+ * overtake it.
  */
 static bool awaits_fewer_slots(struct daemon *daemon, int mutex, unsigned n_slots)
 {
@@ -265,7 +268,10 @@ static bool awaits_fewer_slots(struct daemon *daemon, int mutex, unsigned n_slot
 	return configured < n_slots || (known && mutex_n_keys(known) > configured);
 }
 
-/* Promise 7: while other daemons wait, at most handoff_limit passes go to younger waiters. */
+/*
+ * Promise 7: while another daemon has an older waiter, handoff_limit bounds the number of grants
+ * that this daemon makes in a row.
+ */
 static void check_turns(const struct sim_lock *held, const struct sim_request *request)
 {
 	struct daemon *daemon = held->daemon;
@@ -319,7 +325,10 @@ static bool is_refused(const struct sim_request *request)
 	       !request->request.mutex->pending->failure.any;
 }
 
-/* Since when the waiter counts in the queue of hosts. An unconfirmed value uses up a turn. */
+/*
+ * The waiter's time in the queue of hosts. After a value that the replicas did not confirm, its
+ * daemon goes to the end of that queue.
+ */
 static int64_t queued_since_us(const struct sim_request *waiter)
 {
 	const int64_t failed_us = waiter->daemon->replication[waiter->key].failed_us;
@@ -339,8 +348,8 @@ static bool was_ahead(const struct daemon *daemon, int key, const struct sim_req
 }
 
 /*
- * Promise 7: hosts are served in the order of arrival, so no host waits for more than two rounds of
- * the others. Requests that do not wait are outside the queue, and so is everybody in a gap.
+ * Promise 7: hosts are served in the order of arrival, so no host overtakes a waiter more than
+ * twice. The queue of hosts does not apply to tries, or during a gap.
  */
 void oracle_acquired(struct daemon *daemon, int key)
 {
@@ -406,7 +415,7 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 	struct daemon *daemon = held->daemon;
 	struct world *world = daemon->world;
 	const struct sim_key *key = &world->server.keys[held->key];
-	/* The writer's daemon looks every 1.25 s, and so does the one that keeps others out. */
+	/* Both the writer's daemon and the sharing daemon check the key every 1.25 s. */
 	const int64_t bound = 3 * SECOND + 2 * world->traits.timeout_ms * MS;
 
 	if (!held->shared)
@@ -424,10 +433,10 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 	if (!key->stands || world->now_us - key->since_us < bound ||
 	    !oracle_is_clear(daemon, bound) || request->reloads || held->vanished)
 		return;
-	/* A daemon with a writer of its own does not see others before it looks again. */
+	/* A local writer hides the writers of other hosts until the daemon's next check. */
 	if (world->now_us - daemon->writer_left_us[held->key] < bound)
 		return;
-	/* Nor does a daemon that did not let anybody in for a while. */
+	/* A daemon checks for writers only while clients keep joining its shared lock. */
 	if (world->now_us - daemon->letting_in_us[held->key] < bound)
 		return;
 	for (int i = 0; i < world->traits.n_daemons; i++) {
@@ -451,9 +460,10 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 
 /* ------------------------------------------------------------------ fences */
 /*
- * If nodes lost their data, fences only grow under conditions. One of them is that the last grant
- * was complete when this ACQUIRE came, unless the nodes stay down for long enough. With slots, each
- * of which is acquired at its own time, the conditions can't be checked.
+ * May this fence be too low because nodes have lost their data? Besides the cases of
+ * nodes_fence_is_excused(), that is allowed if nodes return before all leases are over, and the
+ * previous grant overlapped this ACQUIRE. It is always allowed with slots: they are acquired at
+ * different times, so the oracle cannot check these conditions.
  */
 static bool is_fence_excused(const struct sim_lock *held, const struct sim_request *request)
 {
@@ -488,8 +498,8 @@ static void forget_fence(struct sim_key *key, int64_t fence)
 }
 
 /*
- * Promise 9: a fence is greater than all earlier ones of the slot. That of a shared lock is greater
- * than those of earlier exclusive locks.
+ * Promise 9: an exclusive lock has a higher fence than all earlier locks of its slot. A shared lock
+ * has a higher fence than all earlier exclusive locks.
  */
 static void check_fence_order(const struct sim_lock *held, const struct sim_request *request)
 {
@@ -497,7 +507,7 @@ static void check_fence_order(const struct sim_lock *held, const struct sim_requ
 	struct sim_key *key = &world->server.keys[held->at_key];
 	const int64_t above = held->shared ? key->fence_high_alone : key->fence_high;
 
-	/* Others may share this lock later, when there is no excuse any more. */
+	/* Accept an excused fence from now on, since clients that join later get it too. */
 	if (held->fence <= key->fence_high && is_fence_excused(held, request))
 		forget_fence(key, held->fence - 1);
 	else if (held->fence <= above)
@@ -543,7 +553,9 @@ static void check_fences(const struct sim_lock *held, const struct sim_request *
 {
 	struct daemon *daemon = held->daemon;
 	struct world *world = daemon->world;
-	/* A client that joins a shared lock gets its fence, which nodes have known for long. */
+	/*
+	 * A client that joins a shared lock gets the existing fence, so no node stores a new one.
+	 */
 	const bool is_old =
 		held->shared && held->fence <= world->server.keys[held->at_key].fence_high;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Holders hear of a loss at once, and get time to stop after a single server has forgotten them. */
+/* Holders hear of a loss at once, and get time to stop if a single server has lost their keys. */
 #include "config.h"
 
 #include "oracle.h"
@@ -9,7 +9,7 @@
 #include "nodes.h"
 #include "proto/basics.h"
 
-#define OLD_US (1200 * MS) /* a lock of this age is listened for */
+#define OLD_US (1200 * MS) /* by this age of a lock, its daemon listens for its loss */
 #define GRACE_MIN_US (1950 * MS)
 #define GRACE_MAX_US (2200 * MS)
 #define AT_ONCE_US (100 * MS)
@@ -63,7 +63,7 @@ void oracle_forgetting(struct world *world, int index)
 	const struct sim_lock *held;
 
 	key->forgotten = (struct sim_forgotten){.at_us = world->now_us};
-	/* No message tells the hosts in a flushed queue. They enter again with their next look. */
+	/* Hosts are not told that their queue was flushed. Their next attempts enter it again. */
 	if (world->traits.flushes && key->queue.n > 0)
 		key->last_vanished_us = world->now_us;
 	TAILQ_FOREACH (held, &key->locks, key_entry)
@@ -93,7 +93,10 @@ void oracle_hung_up(const struct client *client)
 			keys[i].forgotten.client = NULL;
 }
 
-/* May the holder of the forgotten lock still work, while its daemon has a subscription to show? */
+/*
+ * True if the holder of the forgotten lock may still be working, and other daemons can tell that
+ * from its daemon's subscription.
+ */
 static bool is_holder_at_work(struct world *world, const struct sim_forgotten *forgotten)
 {
 	const struct sim_lock *held = oracle_find(world, forgotten->token);
@@ -132,7 +135,7 @@ void oracle_note_attempt(struct daemon *daemon, const struct store_op *op, int k
 	}
 }
 
-/* Is it an exclusive ACQUIRE, which was first at its daemon, and got the key without trouble? */
+/* True for an exclusive ACQUIRE that was first at its daemon, and got the key without a fault. */
 static bool is_plain_claim(const struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;

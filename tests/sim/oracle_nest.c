@@ -86,7 +86,7 @@ void oracle_job_asks(struct job *job, const struct job_path *outer, enum nest_po
 	job->orphaned_us = 0;
 }
 
-/* A request that can never be granted is refused at once, unless it waits that out. */
+/* A request that can never be granted is refused at once, unless it defers the deadlock. */
 void oracle_job_asked(const struct job *job, const struct job_path *outer)
 {
 	const struct lock_request *request = &job->acquire;
@@ -213,7 +213,7 @@ void oracle_job_ended(const struct job *job)
 		other->orphaned_us = job->daemon->world->now_us;
 }
 
-/* A lock is lost for a true reason. The end of its parent is none. */
+/* The reason of a loss must be true. A child is not lost just because its parent has ended. */
 void oracle_job_lost(const struct job *job, enum lost_reason reason)
 {
 	struct daemon *daemon = job->daemon;
@@ -257,7 +257,7 @@ static void check_holder(struct job *job)
 			   daemon->index);
 }
 
-/* A request waits for a child lock only while a job is inside the same parent. */
+/* A request for a child lock waits only while another job holds a lock inside the same parent. */
 static void check_waiter(const struct job *job)
 {
 	struct world *world = job->daemon->world;

@@ -12,8 +12,8 @@
 #include "restart.h"
 
 /*
- * LOST comes when a lock is over, not before, with the true reason. A lock with `renew` is not lost
- * while the store answers.
+ * LOST is sent only after a lock has ended, and gives the true reason. A lock with `renew` is not
+ * lost while the store answers.
  */
 void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reason reason)
 {
@@ -50,8 +50,8 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 			world_fail(world, "d%d: %.6s was lost without EXPIRING", daemon->index,
 				   lock->token);
 		/*
-		 * A lock with `renew` must not end if the store answers, and if there was time:
-		 * finding a slot may have taken most of the lease.
+		 * A lock with `renew` must not end while the store answers, unless there was no
+		 * time to renew it. Finding a slot may have taken most of the lease.
 		 */
 		if (held->live && (held->renew || reason == LOST_UNAVAILABLE) &&
 		    lock->lease.ttl_us >= 50 * MS &&
@@ -134,7 +134,7 @@ void oracle_lease_cut(struct sim_lock *held)
 	note_end(held, local_now(held->daemon) + lock_left_us(held->lock));
 }
 
-/* Asserts that EXPIRING is not late: when it comes, and while it has not come. */
+/* Checks that EXPIRING is not late. Called when the notice arrives, and periodically until then. */
 static void check_notice(struct sim_lock *held, int64_t left_us)
 {
 	struct daemon *daemon = held->daemon;
@@ -172,7 +172,7 @@ void oracle_expiring(struct daemon *daemon, const struct lock *lock, int64_t lef
 			   (long long)left_ms, (long long)left);
 }
 
-/* Has the daemon freed the lock? Its session had ended, so nobody was notified. */
+/* For a lock without a session, which gets no LOST: has the daemon freed it? */
 static bool is_gone_quietly(struct sim_lock *held)
 {
 	struct mutex *mutex = table_peek(held->daemon->table, mutex_word(held->mutex),

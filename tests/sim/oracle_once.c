@@ -83,7 +83,7 @@ void oracle_marked(struct world *world, int at_key, const char *value, int64_t t
 	mark->gone_us = world->now_us + ttl_ms * MS + lease_drift_us(ttl_ms * MS);
 }
 
-/* Nobody is told that the work is done, unless there was a mark after the request came. */
+/* A request is answered "done" only if a mark existed at some time after its arrival. */
 static void check_done(const struct sim_request *request, const struct sim_mark *mark)
 {
 	struct world *world = request->daemon->world;

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* How much earlier than by the true time a daemon's clock may end a kept place. */
+/* A daemon with a fast clock may give up a kept place this much too early. */
 #define KEEP_SLACK_US (20 * MS)
 
 static uid_t uid_of(const struct sim_request *request)
@@ -54,7 +54,7 @@ void oracle_order_requested(struct sim_request *request)
 	request->arrival_no = request->line_no = ++request->daemon->world->n_order_events;
 	request->priority = request->wait_us ? request->request.options.priority : 0;
 	note_oldest_own(request);
-	/* The oracle has no requests for stand-ins. */
+	/* Placeholders are not in the oracle's list of requests, so ask the daemon. */
 	request->queued_behind |=
 		mutex_n_waiters(daemon_mutex(request->daemon, request->mutex)) > 0;
 	if (!request->request.options.keep_ms)
@@ -79,7 +79,7 @@ void oracle_order_answered(const struct sim_request *request)
 		user->alone_no = user->served_no;
 		user->alone_us = base->lock->granted_us;
 	}
-	/* This user has had its turn, too. */
+	/* A lock that ended before its grant was delivered also uses up the user's turn. */
 	if (base->outcome == OUTCOME_UNAVAILABLE &&
 	    strstr(base->text, "before it could be granted"))
 		user->served_no = ++world->n_order_events;
@@ -107,7 +107,7 @@ bool oracle_is_outranked(const struct sim_request *request)
 	return false;
 }
 
-/* Has the request's user sent requests with a priority? They may have exchanged their places. */
+/* Does the request's user use priorities? Then that user's requests may have swapped places. */
 static bool has_used_priority(const struct sim_request *request)
 {
 	return uid_of(request) % 2 == 1;
@@ -128,7 +128,7 @@ static const char *why_first(const struct sim_request *other, const struct sim_r
 				       : NULL;
 		if (uid_of(other) == uid_of(served) || rank_of(other) > 0)
 			return is_older && served->request.wait_us ? "came earlier" : NULL;
-		/* A user's places are all behind `other` if its oldest waiter is. */
+		/* Priorities only swap a user's own places, so compare with the oldest of them. */
 		return !has_used_priority(other) && other->line_no < served->oldest_own_no
 			       ? "came before all waiters of that user"
 			       : NULL;
@@ -144,7 +144,7 @@ static const char *why_first(const struct sim_request *other, const struct sim_r
 			       ? "is of a user whose turn it is"
 			       : NULL;
 	default:
-		/* A place that is pinned has had its turn: a slot was kept for it. */
+		/* A pinned request may go first, because a slot was already reserved for it. */
 		return is_older && !served->request.is_pinned ? "has an earlier place" : NULL;
 	}
 }
@@ -155,7 +155,7 @@ void oracle_check_exceptions(const struct sim_request *request)
 	const char *why;
 
 	TAILQ_FOREACH (other, &request->daemon->requests, entry) {
-		/* A waiter that came after the grant, but before the answer, has no claim. */
+		/* Skip waiters that arrived between the grant and the delivery of its answer. */
 		if (other->mutex != request->mutex || other->request.kind != REQUEST_ACQUIRE ||
 		    other->request.state != REQUEST_WAITING || !other->request.wait_us ||
 		    other->request.arrived_us >= request->request.lock->granted_us)

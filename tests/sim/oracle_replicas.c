@@ -16,7 +16,9 @@ static const char *new_value(const struct store_op *op)
 	return op->verb == STORE_REPLACE ? op->next : NULL;
 }
 
-/* A confirmed value keeps everybody out during a grace period, whatever the replicas do then. */
+/*
+ * During a grace period, the daemon keeps a value that was once confirmed, even without replicas.
+ */
 static bool may_be_in_grace(struct daemon *daemon, int key, const char *value)
 {
 	const struct sim_replication *last = &daemon->replication[key];

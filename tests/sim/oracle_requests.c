@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What requests are answered, and when. */
+/* Checks that each answer is true, and arrives in time. */
 #include "config.h"
 
 #include "oracle.h"
@@ -8,7 +8,7 @@
 
 #include "nodes.h"
 
-/* How late an answer may be: timers are, and a look waits for a lingering lock. */
+/* How late an answer may be: timers fire late, and a request may wait for a lingering claim. */
 #define SLACK_US (40 * MS)
 
 void oracle_requested(struct sim_request *request)
@@ -84,8 +84,8 @@ void oracle_found(struct world *world, int daemon, const char *value)
 }
 
 /*
- * A request that does not wait is answered within the command timeout, and others within that time
- * after the end of their wait.
+ * A request is answered at most one command timeout after its arrival, or after the end of its wait
+ * if it has one.
  */
 void oracle_check_latency(struct sim_request *request, bool answered)
 {
@@ -127,8 +127,8 @@ void oracle_check_latency(struct sim_request *request, bool answered)
 }
 
 /*
- * Has the mutex only lingered since the request came? The daemon that has it gives it up within 20
- * ms if there are no faults, so the answer must not be that it is locked.
+ * True if the key has only had a lingering claim since the request arrived. Without faults, a
+ * daemon gives up such a claim within 20 ms, so the answer must not be "locked".
  */
 static bool only_lingered(struct sim_request *request)
 {
@@ -143,7 +143,10 @@ static bool only_lingered(struct sim_request *request)
 		struct mutex *mutex =
 			daemon->up ? table_peek(daemon->table, word, strlen(word)) : NULL;
 
-		/* Without linger_ms, this is the rest of a claim after the lease of its lock. */
+		/*
+		 * Without linger_ms, a claim lingers only to protect a holder whose lease has
+		 * ended.
+		 */
 		lingers |= mutex && mutex_state(mutex) == MUTEX_LINGERING &&
 			   mutex_section(mutex)->settings.linger_ms > 0;
 	}
@@ -170,12 +173,12 @@ static bool was_taken(const struct sim_request *request, int at_key)
 	       oracle_has_live_lock(world, at_key, world->now_us);
 }
 
-/* Was there a moment since the request came at which it could not share the mutex? */
+/* Was the mutex closed to shared requests at any time since this request arrived? */
 static bool was_closed(const struct sim_request *request)
 {
 	struct world *world = request->daemon->world;
 	const struct sim_key *key = world_key(world, request->key);
-	/* A member looks once a second whether a writer still waits. */
+	/* A daemon with a shared lock checks once a second whether a writer still waits. */
 	const int64_t known_us = 2 * SECOND + 2 * world->traits.timeout_ms * MS;
 
 	/* There may have been slots before a reload. */
@@ -216,9 +219,9 @@ static bool seemed_locked(const struct sim_request *request)
 	       (world->traits.n_nodes && oracle_n_slots(world, request->mutex) > 1 &&
 		local_now(request->daemon) - request->request.arrived_us >=
 			world->traits.timeout_ms * MS) ||
-	       /* A daemon that was frozen may only now read an answer about others that tried. */
+	       /* After a freeze, a daemon may read an old reply about other daemons' attempts. */
 	       (world->traits.n_nodes && request->after_stop) ||
-	       /* And when it resumes, there may be no time left to try again. */
+	       /* After a freeze, the request may have no time left for another attempt. */
 	       (world->traits.n_nodes && request->daemon->resumed_us == world->now_us) ||
 	       /* Other hosts came first. */
 	       key->last_deferred_us >= request->arrived_us ||
@@ -228,7 +231,7 @@ static bool seemed_locked(const struct sim_request *request)
 	       request->daemon->yielded_us[request->mutex] >= request->arrived_us;
 }
 
-/* Was there a moment since the request came at which all slots seemed to be taken? */
+/* Did all slots seem to be taken at any time since the request arrived? */
 static bool was_locked(const struct sim_request *request)
 {
 	return seemed_locked(request) ||
@@ -276,7 +279,10 @@ static void check_release(struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
 	struct world *world = daemon->world;
-	/* Not since later: a late command may store the value again, and the daemon removes it. */
+	/*
+	 * Count only a value that was there all the time. A late command may store the value again
+	 * after the release, and the daemon then removes it.
+	 */
 	const bool stands =
 		world_stood_as(world, request->at_key, request->request.token, request->arrived_us);
 
@@ -375,9 +381,9 @@ static bool has_outlasted_its_ttl(const struct sim_request *request)
 }
 
 /*
- * A quorum spends at most a fifth of the lease on an ACQUIRE, which may be too short for two
- * rounds. Its time for an EXTEND depends on the lease, too. And a request behind others only has
- * the time that they leave.
+ * May the request fail for lack of time, even without a fault? A quorum spends at most a fifth of
+ * the lease on an ACQUIRE, which may be too short for two rounds. Its time for an EXTEND also
+ * depends on the lease. A request in a queue loses the time that earlier requests take.
  */
 static bool is_short_of_time(const struct sim_request *request)
 {
@@ -394,14 +400,14 @@ static bool is_short_of_time(const struct sim_request *request)
 }
 
 /*
- * Promises 2 and 4: only clients that are there and still want the lock get it, in the order of
- * arrival.
+ * Promises 2 and 4: locks are granted in the order of arrival, and only to clients that are alive
+ * and still waiting.
  */
 static void check_granted(const struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
 	struct world *world = daemon->world;
-	/* How long an attempt may be open after the request came: one begins when the wait ends. */
+	/* The last attempt may begin at the end of the wait, and take one command timeout. */
 	const int64_t try_us = world->traits.timeout_ms * MS +
 			       (request->wait_us == CLOCK_NEVER ? 0 : request->wait_us);
 
@@ -437,8 +443,8 @@ static bool trusts_lost_lock(const struct sim_request *request)
 }
 
 /*
- * An ACQUIRE is refused only if the mutex, or each slot, was taken after it came. A shared one is
- * refused only if a client had the mutex alone, or waited for that.
+ * An ACQUIRE is refused only if the mutex, or each slot, was taken at some time after the request
+ * arrived. A shared ACQUIRE is refused only if a client held or awaited an exclusive lock.
  */
 static void check_refused(struct sim_request *request)
 {
@@ -461,7 +467,7 @@ static void check_refused(struct sim_request *request)
 			   mutex_word(request->mutex));
 }
 
-/* EXISTS and INFO describe a moment after they came. */
+/* The answer to EXISTS or INFO was true at some time after the request arrived. */
 static void check_looked(struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
@@ -479,7 +485,7 @@ static void check_looked(struct sim_request *request)
 			   mutex_word(request->mutex));
 }
 
-/* WAIT succeeds only if the mutex was free at a moment after it came. */
+/* WAIT succeeds only if the mutex was free at some time after the request arrived. */
 static void check_waited(const struct sim_request *request)
 {
 	const enum outcome outcome = request->request.outcome;
@@ -520,7 +526,7 @@ static void check_reason(const struct sim_request *request)
 		world->n_unavailable++;
 		if (!request->request.text[0])
 			world_fail(world, "d%d: unavailable, and does not say why", daemon->index);
-		/* A daemon does not remember the strings of others, so it does not try again. */
+		/* A daemon does not retry the RELEASE of another daemon's token. */
 		if (request->request.kind == REQUEST_RELEASE && request->of_other)
 			strings_add(&world->left, request->request.token);
 		if (world->traits.faultless && !request->moved &&

@@ -74,8 +74,8 @@ static unsigned n_open_causes(struct daemon *daemon, int key)
 }
 
 /*
- * Promise 3: waiting costs the store very little. There is at most one look-up a second besides
- * those that have a cause, for any number of waiters.
+ * Promise 3: waiting costs the store very little. Any number of waiters make at most one look-up a
+ * second, plus the look-ups that follow an event such as a request or a message.
  */
 static void check_budget(struct daemon *daemon, int key)
 {
@@ -88,7 +88,7 @@ static void check_budget(struct daemon *daemon, int key)
 		return;
 	if (world->traits.ttl_ms * MS / 2 < each)
 		each = world->traits.ttl_ms * MS / 2;
-	/* A short lock that another daemon renews is looked at whenever it could have expired. */
+	/* A daemon checks another host's lock whenever its lease could have expired. */
 	if (world->traits.short_ttls || world->traits.foreign ||
 	    world->server.keys[key].short_us >= counts->window_us)
 		each = 10 * MS;
@@ -120,8 +120,9 @@ static bool believes_in_lock(struct daemon *daemon, int key)
 }
 
 /*
- * Is the mutex free for this request? A daemon with fewer slots than others, or than it had at this
- * key before, gets none until fewer are taken.
+ * Has the mutex been free for this request for the last for_us? If the daemon has fewer slots than
+ * other daemons, or than before a reload, one free slot may not be enough. The oracle then requires
+ * all slots to be free.
  */
 static bool is_free_for(const struct sim_request *request, int64_t for_us)
 {
@@ -153,8 +154,8 @@ static void check_waiter_of_nodes(struct sim_request *request)
 }
 
 /*
- * Must the daemon know by now that the key is free? It got a message, or looked when its
- * subscription became ready.
+ * True if the daemon must know by now that the key is free, either from a message or from the
+ * attempt that it makes when its subscription becomes ready.
  */
 static bool was_to_be_woken(const struct sim_request *request, const struct sim_key *key)
 {
@@ -172,13 +173,13 @@ static bool was_to_be_woken(const struct sim_request *request, const struct sim_
 	       world->now_us - request->arrived_us > 400 * MS;
 }
 
-/* Does a writer keep shared locks out, or did until a moment ago? */
+/* True if a waiting writer keeps shared requests out, or did so within the last 500 ms. */
 static bool writer_is_waiting(const struct world *world, const struct sim_key *key)
 {
 	return server_us(&world->server, world->now_us) / 1000 < key->writer_until_ms + 500;
 }
 
-/* Is the request shared, or behind a shared one? A writer keeps the first of them out. */
+/* Is the request shared, or queued behind a shared one? A waiting writer blocks it either way. */
 static bool is_behind_sharer(const struct sim_request *request)
 {
 	const bool may_be_overtaken = request->daemon->world->traits.order != ORDER_PLAIN;
@@ -195,9 +196,8 @@ static bool is_behind_sharer(const struct sim_request *request)
 }
 
 /*
- * After a reload to fewer slots, those above N count too. So this slot may have been of no use when
- * it was freed. It became available when another one was freed, for which there need not be a
- * message.
+ * May a slot above n_slots have kept the daemon from taking this free slot? Such slots are left
+ * over from a reload, and count towards the limit. There may be no message when they are freed.
  */
 static bool counted_others(const struct sim_request *request, const struct sim_key *key,
 			   unsigned n_slots)
@@ -214,8 +214,9 @@ static bool counted_others(const struct sim_request *request, const struct sim_k
 }
 
 /*
- * Since when could a waiter have this slot? Slots above N, left from a reload, count too. While one
- * of them is taken, a free slot may have been of no use until another one was freed.
+ * When this free slot became available to a waiter. Slots above n_slots, left over from a reload,
+ * count towards the limit. While one of them is taken, the waiter may need a second slot to be
+ * freed.
  */
 static int64_t available_since_us(const struct sim_request *request, const struct sim_key *key,
 				  unsigned n_slots)
@@ -234,7 +235,10 @@ static int64_t available_since_us(const struct sim_request *request, const struc
 	return since_us;
 }
 
-/* Promise 7: has a turn expired, after which the daemon that gave it must have served the next? */
+/*
+ * Promise 7: if a host lets its turn expire, the daemon that gave the turn serves the next host.
+ * True if that is overdue.
+ */
 static bool was_to_be_served(const struct sim_request *request, const struct sim_key *key)
 {
 	struct world *world = request->daemon->world;
@@ -259,7 +263,10 @@ static unsigned n_taken_slots(const struct sim_request *request)
 	return n;
 }
 
-/* May a host with fewer slots head the queue? Then all wait until fewer slots are taken. */
+/*
+ * May the first host in the queue have a lower number of slots? Then all hosts wait until the
+ * number of holders is below that host's limit.
+ */
 static bool may_be_behind_fewer_slots(const struct sim_request *request)
 {
 	const struct world *world = request->daemon->world;
@@ -276,7 +283,10 @@ static bool may_be_behind_fewer_slots(const struct sim_request *request)
 	return false;
 }
 
-/* No message says that such a host has ended. Each host before the next one adds a second. */
+/*
+ * Must the daemon have noticed that the host with fewer slots has left the queue? No message
+ * announces that, and each host ahead in the queue delays the daemon's next check by a second.
+ */
 static bool has_looked_since_fewer_slots(const struct sim_request *request, int64_t bound_us)
 {
 	const struct world *world = request->daemon->world;
@@ -341,7 +351,7 @@ static void check_open(const struct sim_request *request, int64_t bound_us)
 	const int64_t writer_ms =
 		server_us(&world->server, world->now_us) / 1000 - key->writer_until_ms;
 
-	/* A writer may renew its announcement, which must have ended some time ago. */
+	/* A writer may renew an expired announcement, so allow extra time for that. */
 	bound_us += 2 * SECOND;
 	if (request->request.options.shared && request->first_us && key->stands &&
 	    !strcmp(key->value, STORE_MARKER) && world->now_us - key->since_us > bound_us &&
@@ -350,7 +360,7 @@ static void check_open(const struct sim_request *request, int64_t bound_us)
 			   mutex_word(request->mutex));
 }
 
-/* Notes since when no other request is before this one. */
+/* Records when the request became the first waiter of its daemon. */
 static void note_first(struct daemon *daemon, struct sim_request *request)
 {
 	const struct sim_request *other;
@@ -359,7 +369,9 @@ static void note_first(struct daemon *daemon, struct sim_request *request)
 		request->first_us = 0;
 		return;
 	}
-	/* Clients of the same daemon share it, so an exclusive request has to wait for them. */
+	/*
+	 * An exclusive request has to wait for the local holders, such as those of a shared lock.
+	 */
 	if (!request->request.options.shared && believes_in_lock(daemon, request->key))
 		request->first_us = 0;
 	else if (request->first_us)
@@ -394,7 +406,7 @@ void oracle_check_waiters(struct daemon *daemon)
 		if (request->moved || request->reloads != daemon->reloads ||
 		    !oracle_is_clear(daemon, bound))
 			continue;
-		/* A daemon that believes in a lock learns of its end with the next comparison. */
+		/* A daemon may not notice that its lock has ended until the next comparison. */
 		if (oracle_is_outdated(daemon, request->key))
 			daemon->outdated_us[request->key] = world->now_us;
 		if (world->now_us - daemon->outdated_us[request->key] < bound)
@@ -445,7 +457,7 @@ bool oracle_at_rest(struct world *world, const char **why)
 			bool member = mutex_index(mutex_name(mutex)) >= N_EXACT;
 			bool held = mutex_lock(mutex) != NULL;
 
-			/* A member of a family exists while it rests. */
+			/* A mutex of a family stays in memory during its cooldown. */
 			if (held || !rest ||
 			    ((!member || mutex_is_cooling_down(mutex)) &&
 			     mutex_state(mutex) == MUTEX_FREE))

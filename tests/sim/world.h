@@ -722,9 +722,9 @@ void oracle_answered(struct sim_request *request);
 void oracle_requested(struct sim_request *request);
 /* A RELEASE of this daemon has removed the value from a server, perhaps late. */
 void oracle_found(struct world *world, int daemon, const char *value);
-/* The holder has released the lock or was notified of its loss. Frees it if no daemon knows it. */
 /* Notes a call of lock_cut_lease(). */
 void oracle_lease_cut(struct sim_lock *held);
+/* The holder has released the lock or was notified of its loss. Frees it if no daemon knows it. */
 void oracle_end(struct sim_lock *held);
 /* The daemon has freed its struct lock. */
 void oracle_forget(struct sim_lock *held);
