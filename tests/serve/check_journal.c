@@ -394,37 +394,47 @@ START_TEST(an_empty_tail_is_truncated_at_the_next_start)
 }
 END_TEST
 
-/* A limit on the size of files stands for a disk that is full. */
+/*
+ * A limit on the size of files stands for a disk that is full. Assert nothing while it applies:
+ * Check appends the path of each assertion to a file, even if the assertion holds.
+ */
 static void set_room(rlim_t bytes)
 {
 	struct rlimit limit;
 
-	ck_assert_int_eq(getrlimit(RLIMIT_FSIZE, &limit), 0);
+	if (getrlimit(RLIMIT_FSIZE, &limit) < 0)
+		ck_abort_msg("cannot read the limit");
 	limit.rlim_cur = bytes;
-	ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
+	if (setrlimit(RLIMIT_FSIZE, &limit) < 0)
+		ck_abort_msg("cannot set the limit");
 }
 
 START_TEST(full_file_keeps_its_entries)
 {
 	const char value[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 	const struct journal_class *class;
+	struct mutex *mutex;
 	struct stat status;
+	unsigned n_claimed = 0;
+	int error;
 
 	signal(SIGXFSZ, SIG_IGN);
 	set_room(1000);
-	ck_assert_int_lt(try_open(), 0);
+	error = try_open();
 	set_room(RLIM_INFINITY);
+	ck_assert_int_lt(error, 0);
 	open_file();
 	class = world_journal->class;
 	world_begin();
 	ck_assert_int_eq(stat(path, &status), 0);
+	mutex = world_mutex();
 	set_room((rlim_t)status.st_size);
-	for (unsigned i = 0; i < STATE_FILE_CHUNK_CELLS; i++)
-		ck_assert_uint_gt(class->claim(world_journal, world_mutex(), value, false), 0);
-	ck_assert_uint_eq(class->claim(world_journal, world_mutex(), value, false), 0);
+	for (unsigned i = 0; i < STATE_FILE_CHUNK_CELLS + 1; i++)
+		n_claimed += class->claim(world_journal, mutex, value, false) > 0;
+	set_room(RLIM_INFINITY);
+	ck_assert_uint_eq(n_claimed, STATE_FILE_CHUNK_CELLS);
 	ck_assert_uint_eq(n_entries(), STATE_FILE_CHUNK_CELLS);
 	/* It tries again after a while. */
-	set_room(RLIM_INFINITY);
 	ck_assert_uint_eq(class->claim(world_journal, world_mutex(), value, false), 0);
 	world_now_us += 11000000;
 	ck_assert_uint_gt(class->claim(world_journal, world_mutex(), value, false), 0);
