@@ -357,6 +357,12 @@ configure_build()
 	echo "${CC:-}|${CFLAGS:-}|${CONFIGURE_ARGS:-}" >"$build/.configured-for"
 }
 
+# make_words TEXT: expands the variables and functions of make, and prints the words, one to a line
+make_words()
+{
+	make -C "$build" -s --eval "print-words: ; @for word in $1; do echo \$\$word; done" print-words
+}
+
 # not_in_tarball TAR: prints tracked files that the tarball lacks, except those that only a checkout needs
 not_in_tarball()
 {
