@@ -518,10 +518,8 @@ test_shipped()
 	# This installs node-redlock, which one of the URL tests needs.
 	run_tests "${gcc_settings[@]}" CHECK_TESTS=tests/store/check_redlock.sh
 	cd "$src"
-	# make has no rule for the tests that are not part of `make check`.
-	tests=$(find tests/{recipes,service,table,url} -name 'check_*.py' ! -name check_gvisor.py ! -name check_keepalive.py |
-		grep -vE '/check_(crontabs|from_etcd|from_laravel|from_node)\.py' |
-		grep -vxF "${with_clock// /$'\n'}" | sort | paste -sd' ')
+	tests=$(build=$ci/gcc make_words "\$(filter-out $with_clock,\$(TESTS))" |
+		grep -E '^tests/(recipes|service|table|url)/.*\.py$' | sort | paste -sd' ')
 	touch "$musl_tests"/{redmutex-clocked,client/periods} # or make would try to replace them
 	# shellcheck disable=SC2016 # for the inner shell
 	run_tests "${gcc_settings[@]}" CHECK_TESTS="$with_clock tests/client/check_calendar.py" \
