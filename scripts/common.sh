@@ -21,6 +21,12 @@ die()
 	exit 1
 }
 
+# die_with_hint PROBLEM HINT
+die_with_hint()
+{
+	die "$1"$'\n'"hint: $2"
+}
+
 # Prints the comment at the top of the calling script.
 print_help()
 {
@@ -30,9 +36,7 @@ print_help()
 # usage_error MESSAGE
 usage_error()
 {
-	echo "${0##*/}: $*" >&2
-	echo "hint: see '$0 --help'" >&2
-	exit 1
+	die_with_hint "$*" "see '$0 --help'"
 }
 
 # Exits on Ctrl-C. Otherwise the exit status of apt or autoreconf would be reported as a failure.
@@ -270,9 +274,9 @@ deps_install()
 	[ ${#missing[@]} -gt 0 ] || return 0
 	echo "Missing packages: ${missing[*]}"
 	command -v apt-get >/dev/null ||
-		die "apt-get not found"$'\n'"hint: install your system's equivalents of these Debian packages"
+		die_with_hint "apt-get not found" "install your system's equivalents of these Debian packages"
 	[ "$(id -u)" = 0 ] || command -v sudo >/dev/null ||
-		die "cannot install packages without sudo"$'\n'"hint: run as root: apt-get install ${missing[*]}"
+		die_with_hint "cannot install packages without sudo" "run as root: apt-get install ${missing[*]}"
 	as_root env DEBIAN_FRONTEND=noninteractive sh -e -c "$install_script" sh "${missing[@]}" || {
 		# sudo gives its command a terminal of its own, so Ctrl-C reaches only the command.
 		[ $? != 130 ] || kill -INT $$
@@ -339,7 +343,7 @@ configured()
 # Configures $build with CC, CFLAGS and CONFIGURE_ARGS, unless that is already done.
 configure_build()
 {
-	local args=()
+	local args=() srcdir=$top
 
 	if [ ! -e "$top/configure" ] || [ ! -e "$top/Makefile.in" ]; then
 		echo "Running autoreconf"
@@ -352,8 +356,10 @@ configure_build()
 	[ -z "${CC:-}" ] || args+=("CC=$CC")
 	[ -z "${CFLAGS:-}" ] || args+=("CFLAGS=$CFLAGS")
 	echo "Running configure${args:+ ${args[*]}}${CONFIGURE_ARGS:+ $CONFIGURE_ARGS} in $build"
+	# automake refuses a path with a space. The relative path usually has none.
+	[[ $top != *' '* ]] || srcdir=$(realpath --relative-to="$build" "$top")
 	# shellcheck disable=SC2086 # they are several words
-	(cd "$build" && "$top/configure" -q "${args[@]}" ${CONFIGURE_ARGS:-}) ||
+	(cd "$build" && "$srcdir/configure" -q "${args[@]}" ${CONFIGURE_ARGS:-}) ||
 		die "configure failed; see $build/config.log"
 	echo "${CC:-}|${CFLAGS:-}|${CONFIGURE_ARGS:-}" >"$build/.configured-for"
 }
