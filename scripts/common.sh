@@ -6,6 +6,8 @@
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # What is slow to download or build is kept outside the clone. It is safe to remove.
 cache_dir=${REDMUTEX_CACHE:-${XDG_CACHE_HOME:-${HOME:-$top/build}/.cache}/redmutexd}
+printf -v command_line '%q ' "$0" "$@" # for hints
+command_line=${command_line% }
 
 # The caller's environment must not affect builds and tests.
 export LC_ALL=C.UTF-8
@@ -196,6 +198,27 @@ missing_packages()
 	done <<<"$1"
 }
 
+# require_visible_packages ROWS: exits if a tool from another source, such as conda, overlooks an installed library
+require_visible_packages()
+{
+	local name kind thing tool
+
+	while read -r name kind thing; do
+		case $kind in
+		pc) tool=$(command -v pkg-config) || continue ;;
+		hdr) tool=$(command -v gcc) || continue ;;
+		*) continue ;;
+		esac
+		if [ "${tool%/*}" -ef /usr/bin ] || is_there "$kind" "$thing"; then
+			continue
+		fi
+		if [[ $(dpkg-query --status "$name" 2>/dev/null) = *' ok installed'* ]]; then
+			die_with_hint "$name is installed, but '$tool' does not find it" \
+				"use Debian's tools: PATH=/usr/sbin:/usr/bin $command_line"
+		fi
+	done <<<"$1"
+}
+
 # Runs a command as root, with sudo if necessary.
 as_root()
 {
@@ -272,6 +295,7 @@ deps_install()
 	remove_old_policy
 	mapfile -t missing < <(missing_packages "$1")
 	[ ${#missing[@]} -gt 0 ] || return 0
+	require_visible_packages "$1"
 	echo "Missing packages: ${missing[*]}"
 	command -v apt-get >/dev/null ||
 		die_with_hint "apt-get not found" "install your system's equivalents of these Debian packages"
@@ -282,6 +306,7 @@ deps_install()
 		[ $? != 130 ] || kill -INT $$
 		die "failed to install the packages"
 	}
+	require_visible_packages "$1"
 	mapfile -t missing < <(missing_packages "$1")
 	[ ${#missing[@]} = 0 ] ||
 		die "still missing after installation: ${missing[*]}"
