@@ -66,7 +66,7 @@ sanitized_tests()
 
 sanitized_c()
 {
-	sanitized_tests '^[^.]*$|^tests/(sim|fuzz)/'
+	sanitized_tests '^[^.]*(\.[0-9]+)*$|^tests/(sim|fuzz)/'
 }
 
 sanitized_rest()

@@ -44,7 +44,7 @@ endif
 fast_tests = $(proto_tests) $(util_tests) $(core_tests) $(conf_tests)
 check-fast: $(BUILT_SOURCES)
 	@$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(fast_tests)" \
-		check_PROGRAMS="$(fast_tests)" check_LIBRARIES=
+		check_PROGRAMS="$(fast_tests)" check_LIBRARIES= check_SCRIPTS=
 
 .PHONY: check-fast require-check
 

@@ -6,16 +6,6 @@ client_tests = \
 	tests/client/check_kill \
 	tests/client/check_lease \
 	tests/client/check_library \
-	tests/client/check_old_0_1 \
-	tests/client/check_old_0_2 \
-	tests/client/check_old_0_3 \
-	tests/client/check_old_0_4 \
-	tests/client/check_old_0_5 \
-	tests/client/check_old_0_6 \
-	tests/client/check_old_0_7 \
-	tests/client/check_old_0_8 \
-	tests/client/check_old_0_9 \
-	tests/client/check_old_1_0 \
 	tests/client/check_run \
 	tests/client/check_run_signals \
 	tests/client/check_service \
@@ -40,61 +30,33 @@ tests_client_check_newer_calls_LDADD = client/libredmutex.la $(client_world_libs
 tests_client_check_newer_calls_LINK = $(libtool_link)
 tests_client_check_hang_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_hang_LINK = $(libtool_link)
-# The same program, as it was built against each release.
-tests_client_check_old_0_1_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_1_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.1.0/redmutex.h"'
-tests_client_check_old_0_1_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_1_LINK = $(libtool_link)
-tests_client_check_old_0_2_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_2_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.2.0/redmutex.h"'
-tests_client_check_old_0_2_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_2_LINK = $(libtool_link)
-tests_client_check_old_0_3_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_3_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.3.0/redmutex.h"'
-tests_client_check_old_0_3_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_3_LINK = $(libtool_link)
-tests_client_check_old_0_4_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_4_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.4.0/redmutex.h"'
-tests_client_check_old_0_4_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_4_LINK = $(libtool_link)
-tests_client_check_old_0_5_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_5_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.5.0/redmutex.h"'
-tests_client_check_old_0_5_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_5_LINK = $(libtool_link)
-tests_client_check_old_0_6_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_6_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.6.0/redmutex.h"'
-tests_client_check_old_0_6_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_6_LINK = $(libtool_link)
-tests_client_check_old_0_7_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_7_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.7.0/redmutex.h"'
-tests_client_check_old_0_7_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_7_LINK = $(libtool_link)
-tests_client_check_old_0_8_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_8_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.8.0/redmutex.h"'
-tests_client_check_old_0_8_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_8_LINK = $(libtool_link)
-tests_client_check_old_0_9_SOURCES = tests/client/check_old.c
-tests_client_check_old_0_9_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-0.9.0/redmutex.h"'
-tests_client_check_old_0_9_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_0_9_LINK = $(libtool_link)
-tests_client_check_old_1_0_SOURCES = tests/client/check_old.c
-tests_client_check_old_1_0_CPPFLAGS = $(AM_CPPFLAGS) \
-	-DOLD_HEADER='"tests/data/redmutex-1.0.0/redmutex.h"'
-tests_client_check_old_1_0_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_old_1_0_LINK = $(libtool_link)
 tests_client_check_service_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_service_LINK = $(libtool_link)
 tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_threads_LINK = $(libtool_link)
+
+# The same program, built with each released header. As check_PROGRAMS, each would need four variables of its own.
+old_header_tests = \
+	tests/client/check_old_0.1.0 \
+	tests/client/check_old_0.2.0 \
+	tests/client/check_old_0.3.0 \
+	tests/client/check_old_0.4.0 \
+	tests/client/check_old_0.5.0 \
+	tests/client/check_old_0.6.0 \
+	tests/client/check_old_0.7.0 \
+	tests/client/check_old_0.8.0 \
+	tests/client/check_old_0.9.0 \
+	tests/client/check_old_1.0.0
+check_SCRIPTS = $(old_header_tests)
+TESTS += $(old_header_tests)
+CLEANFILES += $(old_header_tests)
+EXTRA_DIST += tests/client/check_old.c
+
+old_header = $(@:tests/client/check_old_%=tests/data/redmutex-%/redmutex.h)
+old_header_libs = client/libredmutex.la tests/client/libclientworld.a tests/libharness.a
+$(old_header_tests): tests/client/check_old.c tests/support/suite.h $(old_header_libs)
+	$(AM_V_CC)$(COMPILE) -DOLD_HEADER='"$(old_header)"' -c -o $@.$(OBJEXT) $(srcdir)/tests/client/check_old.c
+	$(AM_V_CCLD)$(libtool_link) $@.$(OBJEXT) $(old_header_libs) $(CHECK_LIBS) $(LIBS)
 
 noinst_PROGRAMS += tests/client/resuming_holder
 tests_client_resuming_holder_LDADD = $(client_libs)
