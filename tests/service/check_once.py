@@ -40,13 +40,7 @@ def old_host() -> Any:
 
 class Success(OnceCase):
     def assert_runs_once(self, hosts: list[Any]) -> None:
-        first = self.running(hosts[0])
-        waiters = [self.waiting(daemon) for daemon in hosts]
-        self.assertEqual({waiter.process.poll() for waiter in waiters}, {None})
-        self.finish(first)
-        for waiter in waiters:
-            self.assert_skips(waiter)
-        self.assert_skips(self.job(hosts[-1], "-n"))
+        self.assert_only_the_first_runs(hosts)
         self.assertIs(json.loads(self.at(hosts[-1], "info", "--json", "a").stdout)["done"], True)
 
     def test_thirty_hosts(self) -> None:

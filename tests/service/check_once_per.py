@@ -22,13 +22,7 @@ OTHER_SUCCESS = "by a success that does not count for"
 
 class Stores(OncePerCase):
     def assert_runs_once(self, hosts: list[Any]) -> None:
-        first = self.running(hosts[0])
-        waiters = [self.waiting(daemon) for daemon in hosts]
-        self.assertEqual({waiter.process.poll() for waiter in waiters}, {None})
-        self.finish(first)
-        for waiter in waiters:
-            self.assert_skips(waiter)
-        self.assert_skips(self.job(hosts[-1], "-n"))
+        self.assert_only_the_first_runs(hosts)
         for skew in (-DAY, DAY):
             self.assert_fails(self.job(hosts[-1], "-n", skew=skew + HOUR), 1, OTHER_SUCCESS)
 

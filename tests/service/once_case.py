@@ -87,3 +87,12 @@ class OnceCase(UrlCase):
         self.assertEqual(job.reply(), "")
         self.assert_exits(job, 0)
         self.assertEqual(job.errors(), "")
+
+    def assert_only_the_first_runs(self, hosts: list[Any]) -> None:
+        first = self.running(hosts[0])
+        waiters = [self.waiting(daemon) for daemon in hosts]
+        self.assertEqual({waiter.process.poll() for waiter in waiters}, {None})
+        self.finish(first)
+        for waiter in waiters:
+            self.assert_skips(waiter)
+        self.assert_skips(self.job(hosts[-1], "-n"))
