@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""This release has the options, exports, signatures, base classes and types of each earlier one."""
+"""This release has the options, exports, signatures, base classes, types and C layouts of each earlier one."""
 
 import os
 import re
+import shlex
 import subprocess
 import tempfile
 import unittest
@@ -49,6 +50,37 @@ def type_assertions(declarations: Path) -> Iterator[str]:
             yield f"fits<{new}, {old}>();"
 
 
+def c_expressions(header: Path) -> Iterator[str]:
+    """Yield the numbers that a compiled program contains. A struct's size is not among them, since it may grow."""
+    text = re.sub(r"/\*.*?\*/", "", header.read_text("utf-8"), flags=re.DOTALL)
+    yield from re.findall(r"#define (\w+)[ \t]+(?:U?INT\d+_C|[-(\d])", text)
+    for body in re.findall(r"\benum [\w ]*{(.*?)}", text, re.DOTALL):
+        yield from re.findall(r"REDMUTEX_\w+", body)
+    for struct, body in re.findall(r"(struct \w+) {(.*?)}", text, re.DOTALL):
+        for member in re.findall(r"(\w+)(?:\[[^]]+\])?[;,]", body):
+            yield f"offsetof({struct}, {member})"
+            yield f"sizeof((({struct} *)0)->{member})"
+
+
+def c_layout(header: Path) -> interface.Interface:
+    """Return the value of each of c_expressions() on this machine."""
+    calls = [f'printf("{each}\\t%lld\\n", (long long){each});' for each in c_expressions(header)]
+    source = "\n".join(["#include <stdio.h>", f'#include "{header}"', "int main(void) {", *calls, "}"])
+    compiler = shlex.split(os.environ.get("CC", "cc"))
+    with tempfile.TemporaryDirectory() as work:
+        subprocess.run([*compiler, "-x", "c", "-o", f"{work}/layout", "-"], input=source, text=True, check=True)
+        return interface.parse(interface.output_of(f"{work}/layout"))
+
+
+def released_c_layout(header: Path) -> interface.Interface:
+    """Names grew in 0.4.0. Older programs find redmutex_info.name in its old place, which is now called short_name."""
+    layout = c_layout(header)
+    if "offsetof(struct redmutex_info, short_name)" in layout:
+        return layout
+    del layout["REDMUTEX_NAME_SIZE"]
+    return {re.sub(r"(redmutex_info\b.*)\bname\b", r"\1short_name", each): value for each, value in layout.items()}
+
+
 class Interfaces(unittest.TestCase):
     def assert_covers(self, now: interface.Interface, old: interface.Interface) -> None:
         self.assertTrue(old)
@@ -64,6 +96,14 @@ class Interfaces(unittest.TestCase):
             program, *subcommand = name.split()
             now[name] = interface.options_of([PROGRAMS[program], *subcommand], (one.rstrip("=") for one in options))
         self.assert_covers(now, old)
+
+    def test_c(self) -> None:
+        now = c_layout(Path(world.SRCDIR, "client/lib/redmutex.h"))
+        headers = sorted(DATA.glob("redmutex-*/redmutex.h"))
+        self.assertTrue(headers)
+        for header in headers:
+            with self.subTest(header.parent.name):
+                self.assert_covers(now, released_c_layout(header))
 
     def test_python(self) -> None:
         self.assert_covers(interface.python_package(Path(world.SRCDIR, "client/python")), released("python"))
