@@ -43,18 +43,22 @@ gcc_tests()
 	run_tests "${gcc_settings[@]}"
 }
 
-# In a new build directory, so that it fails if scripts/test builds too little. The variable makes nproc report the
-# processors of a large host.
+# In a new copy of the source, so that it fails if scripts/test builds too little. The copy has a path of over 200 bytes,
+# and a strict umask. The variable makes nproc report the processors of a large host.
 first_run()
 {
-	local variables
+	local variables clone
 
-	mapfile -t variables < <(compgen -e | grep -E '^(TEST_ALL$|REDMUTEX_[0-9])')
+	mapfile -t variables < <(compgen -e | grep -E '^(BUILD_DIR$|TEST_ALL$|REDMUTEX_[0-9])')
 	unshare --mount true || skip "this needs root"
-	cd "$src"
-	env "${variables[@]/#/--unset=}" BUILD_DIR="$ci/first" OMP_NUM_THREADS=32 .ci/in-empty-tmp .ci/in-container \
+	clone=$ci/first/$(printf 'long%.0s' {1..48})
+	mkdir -p "$ci/first"
+	umask 077
+	cp -r --preserve=timestamps "$src" "$clone"
+	cd "$clone"
+	env "${variables[@]/#/--unset=}" OMP_NUM_THREADS=32 .ci/in-empty-tmp .ci/in-container \
 		bash -c 'time scripts/quickstart && time scripts/test'
-	grep '^OK$' "$ci/first/tests/basics/check_basics.py.log" # without a skip
+	grep '^OK$' build/tests/basics/check_basics.py.log # without a skip
 }
 
 # sanitized_tests PATTERN: those whose names match
