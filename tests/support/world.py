@@ -42,6 +42,7 @@ living = []
 
 def clean_up():
     if os.getpid() == owner:
+        note_crashes()
         for one in list(reversed(living)):
             one.end()
 
@@ -80,6 +81,7 @@ class Result(unittest.TextTestResult):
     """Gives each test its timeouts, and adds any crash to the text of a failure."""
 
     def startTest(self, test: unittest.TestCase) -> None:
+        crashes.print_notes()  # from the fixtures of earlier tests
         begin_case()
         timeouts.choose_for(test)
         super().startTest(test)
