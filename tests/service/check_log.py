@@ -68,7 +68,13 @@ class LogCase(UrlCase):
         return [entry["result"] for entry in self.log(name, url=url)]
 
     def until_results(self, name: str, *results: str) -> None:
-        world.until(f"the entries of {name}", lambda: len(self.results(name)) >= len(results))
+        """A lock that is already free has the result "unknown" until its daemon has written the end."""
+
+        def are_written() -> bool:
+            found = self.results(name)
+            return len(found) >= len(results) and found.count("unknown") <= results.count("unknown")
+
+        world.until(f"the entries of {name}", are_written)
         self.assertEqual(self.results(name), list(results))
 
     def connect(self, url: str = URL, **variables: Any) -> Client:
