@@ -4,6 +4,7 @@
 
 #include <check.h>
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -473,7 +474,7 @@ static int ping_with_and_without_warnings(const char *path)
 
 START_TEST(warnings_go_to_standard_error_until_they_are_turned_off)
 {
-	char command[256], text[256] = "";
+	char command[PATH_MAX], text[256] = "";
 	FILE *output;
 
 	script_start(&script, STEPS(PING_WITH_WARNING, PING_WITH_WARNING));
