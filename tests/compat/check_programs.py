@@ -221,7 +221,7 @@ def case_of(program: Path, version: str, setup: Setup) -> Callable[[unittest.Tes
 
 
 def is_selected(version: str) -> bool:
-    """These tests run alone, so scripts/test leaves most of them to CI. A patch release may have no programs of its own."""
+    """These tests run alone, so scripts/test leaves most of them to CI. A patch release may have no programs."""
     series = releases.last().rpartition(".")[0]
     return world.TEST_ALL or version.startswith(f"{series}.")
 
