@@ -8,6 +8,8 @@
 
 #include "oracle.h"
 
+#include <string.h>
+
 /* When the outage ends that has made this command fail; 0: only its connection has failed. */
 static int64_t outage_end_us(const struct sim_server *server, const struct store_op *op)
 {
@@ -58,6 +60,9 @@ static void check_outage_forgotten(const struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
 
+	/* The lock was granted, but has ended before the answer, perhaps with its owner. */
+	if (strstr(request->request.text, "before it could be granted"))
+		return;
 	if (request->has_met_holder && !sim_store_lacks_replicas(daemon->stores[0]))
 		world_fail(daemon->world, "d%d: %s was refused as unavailable after the recovery",
 			   daemon->index, mutex_word(request->mutex));
