@@ -7,6 +7,7 @@
 
 #include "core/order.h"
 #include "core/resume.h"
+#include "core/slot.h"
 #include "core/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
@@ -147,6 +148,38 @@ START_TEST(many_absent_holders_get_at_most_2000_checks_a_second)
 }
 END_TEST
 
+START_TEST(extended_lock_of_an_unseen_holder_keeps_its_lease)
+{
+	world_hold_ttl(&acquire_a, &a, 3000, false);
+	ck_assert(table_part(table, &a.holder, 0));
+	liveness = HOLDER_UNSEEN;
+	pass_ms(2500);
+	world_extend(&extend, acquire_a.token, 3000);
+	pass_ms(2500);
+	ck_assert_ptr_nonnull(held());
+}
+END_TEST
+
+START_TEST(absent_holder_is_not_freed_before_its_last_batch)
+{
+	struct holder *holder = table_add_absent(table, &(struct holder_id){.proof = PROOF}, 0);
+
+	holder->is_ending = true;
+	pass_ms(1000);
+	ck_assert_ptr_nonnull(table->absent);
+	holder->is_ending = false;
+	pass_ms(1000);
+	ck_assert_ptr_null(table->absent);
+}
+END_TEST
+
+START_TEST(session_that_has_ended_is_not_parted)
+{
+	ck_assert(table_drop_holder(table, &a.holder));
+	ck_assert(!table_part(table, &a.holder, 0));
+}
+END_TEST
+
 START_TEST(only_a_dead_holder_is_not_found)
 {
 	const struct holder_id id = {.pid = PID, .born = 1, .pid_namespace = 2};
@@ -196,6 +229,25 @@ START_TEST(resumed_lock_belongs_to_one_new_session)
 }
 END_TEST
 
+/* Each of these holds for a moment, before a timer or a later batch ends the lock. */
+START_TEST(lock_that_is_about_to_end_is_not_resumed)
+{
+	struct lock *lock;
+
+	hold_and_part(3000);
+	lock = held();
+	if (_i == 0)
+		lock_stop(lock);
+	else if (_i == 1)
+		lock->owner->gone = true;
+	else if (_i == 2)
+		b.holder.gone = true;
+	else
+		world_now_us += 3 * SECOND_US;
+	ck_assert(!lock_resume(lock, &b.holder, &nobody));
+}
+END_TEST
+
 START_TEST(resumed_lock_that_cannot_be_recorded_loses_its_proof)
 {
 	hold_and_part(3000);
@@ -236,12 +288,52 @@ START_TEST(process_reclaims_its_lock_after_exec)
 	ck_assert(table_drop_holder(table, &a.holder));
 	ck_assert_uint_eq(recorded_proof, 0);
 	ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &sharing));
+	ck_assert(!mutex_is_blocked_by_left_locks(mutex, &e.holder, &exclusive));
 	ck_assert_ptr_null(mutex_find_reclaimable(mutex, &d.holder, &exclusive));
 	ck_assert_ptr_eq(mutex_find_reclaimable(mutex, &e.holder, &exclusive), held());
 	ck_assert(lock_resume(held(), &b.holder, &nobody));
 	ck_assert_ptr_eq(held()->owner, &e.holder);
 	ck_assert_uint_eq(recorded_proof, NEW_PROOF);
 	world_release_ok(acquire_a.token);
+}
+END_TEST
+
+START_TEST(process_keeps_a_lock_that_a_new_session_resumes)
+{
+	hold_for_process(true);
+	a.holder.gone = true; /* a later batch would untie the lock */
+	ck_assert(lock_resume(held(), &b.holder, &nobody));
+	ck_assert_ptr_eq(held()->owner, &e.holder);
+}
+END_TEST
+
+START_TEST(absent_process_keeps_a_lock_without_a_proof)
+{
+	struct holder *process = table_add_absent(table, &(struct holder_id){.pid = PID}, 0);
+
+	acquire_a.request = (struct lock_request){.owner = process};
+	world_request(&acquire_a, REQUEST_ACQUIRE);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	ck_assert(lock_resume(held(), &b.holder, &nobody));
+	ck_assert_ptr_eq(held()->owner, process);
+}
+END_TEST
+
+START_TEST(lock_is_not_reclaimed_while_its_connection_is_open)
+{
+	a.holder.proof = 0;
+	hold_for_process(true);
+	ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, &exclusive));
+}
+END_TEST
+
+START_TEST(lock_is_not_reclaimed_for_another_mutex)
+{
+	const struct mutex other = {.table = table, .n_locks = 1};
+
+	hold_for_process(true);
+	ck_assert(table_drop_holder(table, &a.holder));
+	ck_assert_ptr_null(mutex_find_reclaimable(&other, &e.holder, &exclusive));
 }
 END_TEST
 
@@ -294,6 +386,18 @@ START_TEST(lock_of_another_process_is_neither_resumable_nor_reclaimed)
 	ck_assert(table_drop_holder(table, &a.holder));
 	ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, &exclusive));
 	world_release_ok(acquire_a.token);
+}
+END_TEST
+
+START_TEST(repeated_request_needs_an_id_and_a_reported_grant)
+{
+	const struct lock_options again = {.id = _i ? 5 : 0, .since_us = 1};
+
+	world_acquire_as(&acquire_a, &a, (struct lock_request){.options.id = again.id});
+	world_answer_undelivered(world_expect(STORE_ACQUIRE), STORE_OK);
+	ck_assert_ptr_null(mutex_find_granted(world_mutex(), &again));
+	table_deliver(table);
+	ck_assert_ptr_eq(mutex_find_granted(world_mutex(), &again), again.id ? held() : NULL);
 }
 END_TEST
 
@@ -371,16 +475,25 @@ int main(void)
 	tcase_add_test(cases, lock_is_renewed_until_its_absent_holder_dies);
 	tcase_add_test(cases, unseen_holder_gets_one_lease_from_its_last_sighting);
 	tcase_add_test(cases, many_absent_holders_get_at_most_2000_checks_a_second);
+	tcase_add_test(cases, extended_lock_of_an_unseen_holder_keeps_its_lease);
+	tcase_add_test(cases, absent_holder_is_not_freed_before_its_last_batch);
+	tcase_add_test(cases, session_that_has_ended_is_not_parted);
 	tcase_add_test(cases, only_a_dead_holder_is_not_found);
 	tcase_add_test(cases, lock_that_was_not_recorded_is_not_resumable);
 	tcase_add_test(cases, session_without_a_living_proof_is_not_parted);
 	tcase_add_test(cases, resumed_lock_belongs_to_one_new_session);
+	tcase_add_loop_test(cases, lock_that_is_about_to_end_is_not_resumed, 0, 4);
 	tcase_add_test(cases, resumed_lock_that_cannot_be_recorded_loses_its_proof);
 	tcase_add_test(cases, process_reclaims_its_lock_after_exec);
+	tcase_add_test(cases, process_keeps_a_lock_that_a_new_session_resumes);
+	tcase_add_test(cases, absent_process_keeps_a_lock_without_a_proof);
+	tcase_add_test(cases, lock_is_not_reclaimed_while_its_connection_is_open);
+	tcase_add_test(cases, lock_is_not_reclaimed_for_another_mutex);
 	tcase_add_test(cases, lock_with_too_few_slots_is_not_reclaimed);
 	tcase_add_test(cases, lock_is_not_reclaimed_while_its_proof_is_open);
 	tcase_add_test(cases, lock_of_an_exiting_process_keeps_its_proof);
 	tcase_add_test(cases, lock_of_another_process_is_neither_resumable_nor_reclaimed);
+	tcase_add_loop_test(cases, repeated_request_needs_an_id_and_a_reported_grant, 0, 2);
 	tcase_add_test(cases, repeated_request_finds_only_its_own_lock);
 	tcase_add_test(cases, free_lock_waits_250_ms_for_the_oldest_waiter);
 	tcase_add_test(cases, since_counts_for_15_s);

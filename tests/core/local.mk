@@ -24,6 +24,7 @@ core_tests = \
 	tests/core/check_batches \
 	tests/core/check_queue \
 	tests/core/check_reload \
+	tests/core/check_renew \
 	tests/core/check_replicas \
 	tests/core/check_resume \
 	tests/core/check_save \
@@ -52,6 +53,7 @@ tests_core_check_primitives_LDADD = $(core_world_libs)
 tests_core_check_batches_LDADD = $(core_world_libs)
 tests_core_check_queue_LDADD = $(core_world_libs)
 tests_core_check_reload_LDADD = $(core_world_libs)
+tests_core_check_renew_LDADD = $(core_world_libs)
 tests_core_check_replicas_LDADD = $(core_world_libs)
 tests_core_check_resume_LDADD = $(core_world_libs)
 tests_core_check_save_LDADD = $(core_world_libs)
