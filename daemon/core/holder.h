@@ -99,6 +99,9 @@ struct lock {
 	bool shared; /* held in shared mode */
 	/* The holder was told LOST_SHUTDOWN. The lock is kept a moment longer, then released. */
 	bool dead;
+	/* The lock is dead, but stays if its holder does not read that: see
+	 * table_announce_restart(). */
+	bool may_stay;
 	bool reclaim; /* see lock_options.reclaim */
 	/* The holder keeps the lock until the processes below it end, as `redmutex run` does. */
 	bool job;
@@ -137,6 +140,12 @@ struct lock {
 	TAILQ_ENTRY(lock) owned_entry;
 	TAILQ_ENTRY(lock) acquired_entry;
 };
+
+/* True if the lock is certain to end with this daemon, so that it needs no renewal. */
+static inline bool lock_is_doomed(const struct lock *lock)
+{
+	return lock->dead && !lock->may_stay;
+}
 
 /* Adds the lock to the lists of its owner and its acquirer. @acquirer: may be NULL */
 void lock_tie(struct lock *lock, struct holder *owner, struct holder *acquirer);

@@ -7,6 +7,10 @@
  *	connected --- table_part(), or a crash ---> absent --- lock_resume() ---> connected
  *						      |
  *						      +--- its proof has ended ---> released
+ *
+ * A client without a proof cannot resume, and is told that its locks are lost. But it may be at
+ *work, and read nothing. So a proof travels with that notice, and ends when the client reads the
+ *notice or closes its socket. Until then, the client is an absent holder like any other.
  */
 #include "core/absent.h"
 #include "core/table.h"
@@ -27,6 +31,15 @@ struct holder *table_find_absent(struct table *table, const struct holder_id *id
 struct holder *table_add_absent(struct table *table, const struct holder_id *id, int64_t unseen_us);
 
 /*
+ * table_check_absent - release the locks of this mutex whose absent holders have closed their
+ * proofs
+ *
+ * Call it before a request, or a client that has reconnected could be refused because of its own
+ * former lock.
+ */
+void table_check_absent(struct table *table, const char *name, size_t len);
+
+/*
  * table_part - take a session's locks away from it, so that they stay when the daemon exits
  * @uid: the session's user
  *
@@ -43,6 +56,22 @@ bool table_part(struct table *table, struct holder *session, uid_t uid);
  * connection.
  */
 bool lock_resume(struct lock *lock, struct holder *session, const struct credentials *credentials);
+
+/*
+ * table_announce_restart - tell a session that the locks which it owns are lost
+ * @proof: a new one, which the caller sends with the notices
+ *
+ * Call it directly before table_stop(), when all answers have been delivered. The locks are still
+ * renewed, and the next daemon would adopt them. Their end is not reported before they really end.
+ */
+void table_announce_restart(struct table *table, struct holder *session, uint64_t proof);
+
+/*
+ * table_keep_unaware - leave those locks to the next daemon, unless the client has read the notices
+ *
+ * Call it before table_stop_release(). Return: one of the locks that stay, or NULL.
+ */
+const struct lock *table_keep_unaware(struct table *table, struct holder *session);
 
 /*
  * mutex_find_granted - find the lock that an earlier attempt of a request has got

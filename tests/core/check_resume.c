@@ -466,6 +466,72 @@ START_TEST(since_counts_for_15_s)
 }
 END_TEST
 
+/* ------------------------------------------------------------------ clients that cannot resume */
+static unsigned n_ends, n_shutdowns;
+
+static void count_end(void *arg, const struct lock *lock, const enum lost_reason *lost,
+		      struct lock_request *request)
+{
+	(void)arg, (void)lock, (void)request;
+	n_ends++;
+	n_shutdowns += lost && *lost == LOST_SHUTDOWN;
+}
+
+static void hold_and_announce(int64_t ttl_ms, bool renew)
+{
+	n_ends = n_shutdowns = 0;
+	table->env.lock_ended = count_end;
+	a.holder.proof = 0;
+	world_hold_ttl(&acquire_a, &a, ttl_ms, renew);
+	table_announce_restart(table, &a.holder, PROOF);
+	table_stop(table);
+	ck_assert_int_eq(a.reason, LOST_SHUTDOWN);
+}
+
+START_TEST(unaware_client_keeps_a_lease_shorter_than_the_grace)
+{
+	world_settings.handoff = _i ? HANDOFF_LOCAL : HANDOFF_STORE;
+	world_reload("key");
+	hold_and_announce(300, true);
+	ck_assert_uint_eq(recorded_proof, PROOF);
+	pass_ms(1000);
+	ck_assert_ptr_nonnull(table_keep_unaware(table, &a.holder));
+	table_stop_release(table);
+	ck_assert(table_stopped(table));
+	ck_assert_ptr_nonnull(held());
+	ck_assert_uint_eq(n_ends, 0);
+	liveness = HOLDER_DEAD;
+	table_check_absent(table, "m", 1);
+	expect_release();
+	ck_assert_uint_eq(n_ends, 1);
+}
+END_TEST
+
+START_TEST(lock_ends_if_its_notice_was_read_or_not_recorded)
+{
+	can_record = _i;
+	liveness = can_record ? HOLDER_DEAD : HOLDER_ALIVE;
+	hold_and_announce(60000, false);
+	ck_assert_ptr_null(table_keep_unaware(table, &a.holder));
+	table_stop_release(table);
+	expect_release();
+	ck_assert(table_stopped(table));
+	ck_assert_uint_eq(n_ends, 1);
+	ck_assert_uint_eq(n_shutdowns, 1);
+}
+END_TEST
+
+START_TEST(lock_that_expires_after_its_notice_ends_once)
+{
+	hold_and_announce(300, false);
+	pass_ms(1000);
+	ck_assert_ptr_null(table_keep_unaware(table, &a.holder));
+	ck_assert_int_eq(a.reason, LOST_SHUTDOWN);
+	ck_assert_uint_eq(n_ends, 1);
+	ck_assert_uint_eq(n_shutdowns, 1);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("resume");
@@ -497,6 +563,9 @@ int main(void)
 	tcase_add_test(cases, repeated_request_finds_only_its_own_lock);
 	tcase_add_test(cases, free_lock_waits_250_ms_for_the_oldest_waiter);
 	tcase_add_test(cases, since_counts_for_15_s);
+	tcase_add_loop_test(cases, unaware_client_keeps_a_lease_shorter_than_the_grace, 0, 2);
+	tcase_add_loop_test(cases, lock_ends_if_its_notice_was_read_or_not_recorded, 0, 2);
+	tcase_add_test(cases, lock_that_expires_after_its_notice_ends_once);
 	suite_add_tcase(suite, cases);
 	return suite_run(suite);
 }

@@ -42,7 +42,10 @@ static void act_in(struct client *client, int64_t us)
 /* ------------------------------------------------------------------ notices */
 static void session_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
 {
-	oracle_lost(container_of(holder, struct client, session)->daemon, lock, reason);
+	const struct client *client = container_of(holder, struct client, session);
+
+	if (!client->is_unaware || reason != LOST_SHUTDOWN)
+		oracle_lost(client->daemon, lock, reason);
 }
 
 static void session_expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
@@ -148,6 +151,7 @@ static void hand_over(struct sim_request *request, enum request_kind kind)
 		free(request);
 		return;
 	}
+	restart_check_before_request(request);
 	request->request.kind = kind;
 	if (kind == REQUEST_RELEASE && request->daemon->world->once)
 		choose_result(request);
@@ -535,7 +539,7 @@ void client_crash(struct client *client)
 	client->n_requests = 0;
 	client->acquire = NULL;
 	client->held = NULL;
-	client->session_open = false;
+	client->session_open = client->is_unaware = false;
 	client->phase = CLIENT_IDLE;
 	event_cancel(world, &client->event);
 	if (!client->process_used)
@@ -720,6 +724,8 @@ static void acts(struct world *world, struct event *event)
 	struct client *client = container_of(event, struct client, event);
 	struct traits *traits = &world->traits;
 
+	if (client->is_unaware)
+		return;
 	if (world->calm || client->daemon->stopping) {
 		client_hang_up(client);
 		return;

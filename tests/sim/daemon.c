@@ -686,6 +686,7 @@ static void stop_goes_on(struct world *world, struct event *event)
 		TRACE(world, "d%d: the time of grace is over", daemon->index);
 		daemon->released = true;
 		table_tick(daemon->table);
+		restart_end_grace(daemon);
 		table_stop_release(daemon->table);
 		daemon_turn(daemon);
 	}
@@ -701,15 +702,19 @@ static void stop_goes_on(struct world *world, struct event *event)
 		event_set(world, &daemon->life, world->now_us + random_of(world, 1000, 200000));
 }
 
-void daemon_stop(struct daemon *daemon)
+void daemon_stop(struct daemon *daemon, bool is_restart)
 {
 	struct world *world = daemon->world;
 
+	if (is_restart)
+		restart_part(daemon);
 	TRACE(world, "d%d: is to stop", daemon->index);
 	daemon->stopping = true;
 	daemon->stop_polls = 0;
 	daemon->life.run = stop_goes_on;
 	table_tick(daemon->table);
+	if (is_restart)
+		restart_announce(daemon);
 	table_stop(daemon->table);
 	daemon_turn(daemon);
 	event_set(world, &daemon->life, world->now_us + random_of(world, 0, 300000));

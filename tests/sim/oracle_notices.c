@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/goodbye.h"
+#include "core/state.h"
 #include "nodes.h"
 #include "proto/basics.h"
 #include "restart.h"
@@ -177,9 +178,9 @@ static bool is_gone_quietly(struct sim_lock *held)
 {
 	struct mutex *mutex = table_peek(held->daemon->table, mutex_word(held->mutex),
 					 strlen(mutex_word(held->mutex)));
-	const struct lock *lock = mutex ? mutex_find_lock(mutex, held->token) : NULL;
+	const struct lock *lock = mutex ? mutex_lock_of(mutex, held->token) : NULL;
 
-	if (!lock)
+	if (!lock || lock_is_doomed(lock) || lock_left_us(lock) == 0)
 		return true;
 	held->end_us = local_now(held->daemon) + lock_left_us(lock);
 	return false;

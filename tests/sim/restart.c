@@ -20,6 +20,7 @@ struct survivor {
 	char token[TOKEN_SIZE];
 	struct credentials credentials;
 	struct holder session;
+	bool can_resume;   /* false: its proof came with the notice of a restart, which is unread */
 	bool is_connected; /* it has resumed the lock with the present daemon */
 	struct event event;
 	LIST_ENTRY(survivor) entry;
@@ -51,7 +52,7 @@ void restart_offer_proof(struct client *client)
 {
 	struct world *world = client->daemon->world;
 
-	if (world->traits.resumes && chance(world, 8000))
+	if (world->traits.resumes && chance(world, 6000))
 		client->session.proof = ++world->n_proofs;
 }
 
@@ -122,10 +123,16 @@ static bool die(struct survivor *survivor, struct sim_lock *held)
 	return !survivor->is_connected || table_drop_holder(daemon->table, &survivor->session);
 }
 
+static bool may_resume(const struct survivor *survivor)
+{
+	if (!survivor->can_resume || survivor->is_connected)
+		return false;
+	return survivor->daemon->up && !survivor->daemon->stopping;
+}
+
 static void survivor_acts(struct world *world, struct event *event)
 {
 	struct survivor *survivor = container_of(event, struct survivor, event);
-	const struct daemon *daemon = survivor->daemon;
 	struct sim_lock *held = oracle_find(world, survivor->token);
 
 	if (held && !held->live)
@@ -137,7 +144,7 @@ static void survivor_acts(struct world *world, struct event *event)
 			event_set(world, event, world->now_us + 100);
 		return;
 	}
-	if (daemon->up && !daemon->stopping && !survivor->is_connected && chance(world, 6000))
+	if (may_resume(survivor) && chance(world, 6000))
 		resume(survivor, held);
 	act_later(survivor);
 }
@@ -149,6 +156,7 @@ static void survive(struct sim_lock *held)
 
 	survivor->daemon = survivor->event.daemon = held->daemon;
 	survivor->event.run = survivor_acts;
+	survivor->can_resume = !held->client->is_unaware;
 	survivor->credentials = held->lock->credentials;
 	memcpy(survivor->token, held->token, TOKEN_SIZE);
 	LIST_INSERT_HEAD(&held->daemon->survivors, survivor, entry);
@@ -213,6 +221,47 @@ void restart_part(struct daemon *daemon)
 			survivor->is_connected = false;
 }
 
+/* The client works on without reading, so for the oracle its lock stays live. */
+static void miss_notice(struct client *client, uint64_t proof)
+{
+	struct sim_lock *held = client->held;
+
+	TRACE(client->daemon->world, "d%d: the holder of %t reads nothing", client->daemon->index,
+	      trace_tag(held->token));
+	client->is_unaware = true;
+	held->proof = proof;
+	survive(held);
+	client_forget_lock(client, held);
+	held->client = NULL;
+	held->lock = NULL;
+}
+
+void restart_announce(struct daemon *daemon)
+{
+	struct world *world = daemon->world;
+	struct client *client;
+
+	while (table_deliver(daemon->table))
+		;
+	TAILQ_FOREACH (client, &daemon->clients, entry) {
+		const uint64_t proof = ++world->n_proofs;
+		const bool owns_lock = client->held && client->held->kind == HOLDER_CONNECTION;
+
+		if (owns_lock && client->session.n_owned == 1 && chance(world, 7000))
+			miss_notice(client, proof);
+		if (client->session_open)
+			table_announce_restart(daemon->table, &client->session, proof);
+	}
+}
+
+void restart_end_grace(struct daemon *daemon)
+{
+	struct client *client;
+
+	TAILQ_FOREACH (client, &daemon->clients, entry)
+		table_keep_unaware(daemon->table, &client->session);
+}
+
 void restart_note_exit(struct daemon *daemon)
 {
 	struct survivor *survivor;
@@ -271,6 +320,22 @@ void restart_check_dead(const struct daemon *daemon)
 		    world->now_us > max_i64(held->died_us, awake_us) + 1020 * MS)
 			world_fail(world, "d%d: %.6s outlives its dead holder", daemon->index,
 				   held->token);
+}
+
+void restart_check_before_request(const struct sim_request *request)
+{
+	struct daemon *daemon = request->daemon;
+	const char *name = mutex_word(request->mutex);
+	const struct sim_lock *held;
+
+	table_check_absent(daemon->table, name, strlen(name));
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
+		if (held->mutex != request->mutex || held->shared || !held->died_us)
+			continue;
+		if (mutex_find_lock(daemon_mutex(daemon, held->mutex), held->token))
+			world_fail(daemon->world, "d%d: a request meets %.6s, whose holder is dead",
+				   daemon->index, held->token);
+	}
 }
 
 void restart_check_grant(const struct sim_request *request)

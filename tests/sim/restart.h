@@ -11,6 +11,10 @@ void restart_offer_proof(struct client *client);
 
 /* Does what the daemon does first at a restart: parts with the sessions that have a proof. */
 void restart_part(struct daemon *daemon);
+/* Tells the other sessions of their loss. Most of their clients are at work, and do not read it. */
+void restart_announce(struct daemon *daemon);
+/* Call it before the daemon releases the locks whose loss it has announced. */
+void restart_end_grace(struct daemon *daemon);
 /* Call it when the daemon's process ends, before the oracle ends the locks of its connections. */
 void restart_note_exit(struct daemon *daemon);
 /* Return: the absent holder of a journal entry's lock; NULL if the core takes it for dead. */
@@ -23,6 +27,8 @@ bool restart_is_overdue(const struct sim_lock *held);
 void restart_check_dropped(const struct sim_lock *held);
 /* Fails if the daemon keeps the lock of a survivor that has died more than a second ago. */
 void restart_check_dead(const struct daemon *daemon);
+/* Lets the core check the mutex's absent holders. Fails if a dead one keeps an exclusive lock. */
+void restart_check_before_request(const struct sim_request *request);
 /* Fails if the grant passes an older waiter that is still reconnecting. */
 void restart_check_grant(const struct sim_request *request);
 

@@ -15,7 +15,6 @@
 #include "jobs.h"
 #include "nodes.h"
 #include "proto/basics.h"
-#include "restart.h"
 #include "util/alloc.h"
 
 #define MS INT64_C(1000)
@@ -140,9 +139,7 @@ static void mishap(struct world *world, struct event *event)
 	} else if (lot < 50 && traits->crashes) {
 		daemon_crash(daemon);
 	} else if (lot < 60 && traits->stops) {
-		if (traits->resumes && chance(world, 6000))
-			restart_part(daemon);
-		daemon_stop(daemon);
+		daemon_stop(daemon, traits->resumes && chance(world, 6000));
 	} else if (lot < 75 && traits->reloads) {
 		daemon_reload(daemon);
 	} else if (lot < 85 && traits->cut) {
@@ -457,7 +454,7 @@ static void come_to_rest(struct world *world)
 	TRACE(world, "at rest");
 	world->ending = true;
 	for (int i = 0; i < traits->n_daemons; i++)
-		daemon_stop(&world->daemons[i]);
+		daemon_stop(&world->daemons[i], false);
 	for (bool any = true; any;) {
 		any = false;
 		for (int i = 0; i < traits->n_daemons; i++)

@@ -359,6 +359,7 @@ struct client {
 	struct holder session, process;
 	bool session_open, process_alive;
 	uid_t number;	   /* among the clients of its daemon */
+	bool is_unaware;   /* it is at work, and does not read the notice of a restart */
 	bool extends;	   /* it sends EXTEND next */
 	bool process_used; /* it was named as an owner, so the daemon has to learn of its end */
 	enum client_phase phase;
@@ -664,7 +665,7 @@ void daemon_start(struct daemon *daemon);
 void daemon_forget(struct daemon *daemon);
 void daemon_open(struct daemon *daemon);
 void daemon_crash(struct daemon *daemon);
-void daemon_stop(struct daemon *daemon);
+void daemon_stop(struct daemon *daemon, bool is_restart);
 /* Loads the configuration, which may have changed. */
 void daemon_configure(struct daemon *daemon);
 void daemon_reload(struct daemon *daemon);
