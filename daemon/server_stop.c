@@ -7,8 +7,8 @@
 #include "journal/journal.h"
 #include "serve/listener.h"
 #include "serve/report/shared_history.h"
+#include "serve/restart_notice.h"
 #include "serve/resume.h"
-#include "serve/scheduler.h"
 #include "serve/state.h"
 #include "util/log.h"
 
@@ -38,6 +38,7 @@ bool server_stop_step(struct server *server)
 		server->phase != SERVER_RUNNING && server_now_us(server) >= server->phase_end_us;
 
 	if (server->phase == SERVER_GRACE && (over || !any_session(server, true))) {
+		sessions_keep_unaware(server);
 		table_stop_release(server->table);
 		server->phase = SERVER_RELEASING;
 		server->phase_end_us += STOP_US - GRACE_US;
@@ -58,22 +59,29 @@ bool server_stop_step(struct server *server)
 
 static void begin_stop(struct server *server, bool is_restart)
 {
+	/* Any client starts the user daemon again. */
+	const bool expects_next = is_restart || server->env.is_single_user;
+
 	if (server->phase != SERVER_RUNNING)
 		return;
 	if (server->upgrade)
 		server->upgrade_hooks->cancel(server);
 	/* A lock can only stay if the next daemon finds it in the state file. */
 	server->is_restarting =
-		is_restart && server->env.journal && journal_flush(server->env.journal);
+		expects_next && server->env.journal && journal_flush(server->env.journal);
 	log_info("%s", server->is_restarting && !server->env.is_single_user
 			       ? "stopping for a restart"
 			       : "stopping");
-	if (!is_restart && server->listener)
+	if (!expects_next && server->listener)
 		listener_mark_stopped(server->listener);
 	listener_close(server->listener);
 	server->listener = NULL;
 	if (server->is_restarting)
 		sessions_part(server);
+	/* A client that cannot resume starts no daemon, so its lock stays only if one is to follow.
+	 */
+	if (server->is_restarting && is_restart)
+		sessions_announce_restart(server);
 	table_stop(server->table);
 	shared_history_flush(server->report.shared_history);
 	server->phase = SERVER_GRACE;
@@ -82,7 +90,7 @@ static void begin_stop(struct server *server, bool is_restart)
 
 void server_stop(struct server *server)
 {
-	begin_stop(server, server->env.is_single_user);
+	begin_stop(server, false);
 }
 
 void server_restart(struct server *server)

@@ -11,10 +11,13 @@ struct server;
  *
  * Answers waiters at once. Clients have a second to release the locks of their connections. Then
  * the daemon releases these locks. server_run() returns within two seconds, even if a store has not
- * answered. For the user daemon, which any client starts again, this is server_restart().
+ * answered. The user daemon keeps resumable locks, since their clients start it again.
  */
 void server_stop(struct server *server);
-/* As server_stop(), but resumable locks stay, and their clients only see the connection end. */
+/*
+ * As server_stop(), but resumable locks stay, and their clients only see the connection end. Other
+ * locks stay if their clients have not read of the loss.
+ */
 void server_restart(struct server *server);
 
 /* Enters the next phase of the daemon's stop, if that is due. Return: whether the phase changed. */

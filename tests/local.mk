@@ -112,6 +112,7 @@ extended_tests = \
 	tests/service/check_max_age.py \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
+	tests/service/check_plain_clients.py \
 	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \

@@ -4,6 +4,7 @@
 
 #include "serve/fd_passing.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -145,25 +146,34 @@ ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size
 	return n;
 }
 
-ssize_t fd_passing_send(int fd, const void *buf, size_t size, int passed_fd)
+ssize_t fd_passing_send(int fd, const void *buf, size_t size, const int *fds, size_t n_fds)
 {
 	union {
 		struct cmsghdr head;
-		char bytes[CMSG_SPACE(sizeof(int))];
+		char bytes[CMSG_SPACE(SENT_FDS_MAX * sizeof(int))];
 	} control = {.bytes = {0}};
 	struct iovec iovec = {(void *)buf, size};
 	const struct msghdr message = {
 		.msg_iov = &iovec,
 		.msg_iovlen = 1,
 		.msg_control = &control,
-		.msg_controllen = sizeof(control),
+		.msg_controllen = CMSG_SPACE(n_fds * sizeof(int)),
 	};
 
+	assert(n_fds <= SENT_FDS_MAX);
 	control.head.cmsg_level = SOL_SOCKET;
 	control.head.cmsg_type = SCM_RIGHTS;
-	control.head.cmsg_len = CMSG_LEN(sizeof(int));
-	memcpy(CMSG_DATA(&control.head), &passed_fd, sizeof(int));
+	control.head.cmsg_len = CMSG_LEN(n_fds * sizeof(int));
+	memcpy(CMSG_DATA(&control.head), fds, n_fds * sizeof(int));
 	return sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+bool socket_has_unread_output(int fd)
+{
+	int n_bytes;
+
+	/* While the kernel reports that the last buffer was read, it still counts one byte. */
+	return ioctl(fd, TIOCOUTQ, &n_bytes) == 0 && n_bytes > 1;
 }
 
 /* Removes the first descriptor from the list. */

@@ -15,6 +15,7 @@
 struct account;
 
 enum { PASSED_FDS_MAX = 8 }; /* descriptors that a session can have; more are closed on arrival */
+enum { SENT_FDS_MAX = 2 };   /* for fd_passing_send() */
 
 struct passed {
 	struct account *account; /* charged for the descriptors */
@@ -41,8 +42,10 @@ void fd_passing_forbid(int listen_fd);
  */
 ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, bool *had_any);
 
-/* Sends bytes, and a copy of @passed_fd with the first of them. Return: as send(2). */
-ssize_t fd_passing_send(int fd, const void *buf, size_t size, int passed_fd);
+/* Sends bytes, and copies of @fds with the first of them. Return: as send(2). */
+ssize_t fd_passing_send(int fd, const void *buf, size_t size, const int *fds, size_t n_fds);
+/* True if the client has not read everything that was sent to it. */
+bool socket_has_unread_output(int fd);
 
 /*
  * Return: the descriptor for the line that begins at byte `at`, taken over, or -1 if there is none.

@@ -36,6 +36,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/slots_warning.c \
 	daemon/serve/report/stats.c \
 	daemon/serve/report/status.c \
+	daemon/serve/restart_notice.c \
 	daemon/serve/resume.c \
 	daemon/serve/scheduler.c \
 	daemon/serve/server_sections.c \

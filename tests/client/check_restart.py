@@ -486,6 +486,16 @@ class Sandboxes(Case):
         script.end()
         until("the release", lambda: self.is_free("script"))
 
+    def test_only_sigusr1_keeps_the_lock_of_a_client_that_cannot_resume(self):
+        for number in (RESTART, signal.SIGTERM):
+            holder = self.holder("c", number.name)
+            holder.argv.append("plain")
+            holder.hold()
+            (daemon,) = daemons()
+            os.kill(daemon, number)
+            until("the end of the daemon", lambda pid=daemon: own_machine.has_exited(pid))
+            self.assertEqual(self.is_free(holder.name), number != RESTART)
+
     def test_daemon_outside_finds_a_process_inside(self):
         script = self.script("script", SANDBOX)
         end_daemons()

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * resuming_holder NAME exclusive|shared
+ * resuming_holder NAME exclusive|shared [plain]
  *
  * Holds a lock through the C library, for tests of restarts. For each line of input, it acquires
  * the lock and prints "held SLOT". At the next line, it releases the lock and prints "released".
  * It makes no call of the library in between, like a program that is busy computing.
+ *
+ * With "plain", the connection has the default options, so it cannot resume.
  */
 #include "config.h"
 
@@ -43,11 +45,12 @@ int main(int argc, char **argv)
 	redmutex_t *rm = NULL;
 	int error, mode;
 
-	if (argc != 3)
+	if (argc < 3)
 		return EXIT_FAILURE;
 	mode = strcmp(argv[2], "shared") == 0 ? REDMUTEX_MODE_SHARED : REDMUTEX_MODE_EXCLUSIVE;
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	options.reconnect_ms = REDMUTEX_FOREVER;
+	if (argc == 3)
+		options.reconnect_ms = REDMUTEX_FOREVER;
 	error = redmutex_connect(&rm, NULL, &options);
 	while (error == 0 && getchar() != EOF)
 		error = hold_once(rm, argv[1], mode);

@@ -9,6 +9,12 @@ has_waiters()
 	inside "$redmutex" info --json "$1" 2>/dev/null | grep -E "\"waiters\": ?$2[,}]" >/dev/null
 }
 
+# is_held_by_socat MUTEX
+is_held_by_socat()
+{
+	inside "$redmutex" info "$1" 2>/dev/null | grep socat >/dev/null
+}
+
 has_other_pid()
 {
 	[ "$(property MainPID)" != "$1" ] && is_state redmutexd.service active
@@ -52,6 +58,19 @@ for mutex in backup redis; do
 done
 has_journal "stopping for a restart" || fail "systemd did not send RestartKillSignal="
 ok "restart and crash: jobs continue, and waiters keep their order"
+
+# With -u, socat never reads from the socket.
+inside systemd-run --quiet --unit=plain /bin/sh -c \
+	'{ echo ACQUIRE redis wait=forever; sleep 300; } | socat -u - UNIX-CONNECT:/run/redmutexd/redmutexd.sock'
+await "the plain client has its lock" is_held_by_socat redis
+for unit in redmutexd.service redmutexd.socket; do
+	inside systemctl restart "$unit" || fail "restart $unit"
+	is_held_by_socat redis || fail "restart $unit: the plain client has lost its lock"
+	[ "$(redis_keys red_mutex_lock)" = 1 ] || fail "restart $unit: the lock is not in Redis"
+done
+inside systemctl stop plain.service
+inside "$redmutex" run -n redis -- /bin/true || fail "the lock has outlived its plain client"
+ok "restart: a client that does not read keeps its lock until it ends"
 
 begin_job redis
 [ "$(redis_keys red_mutex_lock)" = 1 ] || fail "the lock is not in Redis"

@@ -6,16 +6,24 @@ No job may be stopped, no waiter may fail, and no lock may be granted twice. For
     RESTARTS=200 KILLS=200 HOLDERS=50 pytest tests/torture/check_restarts.py
 
 SEED repeats the random choices of an earlier run.
+
+Clients that never read while they work are safe from restarts only, so they have a test without kills.
 """
 
 import collections
+import contextlib
 import fcntl
+import functools
 import os
+import queue
 import random
 import signal
+import socket
 import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import holders
 import world
@@ -114,6 +122,45 @@ def torture(daemon):
     return workers
 
 
+class Count:
+    """A number in a file, which plain clients increase under a lock. Some steps ask for a restart of their daemon."""
+
+    N_CLIENTS, N_STEPS, RESTART_EVERY, LONG_EVERY, LONG_S = 4, 250, 50, 250, 2.5
+
+    def __init__(self, directory: str) -> None:
+        self.file = Path(directory, "count")
+        self.file.write_text("0", "ascii")
+        self.to_restart: "queue.Queue[world.Daemon]" = queue.Queue()
+
+    def read(self) -> int:
+        return int(self.file.read_text("ascii") or 0)
+
+    def try_step(self, daemon: world.Daemon, step: int) -> bool:
+        """Return whether the client got the lock."""
+        with socket.socket(socket.AF_UNIX) as peer, peer.makefile("rb") as lines:
+            try:
+                peer.connect(daemon.path)
+                peer.sendall(b"ACQUIRE redis-count wait=forever\n")
+                reply = lines.readline().split()
+            except OSError:
+                return False
+            if reply[:1] != [b"OK"]:
+                return False
+            number = self.read()
+            if step % self.RESTART_EVERY == 0:
+                self.to_restart.put(daemon)
+            time.sleep(self.LONG_S if step % self.LONG_EVERY == 0 else 0.001)
+            self.file.write_text(str(number + 1), "ascii")
+            with contextlib.suppress(OSError):
+                peer.sendall(b"RELEASE redis-count %s\n" % reply[1])
+                lines.readline()
+            return True
+
+    def run_client(self, daemon: world.Daemon, first_step: int) -> None:
+        for step in range(first_step, first_step + self.N_STEPS):
+            world.until("the lock", functools.partial(self.try_step, daemon, step))
+
+
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 class Restarts(unittest.TestCase):
     def test_holders_neither_fail_nor_overlap(self):
@@ -126,3 +173,21 @@ class Restarts(unittest.TestCase):
             n_locks[worker.holder.kind] += worker.n_locks
         print(f"SEED={SEED}, locks: {dict(n_locks)}")
         self.assertFalse(errors)
+
+    def test_plain_clients_lose_no_update(self) -> None:
+        world.limit(300)
+        total = Count.N_CLIENTS * Count.N_STEPS
+        with ThreadPoolExecutor(Count.N_CLIENTS) as pool, contextlib.ExitStack() as servers:
+            redis = servers.enter_context(world.Redis())
+            hosts = [servers.enter_context(world.Daemon(SECTIONS.format(url=redis.url))) for _ in range(2)]
+            count = Count(redis.directory)
+            # The clients begin at different steps, so that their restarts are spread out.
+            clients = [pool.submit(count.run_client, hosts[n % 2], 30 + 62 * n) for n in range(Count.N_CLIENTS)]
+            for _ in range(total // Count.RESTART_EVERY):
+                daemon = count.to_restart.get(timeout=world.WAIT_S)
+                daemon.signal(signal.SIGUSR1)
+                self.assertEqual(daemon.wait(), 0)
+                daemon.start()
+            for client in clients:
+                client.result()
+            self.assertEqual(count.read(), total)

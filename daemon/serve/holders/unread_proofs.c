@@ -4,7 +4,6 @@
 #include "serve/holders/unread_proofs.h"
 
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -16,14 +15,6 @@ struct unread_proof {
 	struct event event; /* has the socket */
 	LIST_ENTRY(unread_proof) entry;
 };
-
-static bool has_unread_output(int fd)
-{
-	int n_bytes;
-
-	/* While the kernel reports that the last buffer was read, it still counts one byte. */
-	return ioctl(fd, TIOCOUTQ, &n_bytes) == 0 && n_bytes > 1;
-}
 
 static void unread_proof_close(struct unread_proof *unread)
 {
@@ -42,7 +33,7 @@ static void writable_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)what;
 	server_tick(unread->server);
-	if (!has_unread_output(fd))
+	if (!socket_has_unread_output(fd))
 		unread_proof_close(unread);
 }
 
@@ -51,7 +42,7 @@ bool unread_proof_keep(struct session *session)
 	struct server *server = session->server;
 	struct unread_proof *unread;
 
-	if (!session->holder.proof || !has_unread_output(session->fd))
+	if (!session->holder.proof || !socket_has_unread_output(session->fd))
 		return false;
 	unread = calloc(1, sizeof(*unread));
 	if (!unread)
