@@ -170,7 +170,7 @@ class Connection(ABC):
             if session.ended is None:
                 size = self.transport.receive(session.received)
                 if session.received:
-                    if not session.has_proof:
+                    if not session.has_proof or session.received[-1][1]:  # a restart may send more descriptors
                         got_proof = self.transport.take_proof(session.received)  # it ends a read
                         session.has_proof = got_proof
                     session.feed()
