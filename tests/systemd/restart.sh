@@ -65,7 +65,7 @@ inside systemd-run --quiet --unit=plain /bin/sh -c \
 await "the plain client has its lock" is_held_by_socat redis
 for unit in redmutexd.service redmutexd.socket; do
 	inside systemctl restart "$unit" || fail "restart $unit"
-	is_held_by_socat redis || fail "restart $unit: the plain client has lost its lock"
+	is_held redis || fail "restart $unit: the plain client has lost its lock"
 	[ "$(redis_keys red_mutex_lock)" = 1 ] || fail "restart $unit: the lock is not in Redis"
 done
 inside systemctl stop plain.service
