@@ -284,6 +284,48 @@ START_TEST(hold_keeps_a_lock_through_failed_renewals_until_it_ends)
 }
 END_TEST
 
+/* Client a has a lock whose value stays for a long hold, and a renewal is open. */
+static struct lock *begin_renewal_within_hold(void)
+{
+	struct lock *lock = begin_with((struct lock_options){.renew = true, .hold_ms = HOUR_MS});
+
+	pass_ms(4000, STORE_OK);
+	world_pass_ms(3000);
+	world_expect(STORE_EXTEND);
+	return lock;
+}
+
+START_TEST(hold_does_not_renew_a_lock_that_was_stopped)
+{
+	struct lock *lock = begin_renewal_within_hold();
+	const int64_t end_us = lock_end_us(lock);
+
+	lock_stop(lock);
+	world_reply(STORE_EXTEND, STORE_REFUSED);
+	ck_assert_int_eq(lock_end_us(lock), end_us);
+}
+END_TEST
+
+START_TEST(hold_does_not_revive_a_lock_that_has_expired)
+{
+	world_now_us = lock_end_us(begin_renewal_within_hold());
+	world_reply(STORE_EXTEND, STORE_REFUSED);
+	pass_ms(500, STORE_OK);
+	ck_assert_uint_eq(a.n_lost, 1);
+}
+END_TEST
+
+START_TEST(reply_to_a_renewal_keeps_the_lease_of_a_later_extend)
+{
+	struct lock *lock = begin_renewal_within_hold();
+
+	world_extend(&extend, acquire_a.token, 0);
+	OUTCOME(extend, OUTCOME_OK);
+	world_reply(STORE_EXTEND, STORE_OK);
+	ck_assert_int_eq(lock_left_us(lock) / MS_US, extend.request.ttl_left_ms);
+}
+END_TEST
+
 START_TEST(goodbye_overrides_an_extend_whose_reply_was_lost)
 {
 	struct lock *lock = begin_with((struct lock_options){.ttl_ms = GOODBYE_TTL_MS + 500});
@@ -448,6 +490,9 @@ int main(void)
 	tcase_add_test(tc, reader_that_needs_a_renewal_fails_with_it);
 	tcase_add_test(tc, reader_behind_a_writer_of_another_host_causes_no_renewal);
 	tcase_add_test(tc, hold_keeps_a_lock_through_failed_renewals_until_it_ends);
+	tcase_add_test(tc, hold_does_not_renew_a_lock_that_was_stopped);
+	tcase_add_test(tc, hold_does_not_revive_a_lock_that_has_expired);
+	tcase_add_test(tc, reply_to_a_renewal_keeps_the_lease_of_a_later_extend);
 	tcase_add_test(tc, goodbye_overrides_an_extend_whose_reply_was_lost);
 	tcase_add_loop_test(tc, extend_shortens_a_long_lease_that_the_client_chose, 0,
 			    ARRAY_SIZE(not_lasting));
