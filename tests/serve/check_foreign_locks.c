@@ -18,6 +18,7 @@
 static struct redis_server redis;
 static struct daemon *daemon_;
 static struct client *client;
+static const char *python;
 
 /* RedMutex releases a lock like this. */
 #define COMPARE_AND_DELETE                                                                         \
@@ -127,7 +128,7 @@ END_TEST
 /* ------------------------------------------------------------------ python3-redis */
 
 /* A python3 that has the module, or NULL. */
-static const char *python(void)
+static const char *find_python(void)
 {
 	static const char *const candidates[] = {"python3", "/usr/bin/python3"};
 	char command[80];
@@ -152,7 +153,7 @@ static FILE *python_start(const char *script)
 		 "lock = redis.Redis(unix_socket_path=os.environ[\"S\"]).lock(\"shop\", "
 		 "timeout=60)\n"
 		 "%s'",
-		 python(), script);
+		 python, script);
 	pipe = popen(command, "re");
 	ck_assert_ptr_nonnull(pipe);
 	return pipe;
@@ -232,7 +233,8 @@ static Suite *foreign_locks_suite(void)
 	tcase_add_test(cli, the_token_releases_the_lock_from_outside);
 	suite_add_tcase(suite, cli);
 
-	if (!python()) {
+	python = find_python();
+	if (!python) {
 		suite_skip("python3-redis", "python3-redis is not installed");
 		return suite;
 	}
