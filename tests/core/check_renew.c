@@ -2,6 +2,9 @@
 /* Which commands a held lock causes, and which leases follow from renewals and EXTEND. */
 #include "config.h"
 
+#include <string.h>
+
+#include "core/adopt.h"
 #include "core/goodbye.h"
 #include "core/renew.h"
 #include "core/slot.h"
@@ -84,6 +87,27 @@ START_TEST(comparison_soon_after_a_renewal_does_not_renew)
 }
 END_TEST
 
+START_TEST(shared_claim_is_renewed_before_its_lock_outlasts_it)
+{
+	const struct lock *lock =
+		begin_with((struct lock_options){.shared = true, .renew = true, .ttl_ms = 600});
+
+	ck_assert_int_eq(pass_ms(lock_claim(lock)->lease.ttl_us / MS_US / 3, STORE_OK), 1);
+}
+END_TEST
+
+START_TEST(reader_gets_its_whole_lease_after_a_slow_grant)
+{
+	world_begin();
+	world_share(&acquire_a, &a, CLOCK_NEVER, 10000);
+	world_pass_ms(900);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	pass_ms(9800, STORE_OK);
+	OUTCOME(acquire_a, OUTCOME_OK);
+	ck_assert_uint_eq(a.n_lost, 0);
+}
+END_TEST
+
 START_TEST(waiter_does_not_prolong_a_fixed_lease)
 {
 	begin_with((struct lock_options){.shared = _i});
@@ -102,6 +126,7 @@ START_TEST(renewal_for_a_waiter_leaves_the_holder_its_fixed_lease)
 	world_acquire(&acquire_b, &b, CLOCK_NEVER);
 	ck_assert_int_gt(pass_ms(8000, STORE_OK), 0);
 	ck_assert_int_lt(lock_left_us(lock), 2 * SECOND_US);
+	ck_assert_uint_eq(a.n_expiring, 1);
 }
 END_TEST
 
@@ -149,6 +174,19 @@ START_TEST(try_needs_no_comparison_of_a_parent_that_has_ended)
 }
 END_TEST
 
+START_TEST(try_needs_no_comparison_of_a_reservation)
+{
+	begin_with((struct lock_options){0});
+	world_acquire_as(&acquire_b, &b, (struct lock_request){.options.keep_ms = HOUR_MS});
+	pass_ms(STEP_MS, STORE_OK);
+	world_release(&release, acquire_a.token);
+	pass_ms(500, STORE_OK);
+	ck_assert_ptr_nonnull(mutex_lock(world_mutex())->placeholder);
+	world_acquire(&acquire_c, &c, 0);
+	OUTCOME(acquire_c, OUTCOME_ALREADY_LOCKED);
+}
+END_TEST
+
 START_TEST(detached_slot_is_compared_for_a_try)
 {
 	world_settings.n_slots = 2;
@@ -188,6 +226,45 @@ START_TEST(idle_daemon_compares_at_multiples_of_800_ms)
 }
 END_TEST
 
+static const struct {
+	unsigned n_mutexes;
+	int64_t grid_ms;
+} grids[] = {{6400, 800}, {6401, 400}, {1000000, 50}};
+
+START_TEST(many_mutexes_are_compared_on_a_finer_grid)
+{
+	struct slot *slot = begin_with((struct lock_options){.ttl_ms = HOUR_MS})->slot;
+	int64_t due_us;
+
+	table->by_name->hh.tbl->num_items = grids[_i].n_mutexes; /* for HASH_COUNT() */
+	due_us = slot_renewal_due_us(slot);
+	while (slot_renewal_due_us(slot) == due_us)
+		slot->claim.confirmed_us += MS_US;
+	ck_assert_int_eq(slot_renewal_due_us(slot) - due_us, grids[_i].grid_ms * MS_US);
+	table->by_name->hh.tbl->num_items = 1;
+}
+END_TEST
+
+/* A time in the past would put the comparison before the overdue timers of other locks. */
+START_TEST(immediate_comparison_is_due_now)
+{
+	const struct lock *lock = begin_with((struct lock_options){0});
+
+	mutex_check_by(world_mutex(), 0);
+	ck_assert_int_eq(slot_renewal_due_us(lock->slot), world_now_us);
+}
+END_TEST
+
+START_TEST(free_mutex_is_not_compared)
+{
+	world_begin();
+	mutex_step(world_mutex(),
+		   &(struct mutex_event){EVENT_STORE_CHANGED, .by_us = world_now_us + MS_US});
+	world_pass_ms(STEP_MS);
+	ck_assert_uint_eq(world_n_commands, 0);
+}
+END_TEST
+
 START_TEST(stopping_daemon_does_not_renew_a_lock_that_it_ends)
 {
 	begin_with((struct lock_options){.renew = true});
@@ -224,6 +301,35 @@ START_TEST(renewal_for_a_reader_ends_the_outage)
 	OUTCOME(acquire_b, OUTCOME_OK);
 	ck_assert(!world_mutex()->pending->failure.any);
 	pass_ms(STEP_MS, STORE_OK);
+}
+END_TEST
+
+/* A server that refuses writes still answers a comparison. */
+START_TEST(comparison_does_not_end_the_outage_for_a_reader)
+{
+	begin_with((struct lock_options){.shared = true});
+	world_pass_ms(1000);
+	world_share(&acquire_b, &b, CLOCK_NEVER, HOUR_MS);
+	ck_assert_uint_eq(world_n_open(), 2);
+	world_answer(TAILQ_NEXT(world_first(), entry), STORE_REFUSED);
+	world_reply(STORE_CHECK, STORE_OK);
+	ck_assert(world_mutex()->pending->failure.any);
+}
+END_TEST
+
+/* A server without free memory refuses new keys, but extends the old ones. */
+START_TEST(renewal_of_one_slot_does_not_end_the_outage_for_another)
+{
+	world_settings.n_slots = 2;
+	world_settings.renew = true;
+	world_begin();
+	world_hold_slot(&acquire_a, &a, 1, 7);
+	world_pass_ms(3400);
+	world_acquire(&acquire_b, &b, CLOCK_NEVER);
+	ck_assert_uint_eq(world_n_open(), 2);
+	world_answer(TAILQ_NEXT(world_first(), entry), STORE_REFUSED);
+	world_reply(STORE_EXTEND, STORE_OK);
+	ck_assert(world_mutex()->pending->failure.any);
 }
 END_TEST
 
@@ -306,6 +412,40 @@ START_TEST(hold_does_not_renew_a_lock_that_was_stopped)
 }
 END_TEST
 
+/* The previous daemon renewed the lock for an owner that its journal could not identify. */
+START_TEST(hold_does_not_renew_an_adopted_lock_without_an_owner)
+{
+	struct lock lock = {0};
+	struct claim claim = {0};
+
+	world_begin();
+	token_make(table->env.entropy, claim.value);
+	claim.lease = lease_make(world_now_us, HOUR_MS * MS_US);
+	strcpy(lock.token, claim.value);
+	lock.owner = table_nobody(table);
+	lock.lease = lease_make(world_now_us, 10 * SECOND_US);
+	lock.hold_until_us = claim.lease.end_us;
+	table_adopt(table, world_mutex(), &lock, &claim);
+	pass_ms(5000, STORE_REFUSED);
+	ck_assert_int_eq(lock_end_us(mutex_lock(world_mutex())), lock.lease.end_us);
+}
+END_TEST
+
+START_TEST(hold_leaves_a_lock_under_an_internal_claim_to_its_timer)
+{
+	struct lock *lock;
+	int64_t end_us;
+
+	world_settings.handoff = HANDOFF_LOCAL;
+	lock = begin_with((struct lock_options){.renew = true, .hold_ms = HOUR_MS});
+	pass_ms(4000, STORE_OK);
+	world_pass_ms(3000);
+	end_us = lock_end_us(lock);
+	world_reply(STORE_CHECK, STORE_REFUSED);
+	ck_assert_int_eq(lock_end_us(lock), end_us);
+}
+END_TEST
+
 START_TEST(hold_does_not_revive_a_lock_that_has_expired)
 {
 	world_now_us = lock_end_us(begin_renewal_within_hold());
@@ -323,6 +463,24 @@ START_TEST(reply_to_a_renewal_keeps_the_lease_of_a_later_extend)
 	OUTCOME(extend, OUTCOME_OK);
 	world_reply(STORE_EXTEND, STORE_OK);
 	ck_assert_int_eq(lock_left_us(lock) / MS_US, extend.request.ttl_left_ms);
+}
+END_TEST
+
+/* The parent renews its own lease after the command was sent, and then takes its child's ttl. */
+START_TEST(reply_to_a_renewal_keeps_the_later_lease_of_a_parent)
+{
+	struct lock *lock;
+	int64_t end_us;
+
+	world_settings.handoff = HANDOFF_LOCAL;
+	lock = begin_with(
+		(struct lock_options){.renew = true, .ttl_ms = world_settings.ttl_ms - 1});
+	nest_in(lock);
+	world_pass_ms(3400);
+	world_release(&release, acquire_a.token);
+	end_us = lock->lease.end_us;
+	world_reply(STORE_EXTEND, STORE_OK);
+	ck_assert_int_eq(lock->lease.end_us, end_us);
 }
 END_TEST
 
@@ -368,6 +526,17 @@ START_TEST(extend_within_a_hold_needs_a_command_only_for_a_new_ttl)
 	OUTCOME(extend, OUTCOME_OK);
 	world_extend(&extend, acquire_a.token, 20000);
 	world_reply(STORE_EXTEND, STORE_OK);
+}
+END_TEST
+
+START_TEST(extend_sets_the_ttl_even_if_the_end_stays_the_same)
+{
+	const struct lock *lock = begin_with((struct lock_options){0});
+
+	world_now_us = lock_end_us(lock) - lease_make(0, 8 * SECOND_US).end_us;
+	world_extend(&extend, acquire_a.token, 8000);
+	world_reply(STORE_EXTEND, STORE_OK);
+	ck_assert_int_eq(lock->lease.ttl_us, 8 * SECOND_US);
 }
 END_TEST
 
@@ -433,13 +602,24 @@ START_TEST(open_extend_fails_if_only_a_child_keeps_the_lock)
 }
 END_TEST
 
+static bool was_key_gone;
+
+static void note_end(void *arg, const struct lock *lock, const enum lost_reason *lost,
+		     struct lock_request *request)
+{
+	(void)arg, (void)lost, (void)request;
+	was_key_gone = lock->slot->key_is_gone;
+}
+
 START_TEST(extend_reports_a_key_that_is_gone_or_taken)
 {
 	begin_with((struct lock_options){0});
+	table->env.lock_ended = note_end;
 	world_extend(&extend, acquire_a.token, HOUR_MS);
 	world_reply(STORE_EXTEND, _i ? STORE_GONE : STORE_HELD);
 	OUTCOME(extend, OUTCOME_UNLOCK_FAIL);
 	ck_assert_uint_eq(a.n_lost, 1);
+	ck_assert_int_eq(was_key_gone, _i);
 }
 END_TEST
 
@@ -473,30 +653,42 @@ int main(void)
 	tcase_add_loop_test(tc, long_lease_is_renewed_early_only_as_a_sign_of_life, 0,
 			    ARRAY_SIZE(rates));
 	tcase_add_test(tc, comparison_soon_after_a_renewal_does_not_renew);
+	tcase_add_test(tc, shared_claim_is_renewed_before_its_lock_outlasts_it);
+	tcase_add_test(tc, reader_gets_its_whole_lease_after_a_slow_grant);
 	tcase_add_loop_test(tc, waiter_does_not_prolong_a_fixed_lease, 0, 2);
 	tcase_add_test(tc, renewal_for_a_waiter_leaves_the_holder_its_fixed_lease);
 	tcase_add_test(tc, long_claim_is_cut_for_a_lock_with_the_host_timeout);
 	tcase_add_loop_test(tc, writer_is_announced_only_to_hosts_that_could_join, 0, 3);
 	tcase_add_test(tc, try_needs_no_comparison_with_the_memory);
 	tcase_add_test(tc, try_needs_no_comparison_of_a_parent_that_has_ended);
+	tcase_add_test(tc, try_needs_no_comparison_of_a_reservation);
 	tcase_add_test(tc, detached_slot_is_compared_for_a_try);
 	tcase_add_loop_test(tc, refused_client_does_not_repeat_a_comparison, 0, 2);
 	tcase_add_test(tc, idle_daemon_compares_at_multiples_of_800_ms);
+	tcase_add_loop_test(tc, many_mutexes_are_compared_on_a_finer_grid, 0, ARRAY_SIZE(grids));
+	tcase_add_test(tc, immediate_comparison_is_due_now);
+	tcase_add_test(tc, free_mutex_is_not_compared);
 	tcase_add_test(tc, stopping_daemon_does_not_renew_a_lock_that_it_ends);
 	tcase_add_loop_test(tc, fence_counter_is_kept_only_while_a_holder_listens, 0, 2);
 	tcase_add_test(tc, renewal_for_a_reader_ends_the_outage);
+	tcase_add_test(tc, comparison_does_not_end_the_outage_for_a_reader);
+	tcase_add_test(tc, renewal_of_one_slot_does_not_end_the_outage_for_another);
 	tcase_add_loop_test(tc, long_shared_claim_is_cut_at_its_next_comparison, 0, 2);
 	tcase_add_test(tc, stopping_daemon_renews_a_claim_with_a_lock_that_stays);
 	tcase_add_test(tc, reader_that_needs_a_renewal_fails_with_it);
 	tcase_add_test(tc, reader_behind_a_writer_of_another_host_causes_no_renewal);
 	tcase_add_test(tc, hold_keeps_a_lock_through_failed_renewals_until_it_ends);
 	tcase_add_test(tc, hold_does_not_renew_a_lock_that_was_stopped);
+	tcase_add_test(tc, hold_does_not_renew_an_adopted_lock_without_an_owner);
+	tcase_add_test(tc, hold_leaves_a_lock_under_an_internal_claim_to_its_timer);
 	tcase_add_test(tc, hold_does_not_revive_a_lock_that_has_expired);
 	tcase_add_test(tc, reply_to_a_renewal_keeps_the_lease_of_a_later_extend);
+	tcase_add_test(tc, reply_to_a_renewal_keeps_the_later_lease_of_a_parent);
 	tcase_add_test(tc, goodbye_overrides_an_extend_whose_reply_was_lost);
 	tcase_add_loop_test(tc, extend_shortens_a_long_lease_that_the_client_chose, 0,
 			    ARRAY_SIZE(not_lasting));
 	tcase_add_test(tc, extend_within_a_hold_needs_a_command_only_for_a_new_ttl);
+	tcase_add_test(tc, extend_sets_the_ttl_even_if_the_end_stays_the_same);
 	tcase_add_test(tc, extend_whose_reply_was_lost_limits_a_longer_one);
 	tcase_add_loop_test(tc, extend_that_succeeds_after_the_release_makes_the_expiry_unknown, 0,
 			    2);

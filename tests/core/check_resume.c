@@ -64,6 +64,7 @@ static void setup(void)
 
 	can_record = true;
 	is_exiting = false;
+	n_checks = 0;
 	liveness = HOLDER_ALIVE;
 	world_journal = &journal;
 	world_begin();
@@ -170,6 +171,47 @@ START_TEST(absent_holder_is_not_freed_before_its_last_batch)
 	holder->is_ending = false;
 	pass_ms(1000);
 	ck_assert_ptr_null(table->absent);
+}
+END_TEST
+
+/* An absent holder gets @n shared locks. Once it is dropped, each batch ends only one of them. */
+static struct holder *share_as_absent(struct holder_id id, unsigned n)
+{
+	struct holder *holder = table_add_absent(table, &id, 0);
+
+	world_settings.handoff_limit = n;
+	world_reload("key");
+	table->env.batch_size = 1;
+	for (unsigned i = 0; i < n; i++) {
+		acquire_a.request = (struct lock_request){.owner = holder, .options = sharing};
+		world_request(&acquire_a, REQUEST_ACQUIRE);
+		if (i == 0)
+			world_answer_ok(STORE_ACQUIRE, 7);
+		OUTCOME(acquire_a, OUTCOME_OK);
+	}
+	return holder;
+}
+
+START_TEST(request_ends_a_limited_number_of_locks_with_a_closed_proof)
+{
+	const struct holder *holder =
+		share_as_absent((struct holder_id){.proof = PROOF}, TABLE_BATCH + 10);
+
+	liveness = HOLDER_DEAD;
+	table_check_absent(table, "m", 1);
+	ck_assert_uint_eq(holder->n_owned, 10);
+	liveness = HOLDER_UNSEEN; /* a dead holder stays dead */
+	table_check_absent(table, "m", 1);
+	expect_release();
+	table_continue(table);
+}
+END_TEST
+
+START_TEST(request_does_not_check_an_absent_process)
+{
+	share_as_absent((struct holder_id){.pid = PID}, 1);
+	table_check_absent(table, "m", 1);
+	ck_assert_uint_eq(n_checks, 0);
 }
 END_TEST
 
@@ -358,6 +400,24 @@ START_TEST(lock_with_too_few_slots_is_not_reclaimed)
 }
 END_TEST
 
+START_TEST(child_that_was_left_behind_takes_no_further_slot)
+{
+	const struct lock_options two = {.take = 2};
+	struct enclosing_locks enclosing = {.policy = NEST_ALWAYS, .n = 1};
+
+	world_settings.n_slots = 3;
+	world_reload("key");
+	hold_for_process(true);
+	enclosing.locks[0].lock = held();
+	acquire_b.request = (struct lock_request){
+		.owner = &e.holder, .options.reclaim = true, .enclosing = &enclosing};
+	world_request(&acquire_b, REQUEST_ACQUIRE);
+	OUTCOME(acquire_b, OUTCOME_OK);
+	ck_assert(table_drop_holder(table, &a.holder));
+	ck_assert(!mutex_is_blocked_by_left_locks(world_mutex(), &e.holder, &two));
+}
+END_TEST
+
 START_TEST(lock_is_not_reclaimed_while_its_proof_is_open)
 {
 	hold_for_process(true);
@@ -521,6 +581,26 @@ START_TEST(lock_ends_if_its_notice_was_read_or_not_recorded)
 }
 END_TEST
 
+START_TEST(session_that_has_ended_keeps_no_lock_of_a_later_batch)
+{
+	hold_and_announce(60000, false);
+	table->env.batch_size = 1;
+	ck_assert(!table_drop_holder(table, &a.holder));
+	ck_assert_ptr_null(table_keep_unaware(table, &a.holder));
+	table_continue(table);
+	expect_release();
+}
+END_TEST
+
+START_TEST(session_whose_notice_has_no_proof_is_not_checked)
+{
+	world_hold(&acquire_c, &c);
+	table_stop(table);
+	ck_assert_ptr_null(table_keep_unaware(table, &c.holder));
+	ck_assert_uint_eq(n_checks, 0);
+}
+END_TEST
+
 START_TEST(lock_that_expires_after_its_notice_ends_once)
 {
 	hold_and_announce(300, false);
@@ -543,6 +623,8 @@ int main(void)
 	tcase_add_test(cases, many_absent_holders_get_at_most_2000_checks_a_second);
 	tcase_add_test(cases, extended_lock_of_an_unseen_holder_keeps_its_lease);
 	tcase_add_test(cases, absent_holder_is_not_freed_before_its_last_batch);
+	tcase_add_test(cases, request_ends_a_limited_number_of_locks_with_a_closed_proof);
+	tcase_add_test(cases, request_does_not_check_an_absent_process);
 	tcase_add_test(cases, session_that_has_ended_is_not_parted);
 	tcase_add_test(cases, only_a_dead_holder_is_not_found);
 	tcase_add_test(cases, lock_that_was_not_recorded_is_not_resumable);
@@ -556,6 +638,7 @@ int main(void)
 	tcase_add_test(cases, lock_is_not_reclaimed_while_its_connection_is_open);
 	tcase_add_test(cases, lock_is_not_reclaimed_for_another_mutex);
 	tcase_add_test(cases, lock_with_too_few_slots_is_not_reclaimed);
+	tcase_add_test(cases, child_that_was_left_behind_takes_no_further_slot);
 	tcase_add_test(cases, lock_is_not_reclaimed_while_its_proof_is_open);
 	tcase_add_test(cases, lock_of_an_exiting_process_keeps_its_proof);
 	tcase_add_test(cases, lock_of_another_process_is_neither_resumable_nor_reclaimed);
@@ -565,6 +648,8 @@ int main(void)
 	tcase_add_test(cases, since_counts_for_15_s);
 	tcase_add_loop_test(cases, unaware_client_keeps_a_lease_shorter_than_the_grace, 0, 2);
 	tcase_add_loop_test(cases, lock_ends_if_its_notice_was_read_or_not_recorded, 0, 2);
+	tcase_add_test(cases, session_that_has_ended_keeps_no_lock_of_a_later_batch);
+	tcase_add_test(cases, session_whose_notice_has_no_proof_is_not_checked);
 	tcase_add_test(cases, lock_that_expires_after_its_notice_ends_once);
 	suite_add_tcase(suite, cases);
 	return suite_run(suite);
