@@ -78,8 +78,7 @@ static void begin_stop(struct server *server, bool is_restart)
 	server->listener = NULL;
 	if (server->is_restarting)
 		sessions_part(server);
-	/* A client that cannot resume starts no daemon, so its lock stays only if one is to follow.
-	 */
+	/* A client that cannot resume starts no daemon, so only a restart keeps its lock. */
 	if (server->is_restarting && is_restart)
 		sessions_announce_restart(server);
 	table_stop(server->table);

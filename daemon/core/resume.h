@@ -9,8 +9,8 @@
  *						      +--- its proof has ended ---> released
  *
  * A client without a proof cannot resume, and is told that its locks are lost. But it may be at
- *work, and read nothing. So a proof travels with that notice, and ends when the client reads the
- *notice or closes its socket. Until then, the client is an absent holder like any other.
+ * work, and read nothing. So a proof travels with that notice, and ends when the client reads the
+ * notice or closes its socket. Until then, the client is an absent holder like any other.
  */
 #include "core/absent.h"
 #include "core/table.h"
