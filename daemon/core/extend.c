@@ -111,7 +111,7 @@ static void extend_next(struct slot *slot)
 	struct lock_request *request;
 	int64_t ttl_ms = 0;
 
-	if (slot->extension || TAILQ_EMPTY(&slot->extend_next))
+	if (TAILQ_EMPTY(&slot->extend_next))
 		return;
 	TAILQ_CONCAT(&requests, &slot->extend_next, entry);
 	if (!slot->claim.internal && slot->n_locks > 0)
