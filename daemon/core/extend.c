@@ -48,8 +48,10 @@ static bool is_covered(const struct lock *lock, const struct lease *lease)
 {
 	const struct claim *claim = &lock->slot->claim;
 
+	if (claim->lease.end_us < lease->end_us)
+		return false;
 	if (claim->internal)
-		return claim->lease.end_us >= lease->end_us;
+		return true;
 	return lease->ttl_us == lock->lease.ttl_us &&
 	       claim->hold_until_us > lease->from_us + lease->ttl_us;
 }

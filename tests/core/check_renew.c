@@ -529,6 +529,21 @@ START_TEST(extend_within_a_hold_needs_a_command_only_for_a_new_ttl)
 }
 END_TEST
 
+START_TEST(extend_needs_a_command_if_the_store_lacks_the_hold_of_a_child)
+{
+	struct lock *lock = begin_with((struct lock_options){0});
+	struct enclosing_locks enclosing = {.policy = NEST_ALWAYS, .n = 1, .locks[0].lock = lock};
+
+	world_acquire_as(
+		&acquire_b, &b,
+		(struct lock_request){.options.hold_ms = HOUR_MS, .enclosing = &enclosing});
+	world_pass_ms(2000);
+	world_extend(&extend, acquire_a.token, 0);
+	world_reply(STORE_EXTEND, STORE_OK);
+	ck_assert_int_gt(extend.request.ttl_left_ms, 9000);
+}
+END_TEST
+
 START_TEST(extend_sets_the_ttl_even_if_the_end_stays_the_same)
 {
 	const struct lock *lock = begin_with((struct lock_options){0});
@@ -688,6 +703,7 @@ int main(void)
 	tcase_add_loop_test(tc, extend_shortens_a_long_lease_that_the_client_chose, 0,
 			    ARRAY_SIZE(not_lasting));
 	tcase_add_test(tc, extend_within_a_hold_needs_a_command_only_for_a_new_ttl);
+	tcase_add_test(tc, extend_needs_a_command_if_the_store_lacks_the_hold_of_a_child);
 	tcase_add_test(tc, extend_sets_the_ttl_even_if_the_end_stays_the_same);
 	tcase_add_test(tc, extend_whose_reply_was_lost_limits_a_longer_one);
 	tcase_add_loop_test(tc, extend_that_succeeds_after_the_release_makes_the_expiry_unknown, 0,
