@@ -188,7 +188,7 @@ START_TEST(masking_the_password_changes_nothing_else)
 {
 	const struct answer *answer;
 
-	fake.version = "6.0.16"; /* so that the script's reply is inside that of EXEC */
+	fake.version = "6.0.16"; /* so that EXEC's reply contains the script's reply */
 	fake.answer = say_to_one_command;
 	echoing_command = echoes[_i].command;
 	says = echoes[_i].says;

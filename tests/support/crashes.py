@@ -31,7 +31,7 @@ def read_lines(path: str) -> list[str]:
 
 
 def check_server(pid: int, status: int, log: str) -> None:
-    """Make a note if the status is that of a crash. A sanitizer exits instead, and its report needs the whole log."""
+    """Make a note if the status indicates a crash. A sanitizer exits instead, and its report needs the whole log."""
     if -status in SIGNALS:
         cause = signal.strsignal(-status)
         lines = read_lines(log)[-LOG_END_LINES:]
