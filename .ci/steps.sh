@@ -199,9 +199,6 @@ check_format()
 # It is not told of system headers, but for those whose macros it can't read without. Suppressed for
 # a reason: uninitvar and unusedStructMember see one file at a time, or less, and what they look for
 # is found by gcc, valgrind and clang-tidy; the rest is information.
-#
-# With one job, it also checks across files ("ctu"), and raises two false alarms. error_reply_read() only writes to its
-# first argument. The path can be NULL only in a user daemon, which does not call conf_find_unread().
 check_cppcheck()
 {
 	local header include=()
@@ -216,8 +213,6 @@ check_cppcheck()
 		--enable=warning,performance,portability --inline-suppr --suppress=missingInclude \
 		--suppress=missingIncludeSystem --suppress=unusedStructMember \
 		--suppress=uninitvar --suppress=checkersReport --suppress=normalCheckLevelMaxBranches \
-		--suppress=ctuuninitvar:daemon/store/redis/error_reply.c \
-		--suppress=ctunullpointer:daemon/conf/conf_files.c \
 		"${include[@]}" -DHAVE_CONFIG_H -D_GNU_SOURCE -I. -Idaemon proto common daemon client
 }
 

@@ -118,6 +118,7 @@ const char *conf_find_unread(const char *path, const struct conf *conf)
 {
 	/* The files of a package, and of `make install`. */
 	static const char *const usual[] = {"/etc/redmutexd.ini", "/usr/local/etc/redmutexd.ini"};
+	/* cppcheck-suppress ctunullpointer ; a user daemon may have no path, but never gets here */
 	const size_t len = strlen(path), end_len = strlen(usual[0]);
 
 	if (len < end_len || strcmp(path + len - end_len, usual[0]) != 0)

@@ -56,6 +56,7 @@ void error_reply_read(struct error_reply *error, char *text, const struct login 
 {
 	const size_t len = useful_len(text);
 
+	/* cppcheck-suppress ctuuninitvar ; error->raw is only written to */
 	snprintf(error->raw, sizeof(error->raw), "%.*s", (int)len, text);
 	/* Mask before cutting, or a part of a secret might remain. */
 	error_reply_mask(text, login);
