@@ -89,9 +89,9 @@ static void redis_move_ops(struct redis *redis)
 
 /*
  * Return: the link that gets all commands. With one connection, the answers to all requests of a
- * client arrive together, so the client wakes up once. (With a connection for each key, locking two
- * keys took a sixth longer.) When this link is lost, another one takes over its unwritten ops. Ops
- * in flight may be carried out late, so redis_done() checks that all links are settled.
+ * client arrive together, so the client wakes up once. When this link is lost, another one takes
+ * over its unwritten ops. Ops in flight may be carried out late, so redis_done() checks that all
+ * links are settled.
  */
 static struct link *redis_current_link(struct redis *redis)
 {
