@@ -185,6 +185,7 @@ struct link {
 	bool greets_briefly;	  /* the next connection uses handshake_resume() */
 	bool resumes;		  /* the server closed an idle connection; the link reconnects */
 	bool lasting;		  /* the failure lasts until an administrator acts */
+	bool hit_maxclients;	  /* at the last failure, the server had no free connection */
 
 	struct handshake shake; /* the first commands, and what their replies have told */
 

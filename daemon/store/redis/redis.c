@@ -399,7 +399,7 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 {
 	struct redis *redis = redis_of_link(link);
 
-	if (redis_is_up(&redis->store) && strstr(text, STORE_HINT_MAXCLIENTS)) {
+	if (redis_is_up(&redis->store) && link->hit_maxclients) {
 		link_postpone(link, SPARE_REFUSED_MS);
 		return;
 	}

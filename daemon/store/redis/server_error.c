@@ -88,7 +88,7 @@ bool server_error_is_about_keys(const char *text)
 	       !strstr(text, "channel");
 }
 
-static bool server_error_is_about_connections(const char *text)
+bool server_error_is_about_connections(const char *text)
 {
 	return strstr(text, "max number of clients");
 }

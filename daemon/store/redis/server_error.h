@@ -49,6 +49,9 @@ bool server_error_is_about_scripts(const char *text);
 /* Does the error say that an ACL rule forbids one of the command's keys? */
 bool server_error_is_about_keys(const char *text);
 
+/* Does the error say that the server has reached its maxclients? */
+bool server_error_is_about_connections(const char *text);
+
 /*
  * Copies the @reason why a connection failed. Adds a hint if @error, which may be empty, reports a
  * rejected login or too many connections.
