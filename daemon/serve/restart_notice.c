@@ -97,19 +97,6 @@ void sessions_announce_restart(struct server *server)
 	close(filler_fd);
 }
 
-static void log_kept(const struct session *session, const struct lock *lock)
-{
-	const struct log_about about = {
-		.mutex = mutex_name(lock->mutex),
-		.store = mutex_store(lock->mutex)->name,
-		.pid = (int)session->peer.pid,
-	};
-	char who[PEER_TEXT_SIZE];
-
-	log_write(LOG_LEVEL_INFO, &about, "%s: %s keeps its locks until it notices the restart",
-		  about.mutex, peer_text(&session->peer, who));
-}
-
 void sessions_keep_unaware(struct server *server)
 {
 	struct session *session;
@@ -119,6 +106,7 @@ void sessions_keep_unaware(struct server *server)
 		const struct lock *lock = table_keep_unaware(server->table, &session->holder);
 
 		if (lock && n_kept++ < CLIENTS_LOGGED)
-			log_kept(session, lock);
+			session_log_lock(session, lock, LOG_LEVEL_INFO,
+					 "keeps its locks until it notices the restart");
 	}
 }
