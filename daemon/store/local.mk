@@ -19,8 +19,12 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/error_reply.c \
 	daemon/store/redis/handshake.c \
 	daemon/store/redis/link.c \
-	daemon/store/redis/link_command.c \
+	daemon/store/redis/link_error.c \
+	daemon/store/redis/link_fence.c \
 	daemon/store/redis/link_pubsub.c \
+	daemon/store/redis/link_queue.c \
+	daemon/store/redis/link_reply.c \
+	daemon/store/redis/link_write.c \
 	daemon/store/redis/log_throttle.c \
 	daemon/store/redis/login.c \
 	daemon/store/redis/patience.c \

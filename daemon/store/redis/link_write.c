@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT */
+/* Writes a link's ops, with the commands that go before and after them. */
+#include "config.h"
+
+#include "store/redis/link_private.h"
+
+#include <assert.h>
+
+#include "proto/basics.h"
+
+/* Notes whether the server will count this daemon among the channel's subscribers. */
+static void link_note_listens(struct link *link, struct store_op *op)
+{
+	if (op->verb == STORE_REPLACE || op->verb == STORE_EXTEND || op->verb == STORE_RELEASE ||
+	    op->want || op->queuing.on)
+		op->link.listens = link->setup->class->listens(link, op->key);
+}
+
+static enum script_form op_form(const struct store_op *op)
+{
+	switch (op->link.how) {
+	case LINK_PLAINLY:
+		return op->link.again ? SCRIPT_WHOLE : SCRIPT_SHORT;
+	case LINK_LOCATING:
+		return SCRIPT_LOCATE;
+	default:
+		return SCRIPT_ALONE;
+	}
+}
+
+/* Writes ASKING before an op for the node to which its hash slot moves. */
+static void link_write_prefix(struct link *link, struct store_op *op)
+{
+	if (op->link.how != LINK_ASKING)
+		return;
+	resp_command(&link->conn.out, "ASKING", 0);
+	op->link.n_ahead++;
+}
+
+static void link_write_probe(struct link *link, const struct store_key *key)
+{
+	resp_command(&link->conn.out, "SET", 3);
+	resp_joined(&link->conn.out, key->stem, store_key_suffix(key, STORE_CHANNEL));
+	resp_text(&link->conn.out, "");
+	resp_text(&link->conn.out, "XX");
+}
+
+void link_send_probe(struct link *link, const struct store_key *key)
+{
+	assert(link->state == LINK_UP && link_has_no_ops(link));
+	link_write_probe(link, key);
+	link_expect(link, PHASE_PROBE);
+	link_arm_deadline(link);
+	conn_flush_later(&link->conn);
+}
+
+static struct script_caller link_caller(const struct link *link)
+{
+	return (struct script_caller){
+		.names = &link->shake.names,
+		.daemon_id = link->setup->env->daemon_id,
+		.db = link->setup->db,
+		.is_in_cluster = link->setup->n_nodes && *link->setup->n_nodes > 1,
+		.round_trip_us = link->round_trip_us,
+	};
+}
+
+static void link_write_wait(struct link *link, unsigned n_replicas, int64_t wait_ms)
+{
+	resp_command(&link->conn.out, "WAIT", 2);
+	resp_integer(&link->conn.out, n_replicas);
+	resp_integer(&link->conn.out, wait_ms > 0 ? wait_ms : 1); /* 0: no timeout */
+	link->setup->stats->commands++;
+}
+
+void link_count_replicas(struct link *link)
+{
+	if (link->state != LINK_UP || !link_has_no_ops(link))
+		return;
+	/* Asked for no replicas, Redis answers at once, and sends nothing to the replicas. */
+	link_write_wait(link, 0, 0);
+	link_expect(link, PHASE_WAIT);
+	link_arm_deadline(link);
+	conn_flush(&link->conn);
+}
+
+static void link_write_first(struct link *link)
+{
+	struct store_op *op = TAILQ_FIRST(&link->waiting);
+	const enum script_form form = op_form(op);
+	struct script_caller caller = link_caller(link);
+
+	TAILQ_REMOVE(&link->waiting, op, entry);
+	link_note_listens(link, op);
+	link_write_pubsub_probes(link, op);
+	link_write_prefix(link, op);
+	if (link_probes(op)) {
+		link_write_probe(link, op->key);
+		op->link.n_ahead++;
+	}
+	if (op->fence.wanted)
+		link_prepare_fence(link, op, form);
+	if (op->fence.wanted || op->verb == STORE_RAISE || op->release.fence) {
+		op->link.counter_ttl = counters_choose(link->setup->counters, link_now_us(link));
+		caller.counter_ttl_ms = counter_ttls_ms[op->link.counter_ttl];
+	}
+	caller.probes_write = link_probes_write(link, op);
+	if (caller.probes_write)
+		op->link.n_ahead += SCRIPT_N_QUEUED;
+	script_write(&link->conn.out, op, &caller, form);
+	op->written = true;
+	TAILQ_INSERT_TAIL(&link->sent, op, entry);
+	link->setup->stats->commands++;
+	if (link_waits_for_replicas(link, op)) {
+		/* Only half of the time, since a missed deadline closes the connection. */
+		const int64_t wait_ms = (op->deadline_us - link_now_us(link)) / 2 / MS_US;
+
+		link_write_wait(link, link->setup->wait_replicas, wait_ms);
+	}
+}
+
+/* A glance has no WAIT, and a LIST may send thousands. So the next op need not await its answer. */
+static bool link_may_follow_glance(const struct link *link)
+{
+	return !link->hung && TAILQ_LAST(&link->sent, link_ops)->is_glance;
+}
+
+static void link_write(struct link *link)
+{
+	/*
+	 * In two cases, only one op is written before the next answer. With wait_replicas, a WAIT
+	 * blocks the connection. After a timeout, the server may hang: each lock that it grants
+	 * late has to be removed again, so it gets no more ops until it answers.
+	 */
+	const bool one_by_one = link->setup->wait_replicas > 0 || link->hung;
+
+	/*
+	 * Before ops are written again, wait for the answers to all ops in flight. The server may
+	 * lack their scripts, too. Then these ops are written again as well, in the original order.
+	 */
+	if ((one_by_one || link_has_again(link)) && !link_nothing_in_flight(link))
+		return;
+	do
+		link_write_first(link);
+	while (!TAILQ_EMPTY(&link->waiting) && (!one_by_one || link_may_follow_glance(link)));
+}
+
+/*
+ * The time that an op must have left when it is written: for a round trip, and for the replicas to
+ * confirm it. An op with less time is refused, since its timeout would close the connection.
+ */
+static int64_t link_least_time_us(const struct link *link)
+{
+	const int64_t timeout_us = link->setup->command_timeout_ms * MS_US;
+	const int64_t least_us = min_i64(link->round_trip_us * 5 / 4, timeout_us / 2);
+
+	return link->setup->wait_replicas > 0 ? max_i64(least_us, timeout_us / 8) : least_us;
+}
+
+bool link_flush(struct link *link)
+{
+	const struct link_setup *setup = link->setup;
+	const uint64_t disconnects = setup->stats->disconnects;
+	bool any = false;
+
+	if (link->state == LINK_UP && !TAILQ_EMPTY(&link->waiting)) {
+		any = link_refuse_late(link, link_now_us(link) + link_least_time_us(link));
+		if (!TAILQ_EMPTY(&link->waiting))
+			link_write(link);
+		conn_flush(&link->conn);
+		return any || setup->stats->disconnects != disconnects;
+	}
+	if (link->state == LINK_DRAINING && link_nothing_in_flight(link)) {
+		link_end_drained(link);
+		return true;
+	}
+	/* The link stays down until an administrator acts, so refuse the waiting ops now. */
+	if (link->state == LINK_DOWN && link->lasting)
+		return link_answer_all(link, &link->waiting, STORE_REFUSED, true,
+				       link->last_failure);
+	return false;
+}
