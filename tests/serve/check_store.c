@@ -78,6 +78,49 @@ START_TEST(store_has_the_token_while_the_lock_is_held)
 }
 END_TEST
 
+#define LONGEST_S "315360000"
+#define LONGEST_MS LONGEST_S "000"
+
+static const struct {
+	const char *settings, *options;
+	const char *next_verb, *next_options; /* NULL: ACQUIRE is the only request */
+} longest_durations[] = {
+	{"", .options = "ttl=" LONGEST_MS " wait=" LONGEST_MS " keep=86400000"},
+	{"", .options = "ttl=" LONGEST_MS " mode=shared"},
+	{"", "", "EXTEND", "ttl=" LONGEST_MS},
+	{"", "hold=" LONGEST_MS, "RELEASE", ""},
+	{"", "once=" LONGEST_MS, "RELEASE", "done=yes"},
+	{"expiration_in_seconds = " LONGEST_S "\nhold_seconds = " LONGEST_S, "", "RELEASE", ""},
+	{"expiration_in_seconds = " LONGEST_S "\nlinger_ms = " LONGEST_MS, .options = ""},
+	{"expiration_in_seconds = " LONGEST_S "\nhost_timeout_seconds = " LONGEST_S,
+	 .options = "renew=yes"},
+};
+
+START_TEST(longest_duration_reaches_the_store)
+{
+	const char *verb = longest_durations[_i].next_verb;
+	char sections[400], *lock;
+	int64_t left_ms;
+
+	snprintf(sections, sizeof(sections),
+		 "[defaults]\nurl = %s\n"
+		 "connect_timeout_ms = 3600000\ncommand_timeout_ms = 3600000\n"
+		 "[mutex long]\nkey = long\n%s\n",
+		 redis.unix_url, longest_durations[_i].settings);
+	daemon_reload(daemon_, "", sections, "reloaded");
+	lock = acquire(client1, "long %s", longest_durations[_i].options);
+	if (verb) {
+		say(client1, "%s long %s %s", verb, lock, longest_durations[_i].next_options);
+		expect(client1, "OK*");
+	}
+	left_ms = redis_server_ask_integer(&redis, "PTTL long");
+	/* A cooldown is a little longer, since clocks drift. */
+	ck_assert_int_le(left_ms, atoll(LONGEST_MS) * 1001 / 1000);
+	ck_assert_int_gt(left_ms, atoll(LONGEST_MS) - 60000);
+	free(lock);
+}
+END_TEST
+
 START_TEST(info_shows_the_announcement_of_a_remote_lock)
 {
 	redis_server_ask(&redis, "SET a somebody PX 60000");
@@ -609,6 +652,8 @@ static Suite *store_suite(void)
 
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, store_has_the_token_while_the_lock_is_held);
+	tcase_add_loop_test(tcase, longest_duration_reaches_the_store, 0,
+			    ARRAY_SIZE(longest_durations));
 	tcase_add_test(tcase, info_shows_the_announcement_of_a_remote_lock);
 	tcase_add_loop_test(tcase, store_that_grants_no_locks_is_reported_without_a_request, 0,
 			    ARRAY_SIZE(refusals));

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "proto/basics.h"
+#include "proto/proto.h"
 #include "store/cluster/cluster.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
@@ -150,6 +151,93 @@ CLAIM(a_plain_acquire_is_the_bare_command)
 		ck_assert_int_eq(answer.op.pttl_ms, -2);
 		ck_assert_int_eq(answer.op.receivers, -1);
 		ck_assert_int_gt(redis_server_ask_integer(server, "PTTL verbs"), 50000);
+	}
+}
+
+/* Each of these has its own command or script for setting an expiry. */
+static const struct lease_case {
+	const char *name;
+	enum store_verb verb;
+	bool is_held; /* before the command, with a short lease */
+	bool plain, fenced, shared, is_writer, has_slots;
+} lease_cases[] = {
+	{"acquire", STORE_ACQUIRE, .fenced = true},
+	{"plain acquire", STORE_ACQUIRE, .plain = true},
+	{"plain acquire with a fence", STORE_ACQUIRE, .plain = true, .fenced = true},
+	{"repeated acquire", STORE_ACQUIRE, .is_held = true},
+	{"writer's acquire", STORE_ACQUIRE, .is_writer = true},
+	{"writer's repeated acquire", STORE_ACQUIRE, .is_held = true, .is_writer = true},
+	{"acquire of a slot", STORE_ACQUIRE, .has_slots = true},
+	{"shared acquire", STORE_ACQUIRE, .shared = true},
+	{"extend", STORE_EXTEND, .is_held = true},
+	{"shared extend", STORE_EXTEND, .is_held = true, .shared = true},
+	{"replace", STORE_REPLACE, .is_held = true},
+	{"cooldown", STORE_COOLDOWN, .is_held = true},
+};
+
+/* @fence: that of the last answer, which a plain acquire needs; is updated */
+static void send_lease(const struct lease_case *row, enum store_verb verb, int64_t ttl_ms,
+		       struct store_fence *fence)
+{
+	struct answer answer;
+
+	answer_init(&answer, verb, slot_keys, 'a');
+	answer.op.ttl_ms = ttl_ms;
+	answer.op.acquire.plain = row->plain;
+	answer.op.announce = row->plain ? NULL : "host=h pid=1";
+	answer.op.shared = row->shared;
+	answer.op.writer_ms = row->is_writer ? 1000 : 0;
+	if (row->has_slots)
+		answer.op.slots = (struct store_slots){.n = 3, .limit = 3, .selected = 1};
+	if (row->fenced)
+		answer.op.fence = (struct store_fence){
+			.wanted = true, .floor = fence->value, .origin = fence->origin};
+	fixture_submit(&fixture, &answer);
+	fixture_await(&fixture, &answer);
+	ck_assert_msg(answer.op.status == STORE_OK, "%s: status %d %s", row->name, answer.op.status,
+		      answer.text);
+	if (row->fenced)
+		*fence = answer.op.fence;
+}
+
+static void expect_longest_lease(const struct lease_case *row, const char *name, int64_t left_ms)
+{
+	ck_assert_msg(llabs(left_ms - PROTO_TTL_MAX_MS) < 60000, "%s: %s expires in %lld ms",
+		      row->name, name, (long long)left_ms);
+}
+
+/* Checks and deletes all keys but the fence counter, which has an expiry of its own. */
+static void expect_longest_lease_in_redis(const struct lease_case *row)
+{
+	char *names = xstrdup(redis_server_ask(server, "KEYS *"));
+
+	for (char *name = strtok(names, " "); name; name = strtok(NULL, " ")) {
+		if (strstr(name, ":fence"))
+			continue;
+		expect_longest_lease(row, name, redis_server_ask_integer(server, "PTTL %s", name));
+		redis_server_ask(server, "DEL %s", name);
+	}
+	free(names);
+}
+
+/* The longest lease does not fit into 32 bits. */
+CLAIM(each_command_stores_the_longest_lease)
+{
+	struct store_fence fence = {0};
+
+	for (size_t i = 0; i < ARRAY_SIZE(lease_cases); i++) {
+		const struct lease_case *row = &lease_cases[i];
+		const struct answer *look;
+
+		if (row->is_held)
+			send_lease(row, STORE_ACQUIRE, 60000, &fence);
+		send_lease(row, row->verb, PROTO_TTL_MAX_MS, &fence);
+		look = fixture_do(&fixture, STORE_LOOK, slot_keys, 'z');
+		expect_longest_lease(row, "the lock", look->op.pttl_ms);
+		if (kind == MEMORY)
+			fixture_do(&fixture, STORE_BREAK, slot_keys, 'z');
+		else
+			expect_longest_lease_in_redis(row);
 	}
 }
 
@@ -956,6 +1044,7 @@ static int run(int first, int end)
 	ADD(acquire_takes_a_free_lock_and_refuses_a_held_one);
 	ADD(repeated_acquire_recognizes_its_value_and_restarts_the_lease);
 	ADD(a_plain_acquire_is_the_bare_command);
+	ADD(each_command_stores_the_longest_lease);
 	ADD(expired_lock_is_free);
 	ADD(release_is_for_the_holder_only);
 	ADD(replace_hands_the_lock_over_and_may_be_repeated);
