@@ -987,6 +987,50 @@ START_TEST(idle_connection_resumes_with_three_commands_on_the_same_server)
 }
 END_TEST
 
+/* Uses the first connection, and lets it become idle. */
+static void become_idle(void)
+{
+	ck_assert_int_eq(fixture_do(&fixture, STORE_EXTEND, &key, 'a')->op.status, STORE_OK);
+	fixture.clock.stopped_us = clock_now_us(&fixture.clock) + 2 * SECOND_US;
+}
+
+static void await_resumption(void)
+{
+	fake_redis_hang_up(&fake);
+	fixture_await_count(&fixture, &fake.n_accepted, 2);
+}
+
+START_TEST(resumed_connection_still_sends_scripts_by_their_digests)
+{
+	become_idle();
+	await_resumption();
+	ck_assert_int_eq(fixture_do(&fixture, STORE_EXTEND, &key, 'a')->op.status, STORE_OK);
+	ck_assert_uint_eq(fake.n_evalsha, 2);
+}
+END_TEST
+
+START_TEST(resumed_connection_is_killed_by_its_new_id)
+{
+	become_idle();
+	await_resumption();
+	fake.answer = say_to_locks;
+	says = fake_drop;
+	ck_assert_int_eq(fixture_do(&fixture, STORE_ACQUIRE, &key, 'a')->op.status, STORE_UNKNOWN);
+	says = fake_usual;
+	ck_assert(fixture_do(&fixture, STORE_RELEASE, &key, 'a')->op.settled);
+	ck_assert_str_eq(fake.killed, "2");
+}
+END_TEST
+
+START_TEST(idle_connection_does_not_resume_at_a_replica)
+{
+	become_idle();
+	fake.role = "slave";
+	await_resumption();
+	ck_assert_int_eq(fixture_do(&fixture, STORE_CHECK, &key, 'a')->op.status, STORE_REFUSED);
+}
+END_TEST
+
 START_TEST(an_idle_spare_stays_closed_until_a_failure)
 {
 	const struct store_stats *stats;
@@ -1363,6 +1407,9 @@ int main(void)
 	tcase_add_test(outcomes, closed_idle_connection_is_no_error);
 	tcase_add_loop_test(outcomes,
 			    idle_connection_resumes_with_three_commands_on_the_same_server, 0, 2);
+	tcase_add_test(outcomes, resumed_connection_still_sends_scripts_by_their_digests);
+	tcase_add_test(outcomes, resumed_connection_is_killed_by_its_new_id);
+	tcase_add_test(outcomes, idle_connection_does_not_resume_at_a_replica);
 	tcase_add_test(outcomes, an_idle_spare_stays_closed_until_a_failure);
 	tcase_add_test(outcomes, lost_connection_that_cannot_be_killed_settles_in_a_minute);
 	tcase_add_test(outcomes, nothing_is_settled_while_a_lost_connection_may_live);

@@ -566,6 +566,41 @@ START_TEST(a_password_may_have_any_character)
 }
 END_TEST
 
+static bool store_has_named_itself(void)
+{
+	return strstr(redis_server_ask(&server, "CLIENT LIST"), " name=redmutexd ");
+}
+
+START_TEST(idle_connection_resumes_with_its_login_name_and_database)
+{
+	const bool restarts = _i;
+	struct answer first;
+	char url[128];
+
+	snprintf(url, sizeof(url), "redis://:%s@127.0.0.1:%d/3", PASSWORD_IN_URL, server.port);
+	fixture.clock.stopped_us = clock_now_us(&fixture.clock);
+	fixture_open(&fixture, url, NULL);
+	first = *acquire_counted(NULL, 'a', false);
+	ck_assert_int_eq(ask(STORE_RELEASE, 'a'), STORE_OK);
+	fixture.clock.stopped_us += 2 * SECOND_US; /* a younger connection is not idle */
+	if (restarts) {
+		redis_server_restart(&server);
+		redis_server_ask(&server, "AUTH %s", PASSWORD);
+	} else {
+		redis_server_ask(&server, "CLIENT KILL TYPE normal SKIPME yes");
+	}
+	AWAIT(20000, store_has_named_itself(), fixture_turn(&fixture, 10),
+	      "the server has no connection named redmutexd");
+
+	/* A new connection can't trust the fence counter. */
+	redis_server_ask(&server, "SELECT 3");
+	redis_server_ask(&server, "SET {k}:fence 1");
+	ck_assert_int_gt(acquire_counted(&first, 'b', true)->op.fence.value, first.op.fence.value);
+	ck_assert_int_eq(redis_server_ask_integer(&server, "EXISTS k"), 1);
+	ck_assert_uint_eq(fixture.store->stats.disconnects, 0);
+}
+END_TEST
+
 enum { SECRET_LEN = 24 };
 
 /* A letter of a password that nothing in this process may contain but in passing. */
@@ -876,6 +911,7 @@ int main(void)
 	tcase_set_timeout(login, 60);
 	tcase_add_checked_fixture(login, setup_password, teardown);
 	tcase_add_test(login, a_password_may_have_any_character);
+	tcase_add_loop_test(login, idle_connection_resumes_with_its_login_name_and_database, 0, 2);
 	tcase_add_test(login, wrong_password_is_refused_until_it_is_changed);
 	tcase_add_test(login, acl_rule_of_the_manual_is_enough);
 	tcase_add_test(login, missing_database_is_a_permanent_error);
