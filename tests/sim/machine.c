@@ -15,6 +15,7 @@
 #include "core/resume.h"
 #include "core/upgrade/table_save.h"
 #include "proto/basics.h"
+#include "replay.h"
 #include "store/memory.h"
 #include "util/alloc.h"
 
@@ -32,7 +33,8 @@ void machine_fail(const struct machine *machine, const char *format, ...)
 	va_start(args, format);
 	vprintf(format, args);
 	va_end(args);
-	putchar('\n');
+	replay_print_program();
+	printf(" --seeds %" PRIu64 "-%" PRIu64 " --trace\n", machine->seed, machine->seed);
 	exit(1);
 }
 

@@ -5,6 +5,7 @@
 #
 # Checks that the simulation notices each deliberate mistake in tests/mistakes/simulation.txt. It first tries the seed
 # in mistake_seeds.txt, and searches for another one if a change has made that seed miss. --record updates the file.
+# For each kind of simulation, it also runs the command that a failure prints.
 set -u
 sim=tests/mistakes/sim
 list=$(dirname "$0")/../mistakes/simulation.txt
@@ -27,17 +28,25 @@ choose_simulation()
 }
 
 # notices MISTAKE SEEDS: true if a check fails with the mistake, and the same seed passes without it.
-# Sets $failed_check and $seed.
+# Sets $output, $failed_check and $seed.
 notices()
 {
-	failed_check=$(MISTAKE=$1 "${simulation[@]}" --seeds "$2" | grep -a '^FAIL')
+	output=$(MISTAKE=$1 "${simulation[@]}" --seeds "$2" | grep -aE '^(FAIL|again: )')
+	failed_check=$(grep -a '^FAIL' <<<"$output")
 	[[ $failed_check =~ ^FAIL:?\ seed\ ([0-9]+) ]] || return 1
 	seed=${BASH_REMATCH[1]}
 	"${simulation[@]}" --seeds "$seed-$seed" >/dev/null
 }
 
+# True if the command at the end of $output fails in the same way.
+replays()
+{
+	[ "$(sh -c "${output##*again: }" | grep -a '^FAIL')" = "$failed_check" ]
+}
+
+declare -A replayed
 mapfile -t mistakes < <(sed -nE 's/^([a-z_]+): .*/\1/p' "$list")
-n=${#mistakes[@]} n_missed=0 n_searched=0 records=()
+n=${#mistakes[@]} n_missed=0 n_searched=0 n_wrong_replays=0 records=()
 for mistake in "${mistakes[@]}"; do
 	choose_simulation "$mistake"
 	seed=$(sed -n "s/^$mistake //p" "$seeds_file")
@@ -51,6 +60,11 @@ for mistake in "${mistakes[@]}"; do
 	fi
 	echo "$mistake: $failed_check"
 	records+=("$mistake $seed")
+	if [ -z "${replayed[${simulation[*]}]:-}" ] && ! replays; then
+		echo "does not repeat the failure: ${output##*again: }"
+		n_wrong_replays=$((n_wrong_replays + 1))
+	fi
+	replayed[${simulation[*]}]=yes
 done
 echo "$n mistakes, $n_missed not noticed"
 if [ "${1:-}" = --record ]; then
@@ -58,4 +72,4 @@ if [ "${1:-}" = --record ]; then
 elif [ "$n_searched" -gt 0 ]; then
 	echo "hint: $n_searched of them needed a search; '$0 --record' makes the next run faster"
 fi
-[ "$n" -gt 0 ] && [ "$n_missed" -eq 0 ]
+[ "$n" -gt 0 ] && [ "$n_missed" -eq 0 ] && [ "$n_wrong_replays" -eq 0 ]

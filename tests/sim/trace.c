@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replay.h"
+
 int64_t trace_tag(const char *token)
 {
 	int64_t tag = 0;
@@ -79,12 +81,20 @@ void world_fail(struct world *world, const char *format, ...)
 	va_start(args, format);
 	vprintf(format, args);
 	va_end(args);
-	printf("\nagain: tests/sim/sim --seed %" PRIu64 " --steps %" PRIu64, world->seed,
-	       world->steps);
+	replay_print_program();
+	printf(" --seed %" PRIu64 " --steps %" PRIu64, world->seed, world->steps);
 	if (world->traits.n_nodes)
 		printf(" --nodes %d", world->traits.n_nodes);
 	if (world->nested)
 		printf(" --nested");
+	if (world->only_fleets)
+		printf(" --fleet");
+	if (world->slow_jobs)
+		printf(" --slow");
+	if (world->once)
+		printf(" --once");
+	if (world->replicas)
+		printf(" --replicas");
 	puts(" --trace");
 	fflush(stdout);
 	_Exit(1);
