@@ -59,7 +59,7 @@ static void ask_as(struct call *call, struct client *client, uid_t uid, struct l
 	serve();
 }
 
-/* Request and client i acquire as this user. Their locks' names in order_is() are '0' + i. */
+/* Request and client i acquire as this user. Their locks' names in line_is() are '0' + i. */
 #define ASK(i, uid, ...) ask_as(call_of(i), client_of(i), uid, (struct lock_request){__VA_ARGS__})
 #define ASK_PLAIN(i, uid) ASK(i, uid, .options.shared = false)
 #define ASK_KEEP(i, uid, number) ASK(i, uid, .options = {.keep_ms = KEEP_MS, .ticket = (number)})
