@@ -288,7 +288,7 @@ class Colleague(RecipeCase):
 
 
 class Trial(RecipeCase):
-    recipe = Recipe("service", "trial", recipes.TRIAL, TEN_HOSTS_INI)
+    recipe = Recipe("service", "deploy", recipes.TRIAL, TEN_HOSTS_INI)
 
     def test_trial_finds_a_host_that_still_has_local_locks(self) -> None:
         self.boot()
@@ -296,6 +296,16 @@ class Trial(RecipeCase):
         for ini, verdict in (TEN_HOSTS_INI, "^shared"), (INSTALLED_INI, "^NOT shared"):
             self.start_service(ini)
             self.assertRegex(self.shell(recipes.IS_SHARED), verdict)
+
+    def test_trial_finds_the_section_that_readme_has_left(self) -> None:
+        self.boot()
+        self.working()
+        own_redis = world.Redis()
+        section = recipes.substitute(recipes.README_SECTION, "redis://localhost.*", f"unix://{own_redis.path}")
+        edited = recipes.substitute(INSTALLED_INI, "url = local:", f"url = {URL}")
+        self.start_service(edited, settings=section)  # there, the section keeps its own URL
+        self.shell("redmutex run -n deploy true")
+        self.assertRegex(self.shell(recipes.IS_SHARED), "^NOT shared")
 
 
 class BackgroundJob(RecipeCase):

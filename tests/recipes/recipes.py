@@ -187,7 +187,8 @@ def save(path: str, text: str) -> str:
 
 
 INSTALLED_INI = whole("etc/redmutexd.ini")
-README_INI = INSTALLED_INI + quote(README, r"(?s)<<END\n(.*?)^END")
+README_SECTION = quote(README, r"(?s)<<END\n(.*?)^END")
+README_INI = INSTALLED_INI + README_SECTION
 TEN_HOSTS_INI = block(SERVICE, "[defaults]")
 UNITS_INI = block(UNITS, "[defaults]")
 CONFIG_MAP = textwrap.dedent(quote(f"{CONTAINERS}/kubernetes/config.yaml", r"(?s)redmutexd.ini: \|\n(.*)"))
