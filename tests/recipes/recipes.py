@@ -353,7 +353,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (APPLICATION, "^scripts/package"),
         (SERVICE, "^scripts/install"),
         (SERVICE, "^cc "),
-        (SERVICE, "systemctl reload"),
+        (SERVICE, "systemctl reload redmutexd$"),
         (SERVICE, "^sudo apt"),
         (SERVICE, "^sudo install"),
         (LIBRARY_MAN, "^find_package"),
