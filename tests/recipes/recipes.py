@@ -316,7 +316,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
     ],
-    "check_minimal_client.py has the rows of the protocol": [(README, "^echo .ACQUIRE"), (PROTOCOL_MAN, "^> ACQUIRE")],
+    "check_minimal_client.py has the rows of the protocol": [(README, "^ask EXISTS"), (PROTOCOL_MAN, "^> ACQUIRE")],
     "tests/python/check_redis_py.py runs it": [
         (COMING_FROM, "^with cache.lock"),
         (COMING_FROM, "^def deposit"),

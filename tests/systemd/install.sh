@@ -25,10 +25,39 @@ has_printed()
 	grep -q -- "$1" "$output" || fail "'$1' is not in: $(cat "$output")"
 }
 
-# readme_block BEGINNING: prints the code block of README.md that begins with this pattern
-readme_block()
+# block PAGE BEGINNING: prints the code block that begins with this pattern
+block()
 {
-	sed -n "/^$1/,/^\`\`\`/p" "$tests/../README.md" | sed '$d'
+	sed -n "/^$2/,/^\`\`\`/p" "$tests/../$1" | sed '$d'
+}
+
+readme_example()
+{
+	block README.md 'sudo apt'
+	block README.md 'ask()'
+	block README.md 'cc '
+}
+
+has_printed_readme_replies()
+{
+	has_printed '^OK .* ttl=359[0-9]\{4\} fence='
+	has_printed '^OK true'
+	has_printed '^OK$'
+	has_printed '^done$'
+}
+
+# without_systemd: runs its input as root in the tree, with an empty /run, and then ends all of its processes
+without_systemd()
+{
+	inside unshare --pid --fork --mount-proc \
+		bash --login -c "mount -t tmpfs -o mode=755 none /run && cd $tree && bash -e" >"$output" 2>&1 ||
+		fail "without systemd: $(cat "$output")"
+}
+
+# is_in_store MUTEX URL
+is_in_store()
+{
+	[[ $(inside "$redmutex" info "$1") == *"Store: $2"* ]]
 }
 
 runs_installed_program()
@@ -69,15 +98,16 @@ commands=$(sed -n 's/^    //p' "$output")
 
 # scripts/quickstart installs Redis, but leaves it turned off.
 inside systemctl --quiet disable --now redis-server
-readme_block '#include' | inside runuser --user alice tee "$tree/deploy.c" >/dev/null
+block README.md '#include' | inside runuser --user alice tee "$tree/deploy.c" >/dev/null
 # newgrp starts a shell, which reads the remaining commands.
-succeeds 'bash -e' < <(readme_block 'sudo apt' && readme_block 'echo .ACQUIRE' && readme_block 'cc ')
-has_printed '^OK .* ttl=35[0-9]\{5\} fence='
-has_printed '^done$'
+for _ in 1 2; do
+	succeeds 'bash -e' < <(readme_example)
+	has_printed_readme_replies
+done
 [ "$(inside redis-cli exists '{red_mutex_lock:deploy}:fence')" = 1 ] || fail "README's lock was not in Redis"
 is_held deploy && fail "README's lock was not released"
 succeeds 'sudo redmutexd -t --strict'
-ok "install: README's first example works when it is pasted"
+ok "install: README's first example works when it is pasted, even twice"
 
 inside systemctl --quiet disable --now redmutexd.socket redmutexd.service
 inside gpasswd --delete alice redmutex >/dev/null
@@ -90,6 +120,32 @@ succeeds "$(grep '^cc examples/backup.c' "$tests/../doc/service.md")"
 has_printed '^backing up$'
 succeeds "python3 -c 'import redmutex; redmutex.exists(\"backup\")'"
 ok "install: programs in C and Python find the library and the service"
+
+# ---------------------------------------------------------------------- from local locks to Redis
+inside systemd-run --quiet --unit=plain-holder \
+	sh -c '(echo ACQUIRE plain && sleep 300) | socat - UNIX-CONNECT:/run/redmutexd/redmutexd.sock'
+inside systemd-run --quiet --unit=pid-holder sleep 300
+inside "$redmutex" acquire --pid "$(inside systemctl show --value --property=MainPID pid-holder)" owned >/dev/null
+await "the plain lock" is_held plain
+
+cp "$root$conf" "$root/local.ini"
+echo '127.0.0.1 redis.example.org' >>"$root/etc/hosts"
+inside redis-cli config set requirepass SECRET >/dev/null
+block doc/service.md '\[defaults\]' >"$root$conf"
+succeeds "set -e; export SUDO_EDITOR=tee; $(block doc/service.md 'sudo install')" <<<SECRET
+for name in plain owned; do
+	succeeds "redmutex run -n $name -- echo a second holder of $name; [ \$? = 1 ]"
+done
+inside systemctl stop plain-holder pid-holder
+for name in plain owned; do
+	await "'$name' moves to Redis" is_in_store "$name" redis://redis.example.org
+	succeeds "redmutex run -w 10 $name -- true"
+done
+ok "install: service.md's move to Redis keeps the locks that are held"
+
+inside redis-cli --no-auth-warning -a SECRET config set requirepass '' >/dev/null
+cp "$root/local.ini" "$root$conf"
+inside systemctl restart redmutexd.service
 
 # ---------------------------------------------------------------------- later installations
 echo '[mutex edited]' >>"$root$conf"
@@ -137,3 +193,20 @@ is_state redmutexd.service inactive || fail "the service runs without its files"
 left=$(inside find /usr/local -name '*redmutex*')
 [ "$left" = "$conf" ] || fail "after make uninstall, there are: $left"
 ok "uninstall: only the edited configuration is left"
+
+# ---------------------------------------------------------------------- as root, without systemd
+inside systemctl stop redis-server
+inside gpasswd --delete alice redmutex >/dev/null
+inside userdel redmutex
+inside rm -r "$conf" /var/lib/redmutexd /bin/systemctl /bin/systemd-sysusers /usr/bin/sudo
+
+without_systemd <<<scripts/install
+commands=$(sed -n 's/^    //p' "$output")
+without_systemd <<<"$commands"
+has_printed '^it works$'
+ok "install without systemd: the commands that it prints lead to a lock"
+
+start=$(grep -o 'service redis-server [^`]*' "$tests/../README.md")
+without_systemd < <(readme_example | sed -e 's/sudo //g' -e '/^usermod/d' -e "/^systemctl/c $start")
+has_printed_readme_replies
+ok "install without systemd: README's first example works"

@@ -49,7 +49,7 @@ PAGES = [
 # check_fences.py and client/node/test/user.test.mjs.
 FOREIGN = ("text", "python", "js", "java", "yaml", "sql")
 # Examples that need root, build the tree, or need an installation. tests/systemd/install.sh runs README's.
-NOT_RUN = ("sudo ", "scripts/", "cc ", "echo 'ACQUIRE")
+NOT_RUN = ("sudo ", "scripts/", "cc ", "ask() ")
 DEFAULT_INI = "[defaults]\nurl = local:\n[mutex *]\nrenew = no\n"
 
 tmp = "/tmp/rmx-examples"
