@@ -590,6 +590,8 @@ struct store_class {
 	const char *(*refusal)(struct store *store, const struct store_key *key);
 	/* See store_warnings(). NULL: the store never has any. */
 	void (*warnings)(const struct store *store, store_warning_fn *fn, void *arg);
+	/* See store_is_down(). Needed only for the members of a quorum; NULL: never. */
+	bool (*is_down)(const struct store *store);
 	/*
 	 * For stores with their data in this process; NULL for others. save() writes the data as
 	 * records of the type `stored`, and load() reads one of them.
@@ -712,6 +714,12 @@ static inline void store_warnings(const struct store *store, store_warning_fn *f
 {
 	if (store->class->warnings)
 		store->class->warnings(store, fn, arg);
+}
+
+/* True from a failure that left the store without a connection, until it has one again. */
+static inline bool store_is_down(const struct store *store)
+{
+	return store->class->is_down && store->class->is_down(store);
 }
 
 static inline void store_free(struct store *store)

@@ -927,6 +927,14 @@ static const char *sim_refusal(struct store *base, const struct store_key *key)
 	return sim_store_lacks_replicas(store) ? "too_few_replicas" : NULL;
 }
 
+static bool sim_is_down(const struct store *base)
+{
+	const struct sim_store *store = container_of(base, const struct sim_store, base);
+
+	/* A store that is making its first connection has not failed. */
+	return store->was_down && store->run_id != 0;
+}
+
 static void sim_free(struct store *base)
 {
 	struct sim_store *store = container_of(base, struct sim_store, base);
@@ -947,6 +955,7 @@ static const struct store_class sim_class = {
 	.flush = sim_flush,
 	.free = sim_free,
 	.refusal = sim_refusal,
+	.is_down = sim_is_down,
 };
 
 /* ------------------------------------------------------------------ faults of a server */

@@ -12,6 +12,7 @@
 /*
  * The answers of the members, one letter each: OK, HELD, GONE, REFUSED, UNKNOWN, `-`: none in time.
  * H: the same other value everywhere; h: another value on each member.
+ * D: the member is down, and the quorum must answer without waiting for it.
  *
  * `status` is the answer of the quorum, in whatever order they come. `clean` says which members
  * then get a RELEASE for a leftover: x: yes; `.`: no; ?: depends on the order.
@@ -52,6 +53,13 @@ static const struct outcome {
 	{STORE_ACQUIRE, "OO", 'O', false, ".."},
 	{STORE_ACQUIRE, "OH", 'H', true, "x?"},
 	{STORE_ACQUIRE, "OOHH", 'H', true, "xx??"},
+	{STORE_ACQUIRE, "OOD", 'O', false, "..."},
+	{STORE_ACQUIRE, "OHD", 'H', true, "x.x"},
+	{STORE_ACQUIRE, "HHD", 'H', false, "..x"},
+	{STORE_ACQUIRE, "OOHDD", 'H', true, "xx.xx"},
+	{STORE_ACQUIRE, "OOHHD", 'H', true, "xx..x"},
+	{STORE_ACQUIRE, "OOOHD", 'O', false, "....."},
+	{STORE_ACQUIRE, "HHHHD", 'H', false, "????x"},
 
 	{STORE_EXTEND, "OOO", 'O', false, "..."},
 	{STORE_EXTEND, "OOR", 'O', false, "..."},
@@ -164,6 +172,8 @@ static void run_outcome(const struct outcome *outcome, const unsigned *order)
 	begin_quorum(n);
 	if (outcome->verb != STORE_ACQUIRE && outcome->verb != STORE_LOOK)
 		take('a');
+	for (unsigned i = 0; i < n; i++)
+		members[i].is_down = outcome->answers[i] == 'D';
 	ask(&asker, outcome->verb, 'a', false);
 	for (unsigned i = 0; i < n; i++) {
 		const char letter = outcome->answers[order[i]];
@@ -171,7 +181,7 @@ static void run_outcome(const struct outcome *outcome, const unsigned *order)
 		members[order[i]].other = letter == 'h' ? 100 + order[i] : 1;
 		if (letter == '-')
 			n_never++;
-		else
+		else if (letter != 'D')
 			answer(order[i], status_of(letter));
 		clean_if_left(&asker, &cleaner, outcome->verb);
 	}
@@ -237,6 +247,22 @@ START_TEST(a_refusal_is_certain_as_soon_as_no_majority_is_left)
 	expect_answer(&asker, STORE_HELD);
 	ck_assert(!asker.contested);
 	ck_assert_int_eq(asker.pttl_ms, 3000); /* then three of five may be free */
+	end_quorum();
+}
+END_TEST
+
+START_TEST(members_that_are_down_are_awaited_until_a_majority_answers)
+{
+	struct asker asker;
+
+	begin_quorum(3);
+	members[1].is_down = members[2].is_down = true;
+	ask(&asker, STORE_ACQUIRE, 'a', false);
+	answer(0, STORE_OK);
+	ck_assert_uint_eq(asker.n_answers, 0);
+	members[1].is_down = false;
+	answer(1, STORE_OK);
+	expect_answer(&asker, STORE_OK);
 	end_quorum();
 }
 END_TEST
@@ -581,6 +607,7 @@ int main(void)
 			    (int)ARRAY_SIZE(outcomes));
 	tcase_add_test(tcase, majority_is_enough_and_other_answers_may_come_late);
 	tcase_add_test(tcase, a_refusal_is_certain_as_soon_as_no_majority_is_left);
+	tcase_add_test(tcase, members_that_are_down_are_awaited_until_a_majority_answers);
 	tcase_add_test(tcase, a_command_is_written_when_it_is_flushed);
 	tcase_add_test(tcase, members_time_out_after_a_fifth_of_the_lease);
 	tcase_add_test(tcase, a_repeated_command_gets_the_whole_timeout);

@@ -191,6 +191,21 @@ START_TEST(a_member_that_is_down_is_a_warning)
 }
 END_TEST
 
+START_TEST(a_store_is_down_from_a_failure_until_it_connects)
+{
+	fixture_open(&fixture, server.tcp_url, NULL);
+	ck_assert(!store_is_down(fixture.store));
+	ck_assert_int_eq(ask(STORE_LOOK, 'a', false, false), STORE_GONE);
+	redis_server_kill(&server);
+	while (!store_is_down(fixture.store))
+		fixture_turn(&fixture, 100);
+	redis_server_restart(&server);
+	while (store_is_down(fixture.store))
+		fixture_turn(&fixture, 100);
+	ck_assert_int_eq(ask(STORE_LOOK, 'a', false, false), STORE_GONE);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_restricted");
@@ -207,6 +222,7 @@ int main(void)
 		tcase_add_test(tcase, missing_pubsub_is_a_warning_until_it_is_allowed);
 		tcase_add_test(tcase, a_refused_subscription_is_a_warning);
 		tcase_add_test(tcase, a_member_that_is_down_is_a_warning);
+		tcase_add_test(tcase, a_store_is_down_from_a_failure_until_it_connects);
 	} else {
 		suite_skip("restricted servers", "redis-server is not installed");
 	}

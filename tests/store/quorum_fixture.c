@@ -122,12 +122,18 @@ static void member_free(struct store *store)
 	n_alive--;
 }
 
+static bool member_is_down(const struct store *store)
+{
+	return container_of(store, const struct member, store)->is_down;
+}
+
 static const struct store_class member_class = {
 	.submit = member_submit,
 	.watch = member_watch,
 	.unwatch = member_unwatch,
 	.flush = member_flush,
 	.free = member_free,
+	.is_down = member_is_down,
 };
 
 void begin_quorum(unsigned n)

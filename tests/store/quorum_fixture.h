@@ -21,6 +21,7 @@ struct member {
 	struct store store;
 	struct op_list open;
 	LIST_HEAD(, store_watch) watches;
+	bool is_down;
 	int64_t fence;	 /* the answer to a fenced command */
 	bool no_counter; /* that command created the fence counter */
 	uint64_t other;	 /* identifies the other value, if the answer is HELD */

@@ -569,12 +569,19 @@ static const char *redis_refusal(struct store *store, const struct store_key *ke
 	return redis->refusal;
 }
 
+static bool redis_is_down(const struct store *store)
+{
+	const struct redis *redis = container_of(store, const struct redis, store);
+
+	return redis->links[redis->current].failed && !redis_is_up(store);
+}
+
 static void redis_warnings(const struct store *store, store_warning_fn *fn, void *arg)
 {
 	const struct redis *redis = container_of(store, const struct redis, store);
 	const struct link *link = &redis->links[redis->current];
 
-	if (redis->is_one_of_several && link->failed && !redis_is_up(store))
+	if (redis->is_one_of_several && redis_is_down(store))
 		warning_report(store, fn, arg, STORE_WARNING_DOWN, "%s", link->last_failure);
 	if (redis->replicas.refusal)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", redis->replicas.failure);
@@ -592,6 +599,7 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 static const struct store_class redis_class = {
 	.refusal = redis_refusal,
 	.warnings = redis_warnings,
+	.is_down = redis_is_down,
 	.take_login = redis_take_login,
 	.submit = redis_submit,
 	.watch = redis_watch,
