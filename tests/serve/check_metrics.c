@@ -775,6 +775,17 @@ START_TEST(reload_turns_metrics_off_and_on)
 }
 END_TEST
 
+static bool status_warns_of_metrics(void)
+{
+	const char *line = REPLY_TO(client, "DAEMON status");
+	bool warns = false;
+
+	for (; strncmp(line, "ITEM ", strlen("ITEM ")) == 0; line = hear(client))
+		warns |= strstr(line, "warning cannot%20serve%20metrics") != NULL;
+	ck_assert_str_eq(line, "OK");
+	return warns;
+}
+
 START_TEST(failed_listener_does_not_stop_the_daemon)
 {
 	char file[80], line[128];
@@ -795,10 +806,12 @@ START_TEST(failed_listener_does_not_stop_the_daemon)
 	client_close(client);
 	client = client_connect(service);
 	free(acquire(client, "a"));
+	ck_assert(status_warns_of_metrics());
 	/* The one that was killed left its socket behind. */
 	ck_assert_int_eq(access(place, F_OK), 0);
 	daemon_reload(service, settings, sections, "reloaded");
 	scrape();
+	ck_assert(!status_warns_of_metrics());
 	ck_assert_int_eq(unlink(file), 0);
 }
 END_TEST
@@ -819,8 +832,10 @@ START_TEST(a_listener_that_becomes_available_is_served)
 	snprintf(line, sizeof(line), "metrics_listen = 127.0.0.1:%d", ntohs(address.sin_port));
 	daemon_reload(service, line, sections,
 		      "Address already in use; continuing at the previous address");
+	ck_assert(status_warns_of_metrics());
 	close(fd);
 	daemon_expect_log(service, "serving metrics at 127.0.0.1:");
+	ck_assert(!status_warns_of_metrics());
 	ck_assert_int_eq(ask(visit_port(AF_INET, ntohs(address.sin_port)),
 			     "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"),
 			 200);

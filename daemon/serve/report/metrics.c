@@ -404,6 +404,11 @@ void metrics_reload(struct metrics *metrics)
 	settle(metrics);
 }
 
+int metrics_error(const struct metrics *metrics)
+{
+	return metrics ? metrics->error : 0;
+}
+
 struct metrics *metrics_open(struct server *server, const char *old_address, int old_fd)
 {
 	struct metrics *metrics = xcalloc(1, sizeof(*metrics));

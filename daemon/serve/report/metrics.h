@@ -21,6 +21,8 @@ struct server;
 struct metrics *metrics_open(struct server *server, const char *old_address, int old_fd);
 /* Serves the metrics at the address of the new configuration. */
 void metrics_reload(struct metrics *metrics);
+/* Return: the errno of the failure to listen at the configured address, or 0. Accepts NULL. */
+int metrics_error(const struct metrics *metrics);
 /* For an upgrade: adds the listening socket and its address to a record. */
 void metrics_save(struct metrics *metrics, struct record_writer *w,
 		  void (*put_fd)(void *arg, const char *key, int fd), void *arg);

@@ -10,6 +10,7 @@
 
 #include "proto/error_texts.h"
 #include "serve/report/gauges.h"
+#include "serve/report/metrics.h"
 #include "serve/report/risks.h"
 #include "serve/report/shared_history.h"
 #include "serve/server_sections.h"
@@ -119,8 +120,13 @@ static void put_file_warnings(struct session *session, struct span tag)
 static void put_metrics_warning(struct session *session, struct span tag)
 {
 	const char *address = session->server->conf->metrics_listen;
+	const int error = metrics_error(session->server->report.metrics);
+	char text[256];
 
-	if (address && path_is_in_private_tmp(address))
+	if (address && error)
+		status_put_item(session, tag, "warning", "cannot serve metrics at %s: %s", address,
+				path_error(address, error, text, sizeof(text)));
+	else if (address && path_is_in_private_tmp(address))
 		status_put_item(session, tag, "warning",
 				"PrivateTmp= in the unit hides the metrics socket %s from other "
 				"processes" PROTO_TEXT_HINT
