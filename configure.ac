@@ -142,3 +142,7 @@ AC_DEFINE_UNQUOTED([CONFIGURED_PATHS], ["$prefix $exec_prefix $sbindir $sysconfd
 
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
+
+AS_IF([test "$have_systemd" = no && test -n "$with_systemdsystemunitdir"],
+	[AC_MSG_WARN([the systemd units will be installed, but cannot start a daemon built without libsystemd
+hint: build with libsystemd (Debian: libsystemd-dev), or use --without-systemdsystemunitdir])])

@@ -4,9 +4,11 @@
 #include "process/service_manager.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #include "process/clock.h"
 #include "proto/error_texts.h"
@@ -16,11 +18,8 @@
 #include <systemd/sd-daemon.h>
 #else
 /* There is no service manager to talk to. */
-#define SD_LISTEN_FDS_START 3
 #define sd_notify(unset, state) ((void)(state))
 #define sd_watchdog_enabled(unset, us) (*(us) = 0, 0)
-#define sd_listen_fds(unset) 0
-#define sd_is_socket(fd, family, type, listening) 0
 #endif
 
 void service_notify_ready(void)
@@ -68,6 +67,7 @@ void service_watchdog_start(struct program *program)
 	service_watchdog_feed(program);
 }
 
+#ifdef HAVE_LIBSYSTEMD
 int service_socket_take(void)
 {
 	int n = sd_listen_fds(1);
@@ -80,6 +80,25 @@ int service_socket_take(void)
 		  n);
 	return -2;
 }
+#else
+int service_socket_take(void)
+{
+	static const char problem[] =
+		"cannot use the socket from systemd: built without libsystemd" PROTO_TEXT_HINT
+		"install libsystemd-dev or systemd-devel, then configure and build again";
+	const char *listen_pid = getenv("LISTEN_PID");
+
+	if (!listen_pid || strtol(listen_pid, NULL, 10) != getpid())
+		return -1;
+	/* A unit that waits for no notification can still work, with a socket at another path. */
+	if (!getenv("NOTIFY_SOCKET")) {
+		log_warning("%s", problem);
+		return -1;
+	}
+	log_error("%s", problem);
+	return -2;
+}
+#endif
 
 void service_socket_check(int fd, const struct conf *conf)
 {

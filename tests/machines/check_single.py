@@ -162,6 +162,24 @@ class Single(unittest.TestCase):
                 self.assertEqual(got, status, said)
                 self.assertIn(cause, said)
 
+    def start_activated(self, **env: str) -> world.Daemon:
+        daemon = world.Daemon("[mutex a]\nurl = local:\n", start=False)
+        self.addCleanup(world.clean_up)
+        argv = ["/bin/sh", "-c", 'LISTEN_FDS=1 LISTEN_PID=$$ exec "$@"', "-", FILE, "daemon", "-c", daemon.ini]
+        with open(daemon.log, "wb") as log:
+            daemon.process = subprocess.Popen(argv, env=env, stderr=log)
+        return daemon
+
+    def test_installed_unit_fails_and_names_the_missing_library(self) -> None:
+        daemon = self.start_activated(NOTIFY_SOCKET=f"{self.root}/notify")
+        self.assertEqual(daemon.wait(), os.EX_CONFIG)
+        self.assertIn("built without libsystemd", daemon.log_text())
+
+    def test_unit_that_awaits_no_notification_gets_only_a_warning(self) -> None:
+        daemon = self.start_activated()
+        daemon.until_ready("the daemon", lambda: " is listening on " in daemon.log_text())
+        self.assertIn("built without libsystemd", daemon.log_text())
+
     def test_relocations_are_read_only_and_the_stack_is_not_executable(self) -> None:
         headers = subprocess.check_output(["readelf", "--segments", "--wide", FILE], text=True)
         (relro,) = re.findall(r"GNU_RELRO +\S+ (\S+)", headers)
