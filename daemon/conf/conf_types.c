@@ -300,7 +300,7 @@ static bool listen_parse(const struct conf_row *row, const char *text, void *fie
 		return text_parse(row, text, field, why);
 	return refuse(
 		why, CONF_ERROR_MAX,
-		"expected an address such as 127.0.0.1:9121 or [::1]:9121, the path of a socket, "
+		"expected an address such as 127.0.0.1:19121 or [::1]:19121, the path of a socket, "
 		"or off; got \"%s\"",
 		text);
 }

@@ -28,7 +28,7 @@ const char *text_find_password(const char *text, const char *end);
 /* Copies [text, end), with `***` for such a password and all that follows. Return: to be freed. */
 char *text_hide_password(const char *text, const char *end);
 
-/* Is the text like 127.0.0.1:9121 or [::1]:9121? Host names are refused: they need a lookup. */
+/* Is the text like 127.0.0.1:19121 or [::1]:19121? Host names are refused: they need a lookup. */
 bool address_valid(const char *text);
 
 #endif

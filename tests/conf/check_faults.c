@@ -24,10 +24,10 @@ static const struct {
 	{"[redmutexd]\nsocket_mode = 888\n",
 	 "r.ini:2: socket_mode: expected a file mode from 0000 to 0777, got \"888\"\n"},
 	{"[redmutexd]\nmetrics_listen = localhost:9121\n",
-	 "r.ini:2: metrics_listen: expected an address such as 127.0.0.1:9121 or [::1]:9121, the "
+	 "r.ini:2: metrics_listen: expected an address such as 127.0.0.1:19121 or [::1]:19121, the "
 	 "path of a socket, or off; got \"localhost:9121\"\n"},
 	{"[redmutexd]\nmetrics_listen = 127.0.0.1:0\n",
-	 "r.ini:2: metrics_listen: expected an address such as 127.0.0.1:9121 or [::1]:9121, the "
+	 "r.ini:2: metrics_listen: expected an address such as 127.0.0.1:19121 or [::1]:19121, the "
 	 "path of a socket, or off; got \"127.0.0.1:0\"\n"},
 	{"[redmutexd]\nsocket_mode = 1777\n",
 	 "r.ini:2: socket_mode: expected a file mode from 0000 to 0777, got \"1777\"\n"},

@@ -60,7 +60,7 @@ class Prometheus(Process):
         shown = shown.replace("/etc/prometheus/redmutexd-alerts.yml", os.path.abspath(ALERTS))
         with open(config, "w", encoding="utf-8") as file:
             file.write("global: {scrape_interval: 200ms, evaluation_interval: 200ms}\n")
-            file.write(shown.replace("127.0.0.1:9121", target))
+            file.write(shown.replace("127.0.0.1:19121", target))
         argv = [
             PROMETHEUS,
             f"--config.file={config}",
