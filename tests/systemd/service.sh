@@ -238,6 +238,11 @@ inside "$redmutex" run -w 5 locks -- /bin/true || fail "the advice about the gro
 inside systemctl stop redis-locks.service
 ok "a store that the sandbox hides: the log names the setting"
 
+# Like nss-myhostname(8), this command asks the kernel over netlink.
+drop_in redmutexd.service '[Service]' 'ExecStartPre=/bin/hostname --all-ip-addresses'
+inside systemctl restart redmutexd.service || fail "the sandbox hides the host's addresses"
+ok "the host's own addresses can be looked up in the sandbox"
+
 # ---------------------------------------------------------------------- the watchdog
 drop_in redmutexd.service '[Service]' WatchdogSec=2 TimeoutAbortSec=2
 inside systemctl restart redmutexd.service || fail "restart"
