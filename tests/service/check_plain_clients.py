@@ -3,50 +3,17 @@
 
 import os
 import signal
-import socket
 import sys
 import unittest
 from pathlib import Path
-from typing import Optional
 
 import holders
 import releases
 import world
 from connection import Connection
-from shared_clock import SharedClock
 from versions import NO_NODE, has_node
 
-SECTIONS = """
-[mutex local-slots*]
-url = local:
-key = local-slots:{{name}}
-slots = 2
-[mutex local-*]
-url = local:
-key = local:{{name}}
-[mutex slots-*]
-url = {url}
-key = slots:{{name}}
-slots = 2
-[mutex handoff-*]
-url = {url}
-key = handoff:{{name}}
-handoff = local
-[mutex *]
-url = {url}
-key = lock:{{name}}
-shared_history = yes
-"""
-# A lock's name, and the options of its ACQUIRE.
-KINDS = {
-    "plain": "",
-    "renewed": "renew=yes",
-    "shared": "mode=shared",
-    "local-slots": "take=all",
-    "handoff-one": "",
-    "local-one": "",
-    "once": "once=3600000",
-}
+from restart_case import RestartCase, ask
 
 # These speak the lines of resuming_holder.c, but stay after a loss.
 PYTHON_HOLDER = """
@@ -74,99 +41,13 @@ process.stdin.resume();
 """
 
 
-class PlainClient:
-    """Reads through a buffer and without recvmsg(2), as PHP does."""
-
-    def __init__(self, path: str, request: str) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(world.WAIT_S)
-        self.socket.connect(path)
-        self.lines = self.socket.makefile("rb")
-        self.token = ""
-        self.say(f"ACQUIRE {request}")
-
-    def say(self, line: str) -> None:
-        self.socket.sendall(f"{line}\n".encode())
-
-    def read(self) -> str:
-        return self.lines.readline().decode().rstrip("\n")
-
-    def read_grant(self) -> None:
-        reply = self.read()
-        assert reply.startswith("OK "), reply
-        self.token = reply.split()[1]
-
-    def await_input(self) -> None:
-        self.socket.recv(1, socket.MSG_PEEK)
-
-    def close(self) -> None:
-        self.lines.close()
-        self.socket.close()
-
-
-def ask(daemon: world.Daemon, request: str) -> str:
-    with Connection(daemon.path, skips_events=True) as connection:
-        return connection.ask(request)
-
-
 def results_in_log(daemon: world.Daemon, request: str) -> list[str]:
     with Connection(daemon.path, skips_events=True) as connection:
         connection.ok(request)
         return [item.partition(" result=")[2].split()[0] for item in connection.items]
 
 
-@unittest.skipUnless(world.REDIS, "redis-server is not installed")
-class PlainClients(unittest.TestCase):
-    def setUp(self) -> None:
-        self.redis = world.Redis()
-        self.addCleanup(self.redis.end)
-        self.host, self.other = (world.Daemon(SECTIONS.format(url=self.redis.url)) for _ in range(2))
-        self.addCleanup(self.host.end)
-        self.addCleanup(self.other.end)
-
-    def request(self, request: str) -> PlainClient:
-        client = PlainClient(self.host.path, request)
-        self.addCleanup(client.close)
-        return client
-
-    def take(self, request: str) -> PlainClient:
-        client = self.request(request)
-        client.read_grant()
-        return client
-
-    def take_each_kind(self, suffix: str = "") -> dict[str, PlainClient]:
-        return {name + suffix: self.take(f"{name}{suffix} {options}") for name, options in KINDS.items()}
-
-    def start_holder(self, *argv: str, **variables: str) -> holders.Holder:
-        holder = holders.Holder(argv, {**os.environ, "REDMUTEX_SOCKET": self.host.path, **variables})
-        self.addCleanup(holder.close)
-        self.addCleanup(holder.process.wait)
-        self.addCleanup(holder.process.kill)
-        holder.send("")
-        holder.expect("held")
-        return holder
-
-    def stop_for_restart(self) -> None:
-        self.host.signal(signal.SIGUSR1)
-        self.assertEqual(self.host.wait(), 0)
-
-    def restart(self, program: Optional[str] = None) -> None:
-        self.stop_for_restart()
-        self.host.program = program
-        self.host.start()
-
-    def rival_of(self, name: str) -> world.Daemon:
-        return self.host if name.startswith("local-") else self.other
-
-    def assert_kept(self, *names: str) -> None:
-        for name in names:
-            for daemon in (self.host, self.rival_of(name)):
-                self.assertRegex(ask(daemon, f"ACQUIRE {name}"), "^ERR already_locked", name)
-
-    def assert_freed(self, *names: str) -> None:
-        for name in names:
-            self.assertRegex(ask(self.rival_of(name), f"ACQUIRE {name} wait=forever"), "^OK", name)
-
+class PlainClients(RestartCase):
     def test_locks_stay_until_their_clients_read_or_close(self) -> None:
         readers, closers = self.take_each_kind("-read"), self.take_each_kind("-closed")
         for _ in range(2):
@@ -216,9 +97,7 @@ class PlainClients(unittest.TestCase):
         self.assert_freed("job")
 
     def test_client_that_reads_at_once_leaves_nothing(self) -> None:
-        clock = SharedClock(self.host.directory)
-        self.host.before = ["env", *map("=".join, clock.variables.items())]
-        self.restart()
+        clock = self.control_clock()
         releaser, reader = self.take("released"), self.take("read")
         clock.stop()
         self.host.signal(signal.SIGUSR1)
