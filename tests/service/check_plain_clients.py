@@ -13,7 +13,7 @@ import world
 from connection import Connection
 from versions import NO_NODE, has_node
 
-from restart_case import RestartCase, ask
+from restart_case import KINDS, RestartCase, ask
 
 # These speak the lines of resuming_holder.c, but stay after a loss.
 PYTHON_HOLDER = """
@@ -58,6 +58,16 @@ class PlainClients(RestartCase):
         for client in closers.values():
             client.close()
         self.assert_freed(*readers, *closers)
+
+    def test_client_keeps_each_of_its_locks(self) -> None:
+        client = self.take("first")
+        for name, options in KINDS.items():
+            client.say(f"ACQUIRE {name} {options}")
+            client.read_grant()
+        self.restart()
+        self.assert_kept("first", *KINDS)
+        client.close()
+        self.assert_freed("first", *KINDS)
 
     def test_first_request_after_closing_finds_the_lock_free(self) -> None:
         replies = {

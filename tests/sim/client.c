@@ -43,8 +43,10 @@ static void act_in(struct client *client, int64_t us)
 static void session_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
 {
 	const struct client *client = container_of(holder, struct client, session);
+	const struct sim_lock *held = oracle_find(client->daemon->world, lock->token);
+	const bool is_unread = client->is_unaware || (held && held->has_survived);
 
-	if (!client->is_unaware || reason != LOST_SHUTDOWN)
+	if (!is_unread || reason != LOST_SHUTDOWN)
 		oracle_lost(client->daemon, lock, reason);
 }
 
@@ -669,6 +671,16 @@ static void release_and_come_back(struct client *client, int mutex, const char *
 		acquire(client, mutex);
 }
 
+/* A patient client never gives up, so it could wait for its own lock for ever. */
+static bool may_take_another(struct client *client)
+{
+	const struct traits *traits = &world_of(client)->traits;
+
+	if (!traits->stops || !traits->resumes || traits->patient)
+		return false;
+	return client->held->kind == HOLDER_CONNECTION;
+}
+
 static void act_holding(struct client *client)
 {
 	struct world *world = world_of(client);
@@ -677,7 +689,9 @@ static void act_holding(struct client *client)
 	int64_t lot = extends ? 70 : random_below(&world->random, 100);
 
 	client->extends = false;
-	if (lot < 65) {
+	if (lot >= 40 && lot < 65 && may_take_another(client)) {
+		client_forget_lock(client, held); /* the lock stays until the client hangs up */
+	} else if (lot < 65) {
 		char token[TOKEN_SIZE];
 		int mutex = held->mutex;
 

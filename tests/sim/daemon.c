@@ -148,6 +148,7 @@ static bool journal_grant(struct journal *journal, uint32_t cell_number, const s
 	cell->owner =
 		cell->kind == HOLDER_PID ? container_of(lock->owner, struct client, process) : NULL;
 	cell->lock = *lock;
+	cell->lock.dead = cell->lock.may_stay = false; /* the state file has neither */
 	cell->lock.note = NULL;
 	cell->lock.mutex = NULL;
 	cell->lock.owner = cell->lock.acquirer = NULL;

@@ -106,6 +106,20 @@ static void resume(struct survivor *survivor, struct sim_lock *held)
 	held->proof = survivor->session.proof; /* the old proof is closed now */
 }
 
+/* An absent holder may have several locks, which all end with its proof. */
+static void close_proof(struct daemon *daemon, uint64_t proof)
+{
+	struct sim_lock *held, *next;
+
+	for (held = TAILQ_FIRST(&daemon->locks); held; held = next) {
+		next = TAILQ_NEXT(held, daemon_entry);
+		if (!held->live || held->proof != proof)
+			continue;
+		held->died_us = daemon->world->now_us;
+		oracle_end(held);
+	}
+}
+
 /* @held: NULL if the lock is over. Return: true if the daemon is done with the survivor. */
 static bool die(struct survivor *survivor, struct sim_lock *held)
 {
@@ -114,11 +128,10 @@ static bool die(struct survivor *survivor, struct sim_lock *held)
 	if (held) {
 		TRACE(daemon->world, "d%d: the survivor with %t ends", daemon->index,
 		      trace_tag(held->token));
-		held->died_us = daemon->world->now_us;
 		if (survivor->is_connected)
 			oracle_end_and_forget(held);
 		else
-			oracle_end(held);
+			close_proof(daemon, held->proof);
 	}
 	return !survivor->is_connected || table_drop_holder(daemon->table, &survivor->session);
 }
@@ -206,6 +219,19 @@ static void part_client(struct client *client)
 	client_hang_up(client);
 }
 
+bool restart_is_due(const struct daemon *daemon)
+{
+	const struct traits *traits = &daemon->world->traits;
+	const struct client *client;
+
+	if (!traits->stops || !traits->resumes)
+		return false;
+	TAILQ_FOREACH (client, &daemon->clients, entry)
+		if (client->session_open && client->session.n_owned > 1)
+			return true;
+	return false;
+}
+
 void restart_part(struct daemon *daemon)
 {
 	struct survivor *survivor;
@@ -221,19 +247,24 @@ void restart_part(struct daemon *daemon)
 			survivor->is_connected = false;
 }
 
-/* The client works on without reading, so for the oracle its lock stays live. */
-static void miss_notice(struct client *client, uint64_t proof)
+/* The client works on without reading, so for the oracle its locks stay live. */
+static void miss_notices(struct client *client, uint64_t proof)
 {
-	struct sim_lock *held = client->held;
+	struct daemon *daemon = client->daemon;
+	struct sim_lock *held;
 
-	TRACE(client->daemon->world, "d%d: the holder of %t reads nothing", client->daemon->index,
-	      trace_tag(held->token));
-	client->is_unaware = true;
-	held->proof = proof;
-	survive(held);
-	client_forget_lock(client, held);
-	held->client = NULL;
-	held->lock = NULL;
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
+		if (held->client != client || held->kind != HOLDER_CONNECTION || !held->live)
+			continue;
+		TRACE(daemon->world, "d%d: the holder of %t reads nothing", daemon->index,
+		      trace_tag(held->token));
+		client->is_unaware = true;
+		held->proof = proof;
+		survive(held);
+		client_forget_lock(client, held);
+		held->client = NULL;
+		held->lock = NULL;
+	}
 }
 
 void restart_announce(struct daemon *daemon)
@@ -245,12 +276,12 @@ void restart_announce(struct daemon *daemon)
 		;
 	TAILQ_FOREACH (client, &daemon->clients, entry) {
 		const uint64_t proof = ++world->n_proofs;
-		const bool owns_lock = client->held && client->held->kind == HOLDER_CONNECTION;
 
-		if (owns_lock && client->session.n_owned == 1 && chance(world, 7000))
-			miss_notice(client, proof);
-		if (client->session_open)
-			table_announce_restart(daemon->table, &client->session, proof);
+		if (!client->session_open)
+			continue;
+		if (client->session.n_owned > 0 && chance(world, 7000))
+			miss_notices(client, proof);
+		table_announce_restart(daemon->table, &client->session, proof);
 	}
 }
 

@@ -9,6 +9,8 @@ enum liveness restart_check_holder(struct life_probe *probe, const struct holder
 /* Gives most new sessions a proof, in worlds whose clients resume. */
 void restart_offer_proof(struct client *client);
 
+/* True while a client has several locks. Restarts at random times would seldom meet that. */
+bool restart_is_due(const struct daemon *daemon);
 /* Does what the daemon does first at a restart: parts with the sessions that have a proof. */
 void restart_part(struct daemon *daemon);
 /* Tells the other sessions of their loss. Most of their clients are at work, and do not read it. */

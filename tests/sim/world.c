@@ -15,6 +15,7 @@
 #include "jobs.h"
 #include "nodes.h"
 #include "proto/basics.h"
+#include "restart.h"
 #include "util/alloc.h"
 
 #define MS INT64_C(1000)
@@ -136,6 +137,8 @@ static void mishap(struct world *world, struct event *event)
 					   chance(world, 5000)
 						   ? 2 * traits->timeout_ms * MS
 						   : 2 * traits->ttl_ms * MS % (10 * SECOND) + 1));
+	} else if (restart_is_due(daemon)) {
+		daemon_stop(daemon, true);
 	} else if (lot < 50 && traits->crashes) {
 		daemon_crash(daemon);
 	} else if (lot < 60 && traits->stops) {
