@@ -3,6 +3,7 @@
 
 #include "server_stop.h"
 
+#include "core/resume.h"
 #include "core/table.h"
 #include "journal/journal.h"
 #include "serve/listener.h"
@@ -38,6 +39,7 @@ bool server_stop_step(struct server *server)
 		server->phase != SERVER_RUNNING && server_now_us(server) >= server->phase_end_us;
 
 	if (server->phase == SERVER_GRACE && (over || !any_session(server, true))) {
+		table_check_all_absent(server->table);
 		sessions_keep_unaware(server);
 		table_stop_release(server->table);
 		server->phase = SERVER_RELEASING;

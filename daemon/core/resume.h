@@ -38,6 +38,11 @@ struct holder *table_add_absent(struct table *table, const struct holder_id *id,
  * former lock.
  */
 void table_check_absent(struct table *table, const char *name, size_t len);
+/*
+ * Releases the locks of all absent holders that have ended since their last check. Call it before
+ * table_stop_release(): at a shutdown, holders end just before the daemon, and no daemon follows.
+ */
+void table_check_all_absent(struct table *table);
 
 /*
  * table_part - take a session's locks away from it, so that they stay when the daemon exits

@@ -121,6 +121,23 @@ START_TEST(lock_is_renewed_until_its_absent_holder_dies)
 }
 END_TEST
 
+START_TEST(stop_releases_an_absent_holders_lock_only_if_it_is_dead)
+{
+	static const enum liveness cases[] = {HOLDER_ALIVE, HOLDER_UNSEEN, HOLDER_DEAD};
+
+	hold_and_part(3000);
+	table_stop(table);
+	liveness = cases[_i];
+	table_check_all_absent(table);
+	table_stop_release(table);
+	if (liveness == HOLDER_DEAD)
+		expect_release();
+	else
+		ck_assert_ptr_nonnull(held());
+	ck_assert(table_stopped(table));
+}
+END_TEST
+
 START_TEST(unseen_holder_gets_one_lease_from_its_last_sighting)
 {
 	hold_and_part(5000);
@@ -619,6 +636,7 @@ int main(void)
 
 	tcase_add_checked_fixture(cases, setup, teardown);
 	tcase_add_test(cases, lock_is_renewed_until_its_absent_holder_dies);
+	tcase_add_loop_test(cases, stop_releases_an_absent_holders_lock_only_if_it_is_dead, 0, 3);
 	tcase_add_test(cases, unseen_holder_gets_one_lease_from_its_last_sighting);
 	tcase_add_test(cases, many_absent_holders_get_at_most_2000_checks_a_second);
 	tcase_add_test(cases, extended_lock_of_an_unseen_holder_keeps_its_lease);

@@ -89,6 +89,11 @@ class RestartCase(unittest.TestCase):
         self.addCleanup(self.host.end)
         self.addCleanup(self.other.end)
 
+    def connect(self) -> Connection:
+        connection = Connection(self.host.path)
+        self.addCleanup(connection.close)
+        return connection
+
     def request(self, request: str) -> PlainClient:
         client = PlainClient(self.host.path, request)
         self.addCleanup(client.close)

@@ -689,6 +689,7 @@ static void stop_goes_on(struct world *world, struct event *event)
 		table_tick(daemon->table);
 		restart_end_grace(daemon);
 		table_stop_release(daemon->table);
+		restart_check_stop(daemon);
 		daemon_turn(daemon);
 	}
 	if (daemon->stop_polls++ < polls_max &&

@@ -289,6 +289,7 @@ void restart_end_grace(struct daemon *daemon)
 {
 	struct client *client;
 
+	table_check_all_absent(daemon->table);
 	TAILQ_FOREACH (client, &daemon->clients, entry)
 		table_keep_unaware(daemon->table, &client->session);
 }
@@ -351,6 +352,22 @@ void restart_check_dead(const struct daemon *daemon)
 		    world->now_us > max_i64(held->died_us, awake_us) + 1020 * MS)
 			world_fail(world, "d%d: %.6s outlives its dead holder", daemon->index,
 				   held->token);
+}
+
+void restart_check_stop(struct daemon *daemon)
+{
+	const struct sim_lock *held;
+
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
+		const struct mutex *mutex =
+			held->died_us ? daemon_mutex(daemon, held->mutex) : NULL;
+		const struct lock *lock = mutex ? mutex_find_lock(mutex, held->token) : NULL;
+
+		/* The locks of a holder that is gone end in batches, before the daemon exits. */
+		if (lock && !lock->owner->gone)
+			world_fail(daemon->world, "d%d: the stop leaves %.6s, whose holder is dead",
+				   daemon->index, held->token);
+	}
 }
 
 void restart_check_before_request(const struct sim_request *request)

@@ -29,6 +29,8 @@ bool restart_is_overdue(const struct sim_lock *held);
 void restart_check_dropped(const struct sim_lock *held);
 /* Fails if the daemon keeps the lock of a survivor that has died more than a second ago. */
 void restart_check_dead(const struct daemon *daemon);
+/* Call it after table_stop_release(). Fails if the lock of a dead survivor would stay. */
+void restart_check_stop(struct daemon *daemon);
 /* Lets the core check the mutex's absent holders. Fails if a dead one keeps an exclusive lock. */
 void restart_check_before_request(const struct sim_request *request);
 /* Fails if the grant passes an older waiter that is still reconnecting. */
