@@ -33,12 +33,34 @@ static bool any_session(const struct server *server, bool owns)
 	return false;
 }
 
+/*
+ * A client may connect only to release its process's lock. If a restart dropped that request, the
+ * next daemon would keep the lock for as long as the process runs.
+ */
+static bool expects_request(const struct server *server)
+{
+	const struct session *session;
+
+	if (!server->is_restarting || server->env.is_single_user)
+		return false;
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (session->passed.n_received == 0 || session->in.len > 0)
+			return true;
+	}
+	return false;
+}
+
+static bool needs_grace(const struct server *server)
+{
+	return any_session(server, true) || expects_request(server);
+}
+
 bool server_stop_step(struct server *server)
 {
 	const bool over =
 		server->phase != SERVER_RUNNING && server_now_us(server) >= server->phase_end_us;
 
-	if (server->phase == SERVER_GRACE && (over || !any_session(server, true))) {
+	if (server->phase == SERVER_GRACE && (over || !needs_grace(server))) {
 		table_check_all_absent(server->table);
 		sessions_keep_unaware(server);
 		table_stop_release(server->table);
