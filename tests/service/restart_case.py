@@ -82,8 +82,10 @@ def ask(daemon: world.Daemon, request: str) -> str:
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 class RestartCase(unittest.TestCase):
+    redis_arguments: tuple[str, ...] = ()
+
     def setUp(self) -> None:
-        self.redis = world.Redis()
+        self.redis = world.Redis(*self.redis_arguments)
         self.addCleanup(self.redis.end)
         self.host, self.other = (world.Daemon(SECTIONS.format(url=self.redis.url)) for _ in range(2))
         self.addCleanup(self.host.end)
