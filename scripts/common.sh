@@ -148,6 +148,7 @@ python3-pytest     py  pytest
 python3-yaml       py  yaml
 npm                cmd npm
 btrfs-progs        cmd mkfs.btrfs
+e2fsprogs          cmd mkfs.ext4
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
 "
 packages_bench="$packages_quickstart

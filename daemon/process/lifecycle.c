@@ -24,6 +24,7 @@
 #include "process/signals.h"
 #include "process/state_path.h"
 #include "proto/error_texts.h"
+#include "serve/holders/proof.h"
 #include "serve/socket_path.h"
 #include "store/open.h"
 #include "user/old_clients.h"
@@ -244,6 +245,9 @@ int lifecycle_run(struct program *program, struct conf *conf)
 	if (serve(program)) {
 		if (program->is_user_daemon)
 			old_clients_block();
+		/* A restart needs this directory, and the disk may be full by then. */
+		if (env.journal && !program->is_user_daemon)
+			proof_make_directory(env.journal->path);
 		background_ready();
 		if (program->upgrade_fd < 0)
 			log_info("redmutexd %s is listening on %s", PACKAGE_VERSION,

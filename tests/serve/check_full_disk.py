@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
+import releases
 import world
 from connection import Connection
 
@@ -77,12 +78,12 @@ def upgrades(daemon):
         return next(int(item.split()[1]) for item in peer.items if "upgrades_total" in item)
 
 
-class FullBtrfs(Case):
+class FullDisk(Case):
     """The file system is mounted in a namespace that ends with the test."""
 
-    def setUp(self):
-        if os.getuid() != 0 or not shutil.which("mkfs.btrfs"):
-            self.skipTest("needs root and mkfs.btrfs")
+    def mount(self, kind: str) -> None:
+        if os.getuid() != 0 or not shutil.which(f"mkfs.{kind}"):
+            self.skipTest(f"needs root and mkfs.{kind}")
         directory = tempfile.mkdtemp(prefix="rmx")
         self.addCleanup(shutil.rmtree, directory)
         image = f"{directory}/image"
@@ -90,14 +91,14 @@ class FullBtrfs(Case):
         os.mkdir(self.disk)
         with open(image, "wb") as file:
             file.truncate(120 << 20)
-        subprocess.run(["mkfs.btrfs", "-q", image], check=True, capture_output=True)
+        subprocess.run([f"mkfs.{kind}", "-q", image], check=True, capture_output=True)
         clone_newns = 0x20000
         if (
             world.libc.unshare(clone_newns) != 0
             or subprocess.run(["mount", "--make-rprivate", "/"], capture_output=True).returncode != 0
             or subprocess.run(["mount", "-o", "loop", image, self.disk], capture_output=True).returncode != 0
         ):
-            self.skipTest("cannot mount btrfs")
+            self.skipTest(f"cannot mount {kind}")
         self.addCleanup(subprocess.run, ["umount", self.disk])
 
     def fill(self):
@@ -112,6 +113,7 @@ class FullBtrfs(Case):
                 os.fsync(filler.fileno())
 
     def test_daemons_serve_and_record_again_when_space_is_free(self):
+        self.mount("btrfs")
         with world.Daemon(SECTIONS, f"state_file = {self.disk}/state") as daemon:
             self.acquire(daemon, "before")
             self.fill()
@@ -128,3 +130,32 @@ class FullBtrfs(Case):
 
             daemon.start()
             self.assertEqual(ask(daemon, "EXISTS while-full"), "OK true")
+
+    def check_restart(self, daemon: world.Daemon) -> None:
+        with Connection(daemon.path) as holder:
+            holder.ok("ACQUIRE job")
+            self.fill()
+            with self.assertRaises(OSError):
+                for number in range(1000):  # ext4 leaves a few blocks for directories
+                    os.mkdir(f"{self.disk}/{number}")
+            daemon.signal(signal.SIGUSR1)
+            self.assertEqual(daemon.wait(), 0)
+            daemon.start()
+            self.assertRegex(ask(daemon, "ACQUIRE job"), "^ERR already_locked", daemon.log_text())
+        self.acquire(daemon, "job")
+
+    def test_first_restart_keeps_the_lock_of_a_plain_client(self) -> None:
+        self.mount("ext4")
+        with world.Daemon(SECTIONS, f"state_file = {self.disk}/state") as daemon:
+            self.check_restart(daemon)
+
+    def test_restart_keeps_that_lock_after_an_upgrade_from_1_0_2(self) -> None:
+        self.mount("ext4")
+        program = f"{self.disk}/redmutexd"
+        os.symlink(f"{releases.prefix('1.0.2')}/sbin/redmutexd", program)
+        with world.Daemon(SECTIONS, f"state_file = {self.disk}/state", program=program) as daemon:
+            os.unlink(program)
+            os.symlink(world.DAEMON, program)
+            daemon.signal(signal.SIGUSR2)
+            world.until("the upgrade", lambda: upgrades(daemon) == 1)
+            self.check_restart(daemon)

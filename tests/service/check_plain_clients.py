@@ -188,7 +188,6 @@ class PlainClients(RestartCase):
     def test_without_a_proof_the_lock_is_released(self) -> None:
         client = self.take("job")
         proofs = Path(f"{self.host.path}.held.alive")
-        proofs.mkdir()
         proofs.chmod(0o777)  # so the daemon does not trust it
         self.stop_for_restart()
         self.assert_freed("job")

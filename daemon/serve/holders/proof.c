@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
@@ -48,6 +49,14 @@ static uint64_t low_bits(uint64_t number, unsigned n)
 char *proof_directory(const char *state_file)
 {
 	return xasprintf("%s.alive", state_file);
+}
+
+void proof_make_directory(const char *state_file)
+{
+	char *path = proof_directory(state_file);
+
+	mkdir(path, 0700);
+	free(path);
 }
 
 /*

@@ -17,6 +17,8 @@
 
 /* Return: the directory of the proofs that belong to this state file; to be freed. */
 char *proof_directory(const char *state_file);
+/* Creates that directory ahead of its use. After a failure, proof_open() tries again. */
+void proof_make_directory(const char *state_file);
 
 /*
  * proof_open - create a proof for a client of user @uid
