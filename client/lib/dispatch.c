@@ -7,9 +7,12 @@
 #include "client/lib/entry.h"
 #include "client/lib/error.h"
 #include "client/lib/input.h"
+#include "client/lib/lease.h"
 #include "client/lib/loop.h"
 #include "client/lib/output.h"
+#include "client/lib/request.h"
 #include "client/lib/threads.h"
+#include "client/lib/warning.h"
 #include "client/lib/watch.h"
 
 int redmutex_fd(redmutex_t *rm)
@@ -42,14 +45,70 @@ int redmutex_events(redmutex_t *rm)
 	return events;
 }
 
+/* True if a read could run a callback, apart from those of the requests in rm->sent. */
+static bool may_call_back(const struct redmutex *rm)
+{
+	if (!TAILQ_EMPTY(&rm->held) || !TAILQ_EMPTY(&rm->unsent))
+		return true;
+	if (rm->on_release_failed != NULL)
+		return true;
+	return rm->on_warning != NULL && rm->on_warning != rm_warning_print;
+}
+
+/*
+ * True if the release of the last lock has not reached the daemon, and no further call may come.
+ * The next daemon keeps that lock until this connection reads, or repeats the release.
+ * False if a read could run a callback, since the caller may hold a mutex that the callback takes.
+ * @are_bound: out: the connection owns all of the released locks
+ */
+static bool has_stranded_release(struct redmutex *rm, bool *are_bound)
+{
+	const struct rm_call *call;
+	unsigned n_releases = 0, n_bound = 0;
+
+	if (!rm->out_broken || rm->loop_fd >= 0 || may_call_back(rm))
+		return false;
+	for (unsigned i = 0; i < RM_BUCKETS; i++) {
+		TAILQ_FOREACH (call, &rm->sent[i], entry) {
+			const struct rm_ask *ask = &call->ask;
+
+			if (ask->done || ask->wait || ask->info_item || ask->stat_item)
+				return false;
+			if (ask->verb != VERB_RELEASE)
+				continue;
+			n_releases++;
+			n_bound += rm_lease_is_bound(rm, call->token);
+		}
+	}
+	*are_bound = n_bound == n_releases;
+	return n_releases > 0;
+}
+
+/* Reads to the end of the stream, and repeats the releases if it can. Return: as rm_read(). */
+static bool finish_releases(struct redmutex *rm, bool are_bound)
+{
+	if (!rm_read(rm))
+		return false;
+	/* If no daemon listens yet, giving up closes the proof, which frees these locks too. */
+	if (are_bound)
+		rm_calls_clamp_patience(rm, 0, 0);
+	return TAILQ_EMPTY(&rm->unsent) || rm_read(rm);
+}
+
 int redmutex_flush(redmutex_t *rm)
 {
 	int error = rm_enter(rm);
+	bool are_bound = false, is_released = false;
 
 	if (error < 0)
 		return error;
 	rm_flush(rm);
-	if (rm->fd < 0)
+	if (has_stranded_release(rm, &are_bound)) {
+		if (!finish_releases(rm, are_bound))
+			return REDMUTEX_ECLOSED;
+		is_released = are_bound;
+	}
+	if (rm->fd < 0 && !is_released)
 		error = rm_error(rm, REDMUTEX_ECLOSED);
 	rm_leave(rm);
 	return error;

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import world
 from connection import Connection
+from holders import Holder
 
-from restart_case import KINDS, SECTIONS, PlainClient, RestartCase, ask
+from restart_case import BUSY_HOLDER, KINDS, SECTIONS, PlainClient, RestartCase, ask
 
 REDIS_KINDS = {name: options for name, options in KINDS.items() if not name.startswith("local-")}
 
@@ -189,3 +190,52 @@ class NewUrl(RestartCase):
         self.assertRegex(ask(self.host, f"INFO job {client.token}"), "^OK")
         clock.advance(600)
         self.assert_lost({"job": client})
+
+
+class FlushedRelease(RestartCase):
+    def start_holders(self, *names: str) -> dict[str, Holder]:
+        """A lock's name lists the traits of its holder."""
+        return {name: self.start_holder(BUSY_HOLDER, name, *name.split("+")) for name in names}
+
+    def take_step(self, programs: dict[str, Holder], result: str) -> None:
+        for name, program in programs.items():
+            self.assertEqual(program.ask(""), result, name)
+
+    def test_flush_after_a_restart_releases_the_last_lock(self) -> None:
+        programs = self.start_holders("default", "resuming", "resuming+pid")
+        self.restart()
+        self.assert_kept(*programs)
+        self.take_step(programs, "flushed")
+        self.assert_freed(*programs)
+
+    def test_flush_between_two_daemons_releases_the_last_lock(self) -> None:
+        programs = self.start_holders("default", "resuming")
+        self.stop_for_restart()
+        self.take_step(programs, "flushed")
+        self.host.start()
+        self.assert_freed(*programs)
+
+    def test_flush_after_a_stop_or_a_crash_still_succeeds(self) -> None:
+        for end in (self.host.stop, self.host.kill):
+            programs = self.start_holders(f"default+{end.__name__}", f"resuming+{end.__name__}")
+            end()
+            self.take_step(programs, "flushed")
+            self.host.start()
+            self.assert_freed(*programs)
+
+    def test_flush_fails_if_a_process_keeps_its_lock(self) -> None:
+        programs = self.start_holders("pid", "resuming+pid")
+        self.stop_for_restart()
+        self.take_step(programs, "closed")
+        self.host.start()
+        self.assert_kept(*programs)
+        self.take_step(programs, "called")
+        self.assert_freed("resuming+pid")
+
+    def test_callbacks_wait_for_the_next_blocking_call(self) -> None:
+        programs = self.start_holders("on-warning", "second-lock", "open-request", "on-failure")
+        self.restart()
+        self.take_step(programs, "flushed")
+        self.assert_kept(*programs, "second")
+        self.take_step(programs, "callback")
+        self.assert_freed(*programs)

@@ -11,3 +11,7 @@ TESTS += \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \
 	tests/service/check_schedule_option.py
+
+check_PROGRAMS += tests/service/busy_holder
+tests_service_busy_holder_LDADD = $(client_libs)
+tests_service_check_kept_locks_py_runs = tests/service/busy_holder

@@ -12,6 +12,7 @@ import world
 from connection import Connection
 from shared_clock import SharedClock
 
+BUSY_HOLDER = f"{world.BUILD}/tests/service/busy_holder"
 SECTIONS = """
 [mutex local-slots*]
 url = local:
