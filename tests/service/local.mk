@@ -10,8 +10,10 @@ TESTS += \
 	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \
-	tests/service/check_schedule_option.py
+	tests/service/check_schedule_option.py \
+	tests/service/check_survival.py
 
 check_PROGRAMS += tests/service/busy_holder
 tests_service_busy_holder_LDADD = $(client_libs)
 tests_service_check_kept_locks_py_runs = tests/service/busy_holder
+tests_service_check_survival_py_runs = tests/service/busy_holder
