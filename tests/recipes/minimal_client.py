@@ -46,7 +46,7 @@ class Client:
 
     def read(self) -> list[str]:
         words = self.stream.readline().decode().split()
-        if not words or words[:2] == ["EVENT", "LOST"]:  # 3
+        if not words or words[:2] == ["EVENT", "LOST"]:
             raise Lost()
         return words
 
@@ -61,7 +61,7 @@ class Client:
     def next_deadline(self, deadline: Optional[float]) -> float:  # 2
         sent = now()
         reply = self.ask(f"INFO {self.name_and_token}", deadline)
-        if reply[0] != "OK":
+        if reply[0] != "OK":  # 3
             raise Lost()
         return sent + next(int(word[4:]) for word in reply if word.startswith("ttl=")) / 1000
 

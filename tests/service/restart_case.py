@@ -110,11 +110,15 @@ class RestartCase(unittest.TestCase):
     def take_each_kind(self, suffix: str = "") -> dict[str, PlainClient]:
         return {name + suffix: self.take(f"{name}{suffix} {options}") for name, options in KINDS.items()}
 
-    def start_holder(self, *argv: str, **variables: str) -> holders.Holder:
+    def start_program(self, *argv: str, **variables: str) -> holders.Holder:
         holder = holders.Holder(argv, {**os.environ, "REDMUTEX_SOCKET": self.host.path, **variables})
         self.addCleanup(holder.close)
         self.addCleanup(holder.process.wait)
         self.addCleanup(holder.process.kill)
+        return holder
+
+    def start_holder(self, *argv: str, **variables: str) -> holders.Holder:
+        holder = self.start_program(*argv, **variables)
         holder.send("")
         holder.expect("held")
         return holder
