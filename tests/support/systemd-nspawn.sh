@@ -86,7 +86,7 @@ build_packages()
 mkdir -p "$cache"
 packages=systemd,systemd-sysv,cron,procps,redis-server
 if [ -n "${DEBS:-}" ]; then
-	packages+=,$(runtime_packages),needrestart
+	packages+=,socat,$(runtime_packages),needrestart
 else
 	packages+=,sudo,socat,python3,$(build_packages)
 fi
