@@ -390,6 +390,15 @@ systemd_tests()
 	NSPAWN_CACHE=$cache_dir/nspawn "$src/tests/support/systemd-nspawn.sh" install
 }
 
+# The command of doc/install.md. It asks git for the files to build, and git would ignore those of the copy.
+debian_packages()
+{
+	local git_dir
+
+	git_dir=$(git -C "$top" -c safe.directory="$top" rev-parse --absolute-git-dir)
+	GIT_DIR=$git_dir GIT_WORK_TREE=$src PACKAGE_DIR=$ci/debs DEB_BUILD_OPTIONS=nocheck "$src/scripts/package"
+}
+
 fuzz()
 {
 	# The same inputs each time: what is found by chance must not stop a change that has no part in it.
