@@ -14,7 +14,7 @@ jobs:
       fail-fast: false
       matrix:
         release: ["12", "13"]
-        group: [lint, tests, sanitized, random, packages]
+        group: [lint, tests, sanitized, random]
     runs-on: ubuntu-24.04
     container:
       image: debian:${{ matrix.release }}
@@ -28,9 +28,6 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
       - uses: actions/cache@v4
         with:
           path: ${{ env.REDMUTEX_CACHE }}
