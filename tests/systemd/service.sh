@@ -239,9 +239,11 @@ inside systemctl stop redis-locks.service
 ok "a store that the sandbox hides: the log names the setting"
 
 # Like nss-myhostname(8), this command asks the kernel over netlink.
-drop_in redmutexd.service '[Service]' 'ExecStartPre=/bin/hostname --all-ip-addresses'
+advice=$(grep -o 'RestrictAddressFamilies=AF_[A-Z]*' "$tests/../doc/troubleshooting.md")
+drop_in redmutexd.service '[Service]' "$advice" 'ExecStartPre=/bin/hostname --all-ip-addresses'
 inside systemctl restart redmutexd.service || fail "the sandbox hides the host's addresses"
-ok "the host's own addresses can be looked up in the sandbox"
+inside "$redmutex" run -w 5 redis -- /bin/true || fail "the advice about netlink cuts off Redis"
+ok "with the advice of troubleshooting.md, the service can look up the host's addresses"
 
 # ---------------------------------------------------------------------- the watchdog
 drop_in redmutexd.service '[Service]' WatchdogSec=2 TimeoutAbortSec=2
