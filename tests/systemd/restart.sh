@@ -60,9 +60,14 @@ has_journal "stopping for a restart" || fail "systemd did not send RestartKillSi
 ok "restart and crash: jobs continue, and waiters keep their order"
 
 # With -u, socat never reads from the socket.
-inside systemd-run --quiet --unit=plain /bin/sh -c \
-	'{ echo ACQUIRE redis wait=forever; sleep 300; } | socat -u - UNIX-CONNECT:/run/redmutexd/redmutexd.sock'
-await "the plain client has its lock" is_held_by_socat redis
+begin_plain_client()
+{
+	inside systemd-run --quiet --collect --unit=plain /bin/sh -c \
+		'{ echo ACQUIRE redis wait=forever; sleep 300; } | socat -u - UNIX-CONNECT:/run/redmutexd/redmutexd.sock'
+	await "the plain client has its lock" is_held_by_socat redis
+}
+
+begin_plain_client
 for unit in redmutexd.service redmutexd.socket; do
 	inside systemctl restart "$unit" || fail "restart $unit"
 	is_held redis || fail "restart $unit: the plain client has lost its lock"
@@ -71,6 +76,13 @@ done
 inside systemctl stop plain.service
 inside "$redmutex" run -n redis -- /bin/true || fail "the lock has outlived its plain client"
 ok "restart: a client that does not read keeps its lock until it ends"
+
+begin_plain_client
+inside systemctl restart redmutexd.service || fail "restart"
+inside sh -c 'systemctl stop plain.service && systemctl stop redmutexd.service' 2>/dev/null
+[ "$(redis_keys red_mutex_lock)" = 0 ] || fail "the stop has left the lock of an ended client in Redis"
+inside systemctl start redmutexd.service || fail "start"
+ok "restart, then the order of a poweroff: no lock is left"
 
 begin_job redis
 [ "$(redis_keys red_mutex_lock)" = 1 ] || fail "the lock is not in Redis"
