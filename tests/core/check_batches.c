@@ -243,7 +243,7 @@ END_TEST
 /* ------------------------------------------------------------------ after a crash */
 
 static struct backlog removals;
-static struct holder_backlog no_urgent;
+static struct holder_backlog urgent;
 static void *removals_memory;
 static int64_t grace_end_us;
 
@@ -252,6 +252,8 @@ static void remove_member(struct backlog *backlog, struct backlog_range range)
 	struct claim claim = {.ttl_ms = 10000};
 
 	(void)backlog;
+	if (urgent.n > 0) /* these entries come first */
+		urgent.n--;
 	snprintf(claim.value, sizeof(claim.value), "%043u=", range.at);
 	table_remove_claim(table, member((int)range.at), &claim, grace_end_us);
 }
@@ -264,7 +266,7 @@ static void free_removals(struct backlog *backlog)
 }
 
 /* A crashed process has left MANY claims, which are to be removed after a second. */
-static void recover_many(void)
+static void recover_many(uint32_t n_urgent)
 {
 	struct section *section;
 	char name[16];
@@ -274,19 +276,22 @@ static void recover_many(void)
 	section = family();
 	table_configure(table, &section, 1);
 	removals = (struct backlog){.take_over = remove_member, .free = free_removals};
-	removals_memory = calloc(1, backlog_bytes(MANY));
-	backlog_init(&removals, removals_memory, MANY);
+	removals_memory = calloc(1, backlog_bytes(MANY + n_urgent));
+	backlog_init(&removals, removals_memory, MANY + n_urgent);
 	for (uint32_t i = 0; i < MANY; i++)
 		backlog_add(&removals, BACKLOG_MUTEX,
 			    (struct span){name, (size_t)snprintf(name, sizeof(name), "n-%u", i)},
 			    (struct backlog_range){i, 1});
+	urgent = (struct holder_backlog){0};
+	for (uint32_t number = 1; number <= n_urgent; number++)
+		backlog_link(&removals, number, &urgent);
 	grace_end_us = world_now_us + SECOND_US;
-	table_remove_later(table, &removals, &no_urgent, grace_end_us);
+	table_remove_later(table, &removals, &urgent, grace_end_us);
 }
 
 START_TEST(removals_after_a_crash_are_spread)
 {
-	recover_many();
+	recover_many(0);
 	world_pass_ms(999);
 	ck_assert_uint_eq(table_n_mutexes(table), 0);
 	world_pass_ms(1);
@@ -302,9 +307,20 @@ START_TEST(removals_after_a_crash_are_spread)
 }
 END_TEST
 
+START_TEST(urgent_entries_do_not_wait_for_the_grace)
+{
+	recover_many(3);
+	world_pass_ms(0);
+	ck_assert(table_is_whole(table));
+	world_pass_ms(999);
+	ck_assert_uint_eq(table_n_mutexes(table), 3);
+	end();
+}
+END_TEST
+
 START_TEST(removal_for_a_requested_mutex_comes_first_but_not_early)
 {
-	recover_many();
+	recover_many(0);
 	member(MANY - 1);
 	world_pass_ms(999);
 	ck_assert_uint_eq(world_n_open(), 0);
@@ -319,7 +335,7 @@ END_TEST
 
 START_TEST(removals_slow_down_while_the_store_is_behind)
 {
-	recover_many();
+	recover_many(0);
 	world_pass_ms(1020);
 	ck_assert_uint_eq(world_n_open(), 2 * TABLE_BATCH);
 	world_pass_ms(2);
@@ -330,7 +346,7 @@ END_TEST
 
 START_TEST(the_table_has_not_stopped_while_removals_are_left)
 {
-	recover_many();
+	recover_many(0);
 	table_stop(table);
 	ck_assert(!table_stopped(table));
 	for (world_pass_ms(1000); answer_releases() > 0;)
@@ -356,6 +372,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_reload_reaches_a_mutex_when_a_client_names_it);
 	tcase_add_test(tc, checks_of_idle_locks_are_sent_together);
 	tcase_add_test(tc, removals_after_a_crash_are_spread);
+	tcase_add_test(tc, urgent_entries_do_not_wait_for_the_grace);
 	tcase_add_test(tc, removal_for_a_requested_mutex_comes_first_but_not_early);
 	tcase_add_test(tc, removals_slow_down_while_the_store_is_behind);
 	tcase_add_test(tc, the_table_has_not_stopped_while_removals_are_left);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/adopt.h"
+#include "core/cleanup.h"
 #include "core/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
@@ -276,6 +277,82 @@ START_TEST(locks_held_at_exit_stay_recorded)
 }
 END_TEST
 
+/* Makes the core send a COOLDOWN of 5 s, for a released lock or for an earlier daemon's claim. */
+static void start_cooldown(bool is_inherited)
+{
+	struct claim claim = {.hold_until_us = world_now_us + 5 * SECOND_US};
+
+	if (is_inherited) {
+		strcpy(claim.value, left);
+		table_remove_claim(table, world_mutex(), &claim, 0);
+		if (world_store.in_process)
+			world_answer_ok(STORE_ACQUIRE, 0);
+	} else {
+		world_acquire_as(&acquire_a, &a, (struct lock_request){.options.hold_ms = 5000});
+		world_answer_ok(STORE_ACQUIRE, 7);
+		world_release(&release, acquire_a.token);
+	}
+	notes[0] = '\0';
+}
+
+START_TEST(cooldown_in_memory_stays_recorded_until_its_end)
+{
+	world_store.in_process = true;
+	world_begin();
+	start_cooldown(_i);
+	world_reply(STORE_COOLDOWN, STORE_OK);
+	world_pass_ms(4999);
+	ck_assert(cleanup_has_cooldown(world_mutex()));
+	NOTED("");
+	world_pass_ms(1);
+	ck_assert(!cleanup_has_cooldown(world_mutex()));
+	world_reply(STORE_RELEASE, STORE_GONE);
+	NOTED("drop1 ");
+	world_end();
+}
+END_TEST
+
+START_TEST(cooldown_on_a_server_is_not_recorded)
+{
+	world_begin();
+	start_cooldown(_i);
+	world_reply(STORE_COOLDOWN, STORE_OK);
+	NOTED("drop1 ");
+	world_end();
+}
+END_TEST
+
+START_TEST(cooldown_without_a_journal_does_not_delay_a_stop)
+{
+	world_store.in_process = true;
+	world_journal = NULL;
+	world_begin();
+	start_cooldown(_i);
+	world_reply(STORE_COOLDOWN, STORE_OK);
+	table_stop(table);
+	ck_assert(table_stopped(table));
+	world_end();
+}
+END_TEST
+
+START_TEST(broken_cooldown_is_checked_once_and_dropped)
+{
+	struct call second_break = {0};
+
+	world_store.in_process = true;
+	world_begin();
+	start_cooldown(false);
+	world_reply(STORE_COOLDOWN, STORE_OK);
+	world_request(&breaking, REQUEST_BREAK);
+	world_request(&second_break, REQUEST_BREAK);
+	world_reply(STORE_BREAK, STORE_OK);
+	world_reply(STORE_BREAK, STORE_GONE);
+	world_reply(STORE_COOLDOWN, STORE_GONE);
+	NOTED("drop1 ");
+	world_end();
+}
+END_TEST
+
 START_TEST(adopted_lock_is_checked_at_once_and_released_by_token)
 {
 	struct lock *lock;
@@ -338,6 +415,106 @@ START_TEST(fences_continue_after_an_adopted_lock)
 }
 END_TEST
 
+static const struct {
+	int64_t ttl_ms;
+	bool renew;
+} kept_leases[] = {{3000, false}, {60000, false}, {60000, true}, {LEASE_LASTING_MS, true}};
+
+START_TEST(adopted_lock_keeps_its_lease)
+{
+	struct claim claim = {0};
+	struct lock lock = {.renew = kept_leases[_i].renew, .owner = &a.holder};
+
+	world_begin();
+	claim.lease = lock.lease = lease_make(world_now_us, kept_leases[_i].ttl_ms * MS_US);
+	strcpy(claim.value, left);
+	strcpy(lock.token, left);
+	table_adopt(table, world_mutex(), &lock, &claim);
+	ck_assert_int_eq(mutex_lock(world_mutex())->lease.end_us, lock.lease.end_us);
+	world_pass_ms(0);
+	world_reply(STORE_CHECK, STORE_OK);
+	world_end();
+}
+END_TEST
+
+START_TEST(lock_that_outlasts_its_claim_is_lost_as_unavailable)
+{
+	struct claim claim = {0};
+	struct lock lock = {.owner = &a.holder, .acquirer = &a.holder};
+
+	world_begin();
+	claim.lease = lease_make(world_now_us, SECOND_US);
+	lock.lease = lease_make(world_now_us, 10 * SECOND_US);
+	strcpy(claim.value, left);
+	strcpy(lock.token, left_too);
+	table_adopt(table, world_mutex(), &lock, &claim);
+	world_pass_ms(1000);
+	ck_assert_uint_eq(a.n_lost, 1);
+	ck_assert_int_eq(a.reason, LOST_UNAVAILABLE);
+	world_forget();
+	world_end();
+}
+END_TEST
+
+/* The store's `settled` covers only the commands of this process. */
+START_TEST(lock_adopted_at_a_quorum_is_removed_again_after_release)
+{
+	world_be_several(false);
+	world_begin();
+	adopt(world_mutex(), &a, 0);
+	world_pass_ms(0);
+	world_reply(STORE_CHECK, STORE_OK);
+	world_release_ok(left);
+	world_pass_ms(STORE_UNSETTLED_US / MS_US);
+	NOTED("grant9 revoke9 ");
+	world_reply(STORE_RELEASE, STORE_GONE);
+	NOTED("drop9 ");
+	world_end();
+}
+END_TEST
+
+/* Adopts a shared lock under the value `left`. @initial: the first letter of its token */
+static struct lock *adopt_shared(struct client *client, char initial)
+{
+	const struct lease lease = lease_make(world_now_us, 10 * SECOND_US);
+	struct claim claim = {.lease = lease, .shared = true, .journal_cell = 9};
+	struct lock lock = {.lease = lease, .owner = &client->holder};
+
+	strcpy(claim.value, left);
+	strcpy(lock.token, left);
+	lock.token[0] = initial;
+	return table_adopt(table, world_mutex(), &lock, &claim);
+}
+
+START_TEST(claim_of_two_shared_locks_is_recorded_and_restored_once)
+{
+	world_store.in_process = true;
+	world_begin();
+	adopt_shared(&a, 'C');
+	adopt_shared(&b, 'D');
+	NOTED("claim1 grant9 grant9 ");
+	world_answer_ok(STORE_ACQUIRE, 0);
+	world_pass_ms(0);
+	while (world_n_open())
+		world_reply(STORE_CHECK, STORE_OK);
+	world_end();
+}
+END_TEST
+
+START_TEST(shared_claim_admits_only_shared_locks_until_its_release)
+{
+	world_begin();
+	adopt_shared(&a, 'C');
+	world_pass_ms(0);
+	world_reply(STORE_CHECK, STORE_OK);
+	ck_assert_ptr_null(adopt(world_mutex(), &b, 0));
+	table_drop_holder(table, &a.holder);
+	ck_assert_ptr_null(adopt_shared(&b, 'D'));
+	world_reply(STORE_RELEASE, STORE_OK);
+	world_end();
+}
+END_TEST
+
 START_TEST(waiter_gets_the_lock_after_the_grace_for_a_leftover)
 {
 	world_begin();
@@ -360,6 +537,28 @@ START_TEST(waiter_gets_the_lock_after_the_grace_for_a_leftover)
 	table_drop_holder(table, &a.holder);
 	world_reply(STORE_RELEASE, STORE_OK);
 	world_pass_ms(2000);
+	world_end();
+}
+END_TEST
+
+START_TEST(breaking_another_slot_does_not_shorten_the_grace)
+{
+	struct claim claim = {.slot_no = 2};
+
+	world_store.in_process = true;
+	world_settings.n_slots = 2;
+	world_begin();
+	strcpy(claim.value, left);
+	claim.hold_until_us = world_now_us + 100 * MS_US;
+	table_remove_claim(table, world_mutex(), &claim, world_now_us + SECOND_US);
+	world_give_slot(2, 0);
+	breaking.request.slot_no = 1;
+	world_request(&breaking, REQUEST_BREAK);
+	world_reply(STORE_BREAK, STORE_GONE);
+	world_pass_ms(999);
+	ck_assert_uint_eq(world_n_open(), 0);
+	world_pass_ms(1);
+	world_reply(STORE_RELEASE, STORE_OK);
 	world_end();
 }
 END_TEST
@@ -779,13 +978,23 @@ static Suite *crash_suite(void)
 	tcase_add_test(tc, local_handoff_records_the_next_holder_in_the_same_cell);
 	tcase_add_test(tc, changed_lease_is_recorded);
 	tcase_add_test(tc, locks_held_at_exit_stay_recorded);
+	tcase_add_loop_test(tc, cooldown_in_memory_stays_recorded_until_its_end, 0, 2);
+	tcase_add_loop_test(tc, cooldown_on_a_server_is_not_recorded, 0, 2);
+	tcase_add_loop_test(tc, cooldown_without_a_journal_does_not_delay_a_stop, 0, 2);
+	tcase_add_test(tc, broken_cooldown_is_checked_once_and_dropped);
 	CASE("adoption");
 	tcase_add_test(tc, adopted_lock_is_checked_at_once_and_released_by_token);
 	tcase_add_test(tc, an_adopted_lock_that_the_store_lost_is_lost);
 	tcase_add_test(tc, only_one_of_two_conflicting_locks_is_adopted);
 	tcase_add_test(tc, fences_continue_after_an_adopted_lock);
+	tcase_add_loop_test(tc, adopted_lock_keeps_its_lease, 0, ARRAY_SIZE(kept_leases));
+	tcase_add_test(tc, lock_that_outlasts_its_claim_is_lost_as_unavailable);
+	tcase_add_test(tc, lock_adopted_at_a_quorum_is_removed_again_after_release);
+	tcase_add_test(tc, claim_of_two_shared_locks_is_recorded_and_restored_once);
+	tcase_add_test(tc, shared_claim_admits_only_shared_locks_until_its_release);
 	CASE("removal");
 	tcase_add_test(tc, waiter_gets_the_lock_after_the_grace_for_a_leftover);
+	tcase_add_test(tc, breaking_another_slot_does_not_shorten_the_grace);
 	tcase_add_test(tc, a_removal_is_tried_until_the_store_answers);
 	tcase_add_test(tc, command_from_before_the_crash_may_always_arrive_late);
 	CASE("another configuration");

@@ -115,6 +115,37 @@ START_TEST(releasing_a_lock_that_the_store_lost_fails)
 }
 END_TEST
 
+START_TEST(holder_is_notified_once_of_a_release_by_another_client)
+{
+	const bool is_lost = _i;
+
+	world_begin();
+	world_hold(&acquire_a, &a);
+	release.request = (struct lock_request){.from = &b.holder, .is_lost = is_lost};
+	strcpy(release.request.token, acquire_a.token);
+	world_request(&release, REQUEST_RELEASE);
+	world_reply(STORE_RELEASE, STORE_OK);
+	ck_assert_uint_eq(a.n_lost, 1);
+	ck_assert_int_eq(a.reason, is_lost ? LOST_EXPIRED : LOST_RELEASED);
+	world_end();
+}
+END_TEST
+
+START_TEST(release_of_a_detached_lock_is_not_a_loss)
+{
+	world_begin();
+	acquire_a.request.owner = table_nobody(table);
+	world_request(&acquire_a, REQUEST_ACQUIRE);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	release.request.from = &b.holder;
+	strcpy(release.request.token, acquire_a.token);
+	world_request(&release, REQUEST_RELEASE);
+	world_reply(STORE_RELEASE, STORE_OK);
+	ck_assert_uint_eq(table_stats(table)->lost[LOST_RELEASED], 0);
+	world_end();
+}
+END_TEST
+
 START_TEST(unanswered_release_reports_unavailable_and_continues)
 {
 	world_begin();
@@ -448,6 +479,20 @@ START_TEST(stop_notifies_holders_and_keeps_the_key_briefly)
 }
 END_TEST
 
+START_TEST(late_release_during_a_stop_still_removes_the_key)
+{
+	int64_t end_us;
+
+	world_begin();
+	world_hold(&acquire_a, &a);
+	end_us = lock_end_us(mutex_lock(world_mutex()));
+	table_stop(table);
+	world_now_us = end_us; /* the lock's timer has not run yet */
+	world_release_ok(acquire_a.token);
+	world_end();
+}
+END_TEST
+
 START_TEST(lock_granted_during_a_stop_is_reported_and_then_lost)
 {
 	world_settings.linger_ms = 500;
@@ -487,6 +532,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, tries_share_a_command_only_before_it_is_written);
 	tcase_add_test(tc, release_is_answered_only_after_the_store_confirms);
 	tcase_add_test(tc, releasing_a_lock_that_the_store_lost_fails);
+	tcase_add_loop_test(tc, holder_is_notified_once_of_a_release_by_another_client, 0, 2);
+	tcase_add_test(tc, release_of_a_detached_lock_is_not_a_loss);
 	tcase_add_test(tc, unanswered_release_reports_unavailable_and_continues);
 	tcase_add_test(tc, release_is_abandoned_once_the_lease_has_surely_expired);
 	tcase_add_test(tc, lock_of_another_daemon_is_released_by_its_token);
@@ -506,6 +553,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, break_that_finds_nothing_checks_before_ending_a_lock);
 	tcase_add_test(tc, half_closed_client_still_gets_a_free_lock);
 	tcase_add_test(tc, stop_notifies_holders_and_keeps_the_key_briefly);
+	tcase_add_test(tc, late_release_during_a_stop_still_removes_the_key);
 	tcase_add_test(tc, lock_granted_during_a_stop_is_reported_and_then_lost);
 	return suite;
 }

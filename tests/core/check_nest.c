@@ -113,6 +113,20 @@ START_TEST(the_hold_of_a_child_makes_the_mutex_cool_down)
 }
 END_TEST
 
+START_TEST(a_child_cannot_skip_the_cooldown_of_its_parent)
+{
+	world_acquire_as(call_of(0), client_of(0), (struct lock_request){.options.hold_ms = 5000});
+	world_answer_ok(STORE_ACQUIRE, 7);
+	NEST(1, 0);
+	release.request.no_cooldown = true;
+	strcpy(release.request.token, call_of(1)->token);
+	world_request(&release, REQUEST_RELEASE);
+	OUTCOME(release, OUTCOME_OK);
+	release_lock(0);
+	world_reply(STORE_COOLDOWN, STORE_OK);
+}
+END_TEST
+
 START_TEST(waiting_siblings_are_limited)
 {
 	world_settings.max_waiters = 1;
@@ -414,6 +428,7 @@ int main(void)
 	tcase_add_test(tc, the_newest_sibling_replaces_an_older_one);
 	tcase_add_test(tc, a_sibling_whose_owner_has_ended_is_skipped);
 	tcase_add_test(tc, the_hold_of_a_child_makes_the_mutex_cool_down);
+	tcase_add_test(tc, a_child_cannot_skip_the_cooldown_of_its_parent);
 	tcase_add_test(tc, waiting_siblings_are_limited);
 	tcase_add_test(tc, the_depth_is_limited);
 	tcase_add_test(tc, unnested_shared_request_deadlocks_only_behind_a_writer);

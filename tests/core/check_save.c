@@ -352,6 +352,23 @@ START_TEST(waiters_for_a_foreign_lock_poll_at_its_expiry)
 }
 END_TEST
 
+START_TEST(open_release_of_a_foreign_token_does_not_refuse_another)
+{
+	static const char foreign[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+
+	upgrade_begin();
+	world_release(call_of(0), foreign);
+	upgrade();
+	world_pass_ms(0);
+	world_release(call_of(1), foreign);
+	world_reply(STORE_RELEASE, STORE_REFUSED);
+	world_reply(STORE_RELEASE, STORE_OK);
+	expect_done(0, OUTCOME_UNAVAILABLE);
+	expect_done(1, OUTCOME_OK);
+	upgrade_end();
+}
+END_TEST
+
 START_TEST(daemon_that_yields_to_others_keeps_yielding)
 {
 	world_settings.handoff_limit = 1;
@@ -968,6 +985,7 @@ static Suite *suite(void)
 	tcase_add_test(tcase, a_waiter_for_a_slot_beside_shared_holders_continues);
 	tcase_add_test(tcase, waiters_for_a_foreign_lock_poll_after_subscribing);
 	tcase_add_test(tcase, waiters_for_a_foreign_lock_poll_at_its_expiry);
+	tcase_add_test(tcase, open_release_of_a_foreign_token_does_not_refuse_another);
 	tcase_add_test(tcase, daemon_that_yields_to_others_keeps_yielding);
 	suite_add_tcase(suite, tcase);
 

@@ -7,6 +7,7 @@ core_world_libs = tests/core/libcoreworld.a $(core_libs) $(CHECK_LIBS)
 core_tests = \
 	tests/core/check_backlog \
 	tests/core/check_key_conflicts \
+	tests/core/check_cleanup \
 	tests/core/check_crash \
 	tests/core/check_fairness \
 	tests/core/check_regressions \
@@ -36,6 +37,7 @@ TESTS += $(core_tests)
 
 tests_core_check_backlog_LDADD = $(core_world_libs)
 tests_core_check_key_conflicts_LDADD = $(core_world_libs)
+tests_core_check_cleanup_LDADD = $(core_world_libs)
 tests_core_check_crash_LDADD = $(core_world_libs)
 tests_core_check_fairness_LDADD = $(core_world_libs)
 tests_core_check_regressions_LDADD = $(core_world_libs)
