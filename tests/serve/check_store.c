@@ -195,8 +195,12 @@ START_TEST(store_that_grants_no_locks_is_reported_without_a_request)
 	expect_told("run -w 3 a true");
 	redis_server_ask(&redis, refusals[_i].end);
 	/* The daemon has left a replica, and may be in the middle of an attempt to connect. */
-	if (is_replica)
+	if (is_replica) {
 		daemon_expect_log(daemon_, "connection restored");
+		/* The last attempt of `run` may reach the store only now, and is then undone. */
+		say(client1, "WAIT a wait=forever");
+		expect(client1, "OK");
+	}
 	say(client1, "INFO a");
 	expect(client1, "OK locked=false holder=none waiters=0");
 	if (!is_replica)
