@@ -175,7 +175,7 @@ static const struct lease_case {
 	{"cooldown", STORE_COOLDOWN, .is_held = true},
 };
 
-/* @fence: that of the last answer, which a plain acquire needs; is updated */
+/* @fence: the last answer's fence, which a plain acquire needs; is updated */
 static void send_lease(const struct lease_case *row, enum store_verb verb, int64_t ttl_ms,
 		       struct store_fence *fence)
 {
