@@ -518,13 +518,13 @@ build_aarch64()
 }
 
 # Most users run the static file, so it takes the place of both programs of the build. The mounts end with the tests.
-# It ignores LD_PRELOAD, so tests that stop the daemon's clock run in real time here. Those that set the time of day
-# get its twin, tests/redmutex-clocked.
+# It ignores LD_PRELOAD, so tests that stop the daemon's clock run in real time here. Those that set the time of day,
+# or skip to the end of a lease, get its twin, tests/redmutex-clocked.
 test_shipped()
 {
 	local tests file=("$ci"/static/redmutex-*-linux-x86_64)
 	local musl_tests=$ci/static/x86_64-linux-musl/build/tests
-	local with_clock="tests/service/check_once_per.py tests/service/check_schedule.py"
+	local with_clock="tests/service/check_kept_locks.py tests/service/check_once_per.py tests/service/check_schedule.py"
 
 	[ "$(uname -m)" = x86_64 ] || skip "this needs an x86_64 machine"
 	unshare --mount true || skip "this needs root"
