@@ -49,6 +49,7 @@ nobase_dist_doc_DATA = \
 	doc/app-testing.md \
 	doc/application.md \
 	doc/architecture.md \
+	doc/c.md \
 	doc/coming-from.md \
 	doc/compatibility.md \
 	doc/containers.md \
@@ -65,8 +66,11 @@ nobase_dist_doc_DATA = \
 	doc/performance.md \
 	doc/python.md \
 	doc/safety.md \
+	doc/scheduled-jobs.md \
 	doc/service.md \
+	doc/singletons.md \
 	doc/troubleshooting.md \
+	doc/upgrading.md \
 	doc/url.md \
 	etc/redmutexd-alerts.yml \
 	etc/redmutexd-dashboard.json \

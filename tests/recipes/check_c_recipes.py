@@ -41,7 +41,7 @@ class Pages(unittest.TestCase):
         simple, _ = programs_of(MANUAL)
         self.assertEqual(programs_of("README.md"), [simple])
         self.assertEqual(programs_of("client/lib/redmutex.h"), [simple])
-        self.assertEqual(programs_of("doc/service.md"), programs_of("examples/backup.c"))
+        self.assertEqual(programs_of("doc/c.md"), programs_of("examples/backup.c"))
 
 
 class Recipes(BadDayCase):

@@ -20,7 +20,7 @@ from url_case import CONTAINER, DAEMON, PASSWORD, PORT, TOOLS, URL, own_machine,
 from pages import examples_of
 
 CRONS = {"debian": "cron -f", "busybox": "busybox crond -f -L /dev/stderr"}
-PAGES = {"readme": "README.md", "guide": "doc/application.md", "manual": "doc/man/redmutex.1.md"}
+PAGES = {"readme": "README.md", "guide": "doc/scheduled-jobs.md", "manual": "doc/man/redmutex.1.md"}
 HOSTS = ("a", "b")
 JOBS = {
     "cd": "cd sub && echo ran >> log",

@@ -198,7 +198,7 @@ class BadDays(RecipeCase):
         self.assert_refused("empty|no-service")
         self.start_service(INSTALLED_INI)
         if not self.recipe.insists_on_url:
-            self.url = ""  # as application.md advises
+            self.url = ""  # as scheduled-jobs.md advises
         self.assert_refused("empty")
 
     @row("jobs_bwrap", "service_cron", unless="it starts its own daemon")

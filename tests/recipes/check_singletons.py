@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Each sentence under "Singletons" in doc/service.md."""
+"""Each sentence of doc/singletons.md."""
 
 from __future__ import annotations
 

@@ -20,6 +20,8 @@ README = "README.md"
 JOBS = "doc/jobs.md"
 APPLICATION = "doc/application.md"
 SERVICE = "doc/service.md"
+SCHEDULED = "doc/scheduled-jobs.md"
+C_GUIDE = "doc/c.md"
 UNITS = "examples/systemd/README.md"
 COMING_FROM = "doc/coming-from.md"
 MANUALS = sorted(f"doc/man/{path.name}" for path in Path(world.SRCDIR, "doc/man").glob("*.md"))
@@ -28,7 +30,7 @@ LIBRARY_MAN = "doc/man/libredmutex.3.md"
 INI_MAN = "doc/man/redmutexd.ini.5.md"
 PROTOCOL_MAN = "doc/man/redmutex-protocol.7.md"
 DAEMON_MAN = "doc/man/redmutexd.8.md"
-PAGES = (README, JOBS, APPLICATION, SERVICE, UNITS, COMING_FROM, *MANUALS)
+PAGES = (README, JOBS, APPLICATION, SERVICE, SCHEDULED, C_GUIDE, UNITS, COMING_FROM, *MANUALS)
 SHOP = "examples/shop/kubernetes.yaml"
 CONTAINERS = "examples/containers"
 REDIS_SETTING = r"(?m)^url = (?!local:).*"
@@ -222,11 +224,11 @@ RECIPES = {
     "application_node": Recipe("url", "order-42", "node ship.mjs", setup=save("ship.mjs", NODE_PROGRAM)),
     "application_label": shop_handler("order-7", "with"),
     "application_webhook": shop_handler("event-7", "try:", last_step="step()"),
-    "application_cron": Recipe("url", "nightly", crontab(APPLICATION), insists_on_url=True),
+    "application_cron": Recipe("url", "nightly", crontab(SCHEDULED), insists_on_url=True),
     "service_one_host": Recipe("service", "backup", BACKUP, INSTALLED_INI),
     "service_gpu": Recipe("service", "gpu", "redmutex run gpu -- work", INSTALLED_INI + block(SERVICE, "[mutex gpu]")),
     "service_ten_hosts": Recipe("service", "backup", quote(SERVICE, "^redmutex run -w .*"), TEN_HOSTS_INI),
-    "service_cron": Recipe("service", "nightly", substitute(crontab(APPLICATION), r"--url \S+", ""), TEN_HOSTS_INI),
+    "service_cron": Recipe("service", "nightly", substitute(crontab(SCHEDULED), r"--url \S+", ""), TEN_HOSTS_INI),
     "unit_leader": Recipe(
         "service", "leader", unit("leader.service"), UNITS_INI, dead_host_s=int(quote(UNITS, r"(\d+) seconds below"))
     ),
@@ -298,7 +300,7 @@ RECIPES = {
 }
 
 # These run no work under a lock, and have tests of their own in check_recipes.py.
-ALERTS = (quote(APPLICATION, "^redmutex check .*"), shop_job("shop-alert", r"command: \[(.*)\]"))
+ALERTS = (quote(SCHEDULED, "^redmutex check .*"), shop_job("shop-alert", r"command: \[(.*)\]"))
 RESERVE = quote(JOBS, r"^.* acquire --detach .*")
 EXTEND = quote(JOBS, "^redmutex --user extend .*")
 RELEASE = quote(JOBS, "^redmutex --user release .*")
@@ -311,7 +313,7 @@ CLEANUP_CONDITION = unit("cleanup.service", "ExecCondition")
 EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "check_c_recipes.py has its rows": [
         (README, "^#include <err"),
-        (SERVICE, "^#include <err"),
+        (C_GUIDE, "^#include <err"),
         (LIBRARY_MAN, "^ +redmutex_simple_t "),
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
@@ -352,7 +354,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (README, "^cc "),
         (APPLICATION, "^scripts/package"),
         (SERVICE, "^scripts/install"),
-        (SERVICE, "^cc "),
+        (C_GUIDE, "^cc "),
         (SERVICE, "systemctl reload redmutexd$"),
         (SERVICE, "^sudo apt"),
         (SERVICE, "^sudo install"),

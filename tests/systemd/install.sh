@@ -116,7 +116,7 @@ has_printed '^it works$'
 inside systemctl --quiet is-enabled redmutexd.socket || fail "the socket is not enabled"
 ok "install: the commands that it prints lead to a lock, without a new login"
 
-succeeds "$(grep '^cc examples/backup.c' "$tests/../doc/service.md")"
+succeeds "$(grep '^cc examples/backup.c' "$tests/../doc/c.md")"
 has_printed '^backing up$'
 succeeds "python3 -c 'import redmutex; redmutex.exists(\"backup\")'"
 ok "install: programs in C and Python find the library and the service"

@@ -44,8 +44,8 @@ add_crontab()
 
 timers=()
 for host in a b; do
-	add_crontab "deploy-$host" doc/application.md '/^LOCKS=/d; s|--url [^ ]*||'
-	add_crontab "guide-$host" doc/application.md
+	add_crontab "deploy-$host" doc/scheduled-jobs.md '/^LOCKS=/d; s|--url [^ ]*||'
+	add_crontab "guide-$host" doc/scheduled-jobs.md
 	add_crontab "readme-$host" README.md
 	# Debian's cron passes TZ to the job, but keeps to the zone of the system.
 	add_crontab "zoned-$host" README.md "1s|^|TZ=Other\n|; s|\*' |* Test' |"
@@ -56,10 +56,10 @@ for host in a b; do
 	done
 	install -D -m 644 -t "$units/timed-url-$host.service.d" "$examples/url.conf"
 done
-add_crontab no-zone-a doc/application.md '1s|^|TZ=Other\n|'
-add_crontab no-url-a doc/application.md '/^LOCKS=/d'
+add_crontab no-zone-a doc/scheduled-jobs.md '1s|^|TZ=Other\n|'
+add_crontab no-url-a doc/scheduled-jobs.md '/^LOCKS=/d'
 # shellcheck disable=SC2016
-add_crontab variable-a doc/application.md 's|127.0.0.1|$REDIS_HOST|'
+add_crontab variable-a doc/scheduled-jobs.md 's|127.0.0.1|$REDIS_HOST|'
 
 tick=$((($(date +%s) + 75) / 60 * 60))
 printf 'Zone Test %s - TEST\nZone Other %s - OTHER\n' "$(date -u -d "@$((3 * 3600 - tick))" +%H:%M)" \

@@ -32,10 +32,11 @@ from world import BUILD, SRCDIR
 WAIT_S = 30
 PAGES = [
     "README.md",
-    "doc/application.md",
+    "doc/c.md",
     "doc/coming-from.md",
     "doc/jobs.md",
     "doc/monitoring.md",
+    "doc/scheduled-jobs.md",
     "doc/service.md",
     "doc/troubleshooting.md",
     "examples/systemd/README.md",
