@@ -63,6 +63,7 @@ nobase_dist_doc_DATA = \
 	$(manuals) \
 	doc/monitoring.md \
 	doc/node.md \
+	doc/own-client.md \
 	doc/performance.md \
 	doc/python.md \
 	doc/safety.md \
