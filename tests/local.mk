@@ -111,6 +111,7 @@ extended_tests = \
 	tests/service/check_log.py \
 	tests/service/check_loss.py \
 	tests/service/check_max_age.py \
+	tests/service/check_new_url.py \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
 	tests/service/check_plain_clients.py \

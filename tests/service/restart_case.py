@@ -44,6 +44,7 @@ KINDS = {
     "local-one": "",
     "once": "once=3600000",
 }
+REDIS_KINDS = {name: options for name, options in KINDS.items() if not name.startswith("local-")}
 
 
 class PlainClient:
