@@ -39,7 +39,8 @@ def setUpModule() -> None:
 class Pages(unittest.TestCase):
     def test_other_pages_show_the_programs_that_are_tested(self) -> None:
         simple, _ = programs_of(MANUAL)
-        self.assertEqual(programs_of("README.md"), [simple])
+        in_readme = simple.replace("errx(76", "errx(1").replace("1000) < 0)", "1000) < 0) // wait for up to a minute")
+        self.assertEqual(programs_of("README.md"), [in_readme])
         self.assertEqual(programs_of("client/lib/redmutex.h"), [simple])
         self.assertEqual(programs_of("doc/c.md"), programs_of("examples/backup.c"))
 

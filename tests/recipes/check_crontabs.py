@@ -20,7 +20,8 @@ from url_case import CONTAINER, DAEMON, PASSWORD, PORT, TOOLS, URL, own_machine,
 from pages import examples_of
 
 CRONS = {"debian": "cron -f", "busybox": "busybox crond -f -L /dev/stderr"}
-PAGES = {"readme": "README.md", "guide": "doc/scheduled-jobs.md", "manual": "doc/man/redmutex.1.md"}
+# "inline" is the guide's crontab with a URL that needs no password, written in the line.
+PAGES = {"inline": "doc/scheduled-jobs.md", "guide": "doc/scheduled-jobs.md", "manual": "doc/man/redmutex.1.md"}
 HOSTS = ("a", "b")
 JOBS = {
     "cd": "cd sub && echo ran >> log",
@@ -43,7 +44,9 @@ $1
 def recipe(cron: str, page: str) -> tuple[str, str]:
     """Return the settings, and the command up to the lock's name."""
     text = next(each.text for each in examples_of(PAGES[page]) if each.kind == "cron")
-    text = re.sub(r"cache\.example\.org:6379", f"app@127.0.0.1:{PORT}", text).replace("//cache", f"//127.0.0.1:{PORT}")
+    text = re.sub(r"cache\.example\.org:6379", f"app@127.0.0.1:{PORT}", text)
+    if page == "inline":
+        text = re.sub("LOCKS=.*\n", "", text).replace('"$LOCKS"', f"redis://127.0.0.1:{PORT}")
     [(settings, command)] = re.findall(r"(?s)(.*)0 3 \* \* \* +(redmutex .*) nightly -c '[^']*'\n$", text)
     if cron == "busybox":
         command = f"/usr/local/bin/{command}"
@@ -77,7 +80,7 @@ def crontab(cron: str, host: str) -> str:
             text += locked_line("busybox-variable", host, command, JOBS["cd"])
             command = command.replace("$LOCKS", re.findall("LOCKS=(.*)", settings)[0])
         text += "".join(locked_line(f"{cron}-{page}-{name}", host, command, job) for name, job in JOBS.items())
-    _, command = recipe(cron, "readme")
+    _, command = recipe(cron, "inline")
     text += line(f"{cron}-unquoted", host, f"{command} {cron}-unquoted -- {JOBS['list']}")
     text += "SHELL=/bin/bash\n"
     return text + locked_line(f"{cron}-pipefail", host, command, f"set -o pipefail; {JOBS['failed-pipe']}")

@@ -83,7 +83,7 @@ class BadDays(RecipeCase):
         self.boot()
         self.assert_keeps_lock(self.working(), signal.SIGUSR1)
 
-    @row("readme_*", "application_label", "application_node", "*_worker", "jobs_bwrap")
+    @row("readme_*", "application_*", "*_worker", "jobs_bwrap")
     def daemon_crashes(self) -> None:
         self.boot()
         job = self.working()
@@ -108,7 +108,7 @@ class BadDays(RecipeCase):
         self.boot()
         self.finish(self.working())
 
-    @row("readme_python", "service_cron", unless="it needs no Redis, or has --quiet")
+    @row("application_python", "service_cron", unless="it needs no Redis, or has --quiet")
     @default_timeouts
     def redis_is_away_at_the_start(self) -> None:
         clock = DaemonClock(self)
@@ -123,7 +123,7 @@ class BadDays(RecipeCase):
         else:
             self.assert_fails(job)
 
-    @row("readme_cron", unless="it needs no Redis")
+    @row("application_cron", unless="it needs no Redis")
     def redis_is_away_at_the_end(self) -> None:
         clock = DaemonClock(self)
         self.boot()
@@ -297,11 +297,11 @@ class Trial(RecipeCase):
             self.start_service(ini)
             self.assertRegex(self.shell(recipes.IS_SHARED), verdict)
 
-    def test_trial_finds_the_section_that_readme_has_left(self) -> None:
+    def test_trial_finds_a_section_with_its_own_url(self) -> None:
         self.boot()
         self.working()
         own_redis = world.Redis()
-        section = recipes.substitute(recipes.README_SECTION, "redis://localhost.*", f"unix://{own_redis.path}")
+        section = f"[mutex deploy]\nurl = unix://{own_redis.path}\nkey = red_mutex_lock:deploy\n"
         edited = recipes.substitute(INSTALLED_INI, "url = local:", f"url = {URL}")
         self.start_service(edited, settings=section)  # there, the section keeps its own URL
         self.shell("redmutex run -n deploy true")

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 import shlex
 import textwrap
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -189,8 +189,8 @@ def save(path: str, text: str) -> str:
 
 
 INSTALLED_INI = whole("etc/redmutexd.ini")
-README_SECTION = quote(README, r"(?s)<<END\n(.*?)^END")
-README_INI = INSTALLED_INI + README_SECTION
+README_INI = block(README, "[defaults]")
+README_SCRIPT = substitute(block(README, "token="), "redmutex exists .*", "work || exit")
 TEN_HOSTS_INI = block(SERVICE, "[defaults]")
 UNITS_INI = block(UNITS, "[defaults]")
 CONFIG_MAP = textwrap.dedent(quote(f"{CONTAINERS}/kubernetes/config.yaml", r"(?s)redmutexd.ini: \|\n(.*)"))
@@ -209,9 +209,11 @@ REDLOCK_PROGRAM += f"async function transfer({{ signal }}) {{{NODE_WORK}}}"
 
 RECIPES = {
     "readme_build": Recipe("user", "build", quote(README, "`(redmutex --user run .*)`")),
-    "readme_python": first_program(README, "deploy"),
-    "readme_cron": Recipe("url", "nightly", crontab(README), has_time_limit=False, insists_on_url=True),
-    "readme_ini": Recipe("service", "deploy", "redmutex run deploy -- work", README_INI),
+    "readme_run": Recipe("service", "deploy", command(README, r"^\$ (.* &)$", "sleep .*"), INSTALLED_INI),
+    "readme_try": Recipe("service", "deploy", command(README, r"^\$ (redmutex run -n .*)", "echo .*"), INSTALLED_INI),
+    "readme_script": Recipe("service", "deploy", README_SCRIPT, README_INI, dead_host_s=600),
+    "readme_python": replace(first_program(README, "deploy"), daemon="service", ini=README_INI),
+    "readme_ini": Recipe("service", "deploy", command(README, r"^\$ (.* redis-cli .*)", "redis-cli .*"), README_INI),
     "jobs_build": user_job("build", "^redmutex --user run build .*"),
     "jobs_makefile": Recipe("user", "build", "make test", setup=save("Makefile", MAKEFILE)),
     "jobs_hook": Recipe("user", "build", "./pre-commit", setup=save("pre-commit", block(JOBS, "#!/bin/sh"))),
@@ -318,7 +320,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
     ],
-    "check_minimal_client.py has the rows of the protocol": [(README, "^ask EXISTS"), (PROTOCOL_MAN, "^> ACQUIRE")],
+    "check_minimal_client.py has the rows of the protocol": [(README, "^> ACQUIRE"), (PROTOCOL_MAN, "^> ACQUIRE")],
     "tests/python/check_redis_py.py runs it": [
         (COMING_FROM, "^with cache.lock"),
         (COMING_FROM, "^def deposit"),
@@ -344,14 +346,16 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "it needs Docker, and has the same mount and command as jobs_bwrap": [(JOBS, "^docker run")],
     "it needs systemd, as in tests/systemd": [(UNITS, r"^\[Unit\]"), "examples/systemd/nightly.timer"],
     "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
+    "it repeats readme_run": [(README, r"^\$ redmutex run deploy -- echo")],
     "it takes no lock": [
-        (README, "^redmutex run ---"),
+        (README, r"^redmutex \(command\)"),
         (JOBS, "^redmutex --user log --since"),
         (JOBS, r"^\$ redmutex --user cancel"),
     ],
     "it builds, installs or tests": [
         (README, "^scripts/quickstart"),
-        (README, "^cc "),
+        (README, "^scripts/install"),
+        (README, "^sudo apt"),
         (APPLICATION, "^scripts/package"),
         (SERVICE, "^scripts/install"),
         (C_GUIDE, "^cc "),

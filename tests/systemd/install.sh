@@ -6,6 +6,8 @@
 
 tree=/home/alice/redmutexd
 output=$root/output
+quick_build='CFLAGS=-O0 CONFIGURE_ARGS=--disable-static'
+follow_readme="$quick_build PYTHONPATH=tests/support python3 -B tests/systemd/follow_readme.py"
 
 # as_alice SCRIPT: runs it in the tree, as after a new login, and saves what it prints in $output
 as_alice()
@@ -31,19 +33,11 @@ block()
 	sed -n "/^$2/,/^\`\`\`/p" "$tests/../$1" | sed '$d'
 }
 
-readme_example()
+# With an ACQUIRE that has no options, a lock lasts an hour as installed, and ten minutes with README's configuration.
+has_printed_readme_leases()
 {
-	block README.md 'sudo apt'
-	block README.md 'ask()'
-	block README.md 'cc '
-}
-
-has_printed_readme_replies()
-{
-	has_printed '^OK .* ttl=359[0-9]\{4\} fence='
-	has_printed '^OK true'
-	has_printed '^OK$'
-	has_printed '^done$'
+	has_printed '^OK .* ttl=35[0-9]\{5\} fence='
+	has_printed '^OK .* ttl=5[0-9]\{5\} fence='
 }
 
 # without_systemd: runs its input as root in the tree, with an empty /run, and then ends all of its processes
@@ -85,7 +79,7 @@ make -s distdir distdir="$root$tree"
 inside chown -R alice: "$tree"
 
 # ---------------------------------------------------------------------- the first installation
-succeeds 'CFLAGS=-O0 CONFIGURE_ARGS=--disable-static scripts/install'
+succeeds "$quick_build scripts/install"
 [ "$(wc -l <"$output")" -le 24 ] || fail "the output does not fit on a screen: $(cat "$output")"
 for unit in redmutexd.service redmutexd.socket; do
 	is_state "$unit" inactive || fail "$unit was started"
@@ -96,19 +90,14 @@ ok "install: it starts nothing, and hides nothing under umask 027"
 
 commands=$(sed -n 's/^    //p' "$output")
 
-# scripts/quickstart installs Redis, but leaves it turned off.
+# scripts/quickstart installs Redis, but leaves it turned off. This container has no network, and so has it already.
 inside systemctl --quiet disable --now redis-server
-block README.md '#include' | inside runuser --user alice tee "$tree/deploy.c" >/dev/null
-# newgrp starts a shell, which reads the remaining commands.
-for _ in 1 2; do
-	succeeds 'bash -e' < <(readme_example)
-	has_printed_readme_replies
-done
-[ "$(inside redis-cli exists '{red_mutex_lock:deploy}:fence')" = 1 ] || fail "README's lock was not in Redis"
-is_held deploy && fail "README's lock was not released"
-succeeds 'sudo redmutexd -t --strict'
-ok "install: README's first example works when it is pasted, even twice"
+cp "$root$conf" "$root/local.ini"
+succeeds "$follow_readme"
+has_printed_readme_leases
+ok "install: README works from top to bottom, and its locks reach Redis"
 
+cp "$root/local.ini" "$root$conf"
 inside systemctl --quiet disable --now redmutexd.socket redmutexd.service
 inside gpasswd --delete alice redmutex >/dev/null
 succeeds 'bash -e' <<<"$commands"
@@ -128,7 +117,6 @@ inside systemd-run --quiet --unit=pid-holder sleep 300
 inside "$redmutex" acquire --pid "$(inside systemctl show --value --property=MainPID pid-holder)" owned >/dev/null
 await "the plain lock" is_held plain
 
-cp "$root$conf" "$root/local.ini"
 echo '127.0.0.1 redis.example.org' >>"$root/etc/hosts"
 inside redis-cli config set requirepass SECRET >/dev/null
 block doc/service.md '\[defaults\]' >"$root$conf"
@@ -206,7 +194,6 @@ without_systemd <<<"$commands"
 has_printed '^it works$'
 ok "install without systemd: the commands that it prints lead to a lock"
 
-start=$(grep -o 'service redis-server [^`]*' "$tests/../README.md")
-without_systemd < <(readme_example | sed -e 's/sudo //g' -e '/^usermod/d' -e "/^systemctl/c $start")
-has_printed_readme_replies
-ok "install without systemd: README's first example works"
+without_systemd <<<"$follow_readme"
+has_printed_readme_leases
+ok "install without systemd: README works from top to bottom, and its locks reach Redis"

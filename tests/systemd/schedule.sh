@@ -37,18 +37,19 @@ add_crontab()
 	inside useradd --groups redmutex --create-home "$1"
 	# shellcheck disable=SC2016
 	sed -n '/^```cron/,/^```/{/^```/!p}' "$tests/../$2" |
-		sed "s|cache.example.org:6379|127.0.0.1:6391|; s|//cache |//127.0.0.1:6392 |; s| nightly -c | ${1%-*} -c |" |
+		sed "s|cache.example.org:6379|127.0.0.1:6391|; s| nightly -c | ${1%-*} -c |" |
 		sed "s|/srv|/home/$1|; ${3:-}" |
 		sed '$s|$|; echo $? >/var/tmp/runs/$LOGNAME.status|' | inside crontab -u "$1" -
 }
 
+inline_url='/^LOCKS=/d; s|--url [^ ]*|--url redis://127.0.0.1:6392|'
 timers=()
 for host in a b; do
 	add_crontab "deploy-$host" doc/scheduled-jobs.md '/^LOCKS=/d; s|--url [^ ]*||'
 	add_crontab "guide-$host" doc/scheduled-jobs.md
-	add_crontab "readme-$host" README.md
+	add_crontab "inline-$host" doc/scheduled-jobs.md "$inline_url"
 	# Debian's cron passes TZ to the job, but keeps to the zone of the system.
-	add_crontab "zoned-$host" README.md "1s|^|TZ=Other\n|; s|\*' |* Test' |"
+	add_crontab "zoned-$host" doc/scheduled-jobs.md "$inline_url; 1s|^|TZ=Other\n|; s|\*' |* Test' |"
 	for unit in "timed-service-$host" "timed-url-$host"; do
 		cp "$examples/nightly.service" "$units/$unit.service"
 		sed 's/^RandomizedDelaySec=.*/AccuracySec=1s/' "$examples/nightly.timer" >"$units/$unit.timer"
@@ -92,7 +93,7 @@ each_ran_twice()
 {
 	local name
 
-	for name in nightly deploy {nightly,guide,readme,zoned}-url; do
+	for name in nightly deploy {nightly,guide,inline,zoned}-url; do
 		[ "$(grep -sc ran "$root/var/tmp/runs/$name")" = 2 ] || return
 	done
 }
@@ -102,7 +103,7 @@ each_ran_twice()
 	grep -r . "$root/var/tmp/runs"
 	exit 1
 }
-for users in deploy guide readme zoned; do
+for users in deploy guide inline zoned; do
 	await "cron's jobs end ($users)" cron_has_ended "$users" "0 1"
 done
 for kind in service url; do
@@ -117,7 +118,7 @@ has_mail no-zone-a 'X-Cron-Env: <LOCKS=' || fail "cron no longer mails its varia
 has_mail no-zone-a p@ss && fail "cron has mailed the password"
 await "the crontab with a variable in its URL fails" cron_has_ended variable 69
 await "a mail about that variable" has_mail variable-a 'invalid character'
-grep -s . "$root"/var/tmp/runs/{deploy,guide,readme,zoned}-{a,b}.mail | grep . &&
+grep -s . "$root"/var/tmp/runs/{deploy,guide,inline,zoned}-{a,b}.mail | grep . &&
 	fail "a correct crontab has caused a mail"
 ok "cron: only mistakes cause a mail"
 

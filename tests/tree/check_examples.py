@@ -49,8 +49,8 @@ PAGES = [
 # Examples for other products, and ours that other tests run: check_python.py, check_monitoring.py,
 # check_fences.py and client/node/test/user.test.mjs.
 FOREIGN = ("text", "python", "js", "java", "yaml", "sql")
-# Examples that need root, build the tree, or need an installation. tests/systemd/install.sh runs README's.
-NOT_RUN = ("sudo ", "scripts/", "cc ", "ask() ")
+# Examples that build the tree, or need root, a terminal or an installation. tests/systemd/install.sh runs README's.
+NOT_RUN = ("sudo ", "$ sudo ", "scripts/", "cc ", "$ redmutex run deploy -- sleep 30 &")
 DEFAULT_INI = "[defaults]\nurl = local:\n[mutex *]\nrenew = no\n"
 
 tmp = "/tmp/rmx-examples"
