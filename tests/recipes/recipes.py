@@ -345,6 +345,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     ],
     "it needs Docker, and has the same mount and command as jobs_bwrap": [(JOBS, "^docker run")],
     "it needs systemd, as in tests/systemd": [(UNITS, r"^\[Unit\]"), "examples/systemd/nightly.timer"],
+    "tests/systemd/install.sh runs it without systemd": [(SERVICE, "^socket_group")],
     "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
     "it repeats readme_run": [(README, r"^\$ redmutex run deploy -- echo")],
     "it takes no lock": [
@@ -359,7 +360,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (APPLICATION, "^scripts/package"),
         (SERVICE, "^scripts/install"),
         (C_GUIDE, "^cc "),
-        (SERVICE, "systemctl reload redmutexd$"),
+        (SERVICE, "^```sh\n(sudo redmutexd -t)"),
         (SERVICE, "^sudo apt"),
         (SERVICE, "^sudo install"),
         (LIBRARY_MAN, "^find_package"),

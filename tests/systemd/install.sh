@@ -197,3 +197,13 @@ ok "install without systemd: the commands that it prints lead to a lock"
 without_systemd <<<"$follow_readme"
 has_printed_readme_leases
 ok "install without systemd: README works from top to bottom, and its locks reach Redis"
+
+cp "$root/local.ini" "$root$conf"
+block doc/service.md '\[redmutexd\]' >>"$root$conf"
+without_systemd <<END
+$(grep -o 'setsid -f [^`]*' "$tests/../doc/service.md")
+timeout 20 sh -c 'until grep listening /var/log/redmutexd.log; do sleep 0.1; done'
+runuser --user alice --group users -- redmutex run hello -- echo it works
+END
+has_printed '^it works$'
+ok "install without systemd: service.md's daemon writes a log, and admits a group"
