@@ -42,7 +42,7 @@ class Pages(unittest.TestCase):
         in_readme = simple.replace("errx(76", "errx(1").replace("1000) < 0)", "1000) < 0) // wait for up to a minute")
         self.assertEqual(programs_of("README.md"), [in_readme])
         self.assertEqual(programs_of("client/lib/redmutex.h"), [simple])
-        self.assertEqual(programs_of("doc/c.md"), programs_of("examples/backup.c"))
+        self.assertEqual(programs_of("doc/c.md"), [simple, *programs_of("examples/backup.c")])
 
 
 class Recipes(BadDayCase):

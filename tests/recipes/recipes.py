@@ -315,7 +315,8 @@ CLEANUP_CONDITION = unit("cleanup.service", "ExecCondition")
 EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "check_c_recipes.py has its rows": [
         (README, "^#include <err"),
-        (C_GUIDE, "^#include <err"),
+        (C_GUIDE, "^ +redmutex_simple_t "),
+        (C_GUIDE, "^ +redmutex_t "),
         (LIBRARY_MAN, "^ +redmutex_simple_t "),
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
@@ -359,7 +360,8 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (README, "^sudo apt"),
         (APPLICATION, "^scripts/package"),
         (SERVICE, "^scripts/install"),
-        (C_GUIDE, "^cc "),
+        (C_GUIDE, "^cc deploy"),
+        (C_GUIDE, "^cc examples"),
         (SERVICE, "^```sh\n(sudo redmutexd -t)"),
         (SERVICE, "^sudo apt"),
         (SERVICE, "^sudo install"),

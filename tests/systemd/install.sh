@@ -105,6 +105,8 @@ has_printed '^it works$'
 inside systemctl --quiet is-enabled redmutexd.socket || fail "the socket is not enabled"
 ok "install: the commands that it prints lead to a lock, without a new login"
 
+succeeds "$(grep '^cc deploy.c' "$tests/../doc/c.md")" # with README's deploy.c
+has_printed '^done$'
 succeeds "$(grep '^cc examples/backup.c' "$tests/../doc/c.md")"
 has_printed '^backing up$'
 succeeds "python3 -c 'import redmutex; redmutex.exists(\"backup\")'"
