@@ -89,6 +89,8 @@ nobase_dist_doc_DATA = \
 	examples/containers/redmutexd.ini \
 	examples/order.c \
 	examples/poll_loop.c \
+	examples/protocol/ProcessLock.php \
+	examples/protocol/connection_lock.py \
 	examples/python/asyncio_worker.py \
 	examples/python/prefork_worker.py \
 	examples/shop/Containerfile \

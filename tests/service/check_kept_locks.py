@@ -3,8 +3,6 @@
 
 import os
 import signal
-import sys
-from pathlib import Path
 
 import world
 from connection import Connection
@@ -152,7 +150,7 @@ class FlushedRelease(RestartCase):
         self.assert_freed(*programs)
 
 
-class FirstPageOfTheProtocol(RestartCase):
+class RepeatedRequest(RestartCase):
     def test_repeated_acquire_gets_the_lock_whose_reply_was_lost(self) -> None:
         for end in (self.host.kill, self.host.stop, self.stop_for_restart):
             request = f"{end.__name__} owner=pid:{os.getpid()}"
@@ -161,25 +159,3 @@ class FirstPageOfTheProtocol(RestartCase):
             self.host.start()
             self.assertRegex(ask(self.host, f"ACQUIRE {request} id=18 since=1"), "^ERR already_locked")
             self.assertEqual(self.take(f"{request} id=17 since=1").token, first.token)
-
-    def test_clients_count_through_restarts_stops_and_crashes(self) -> None:
-        n_rounds, n_clients, n_each = 20, 5, 10
-        daemons, ends = (self.host, self.other), (signal.SIGUSR1, signal.SIGTERM, signal.SIGKILL)
-        file = Path(self.redis.directory, "counter")
-        file.write_text("0")
-        program = sys.executable, f"{world.SRCDIR}/tests/service/counting_client.py"
-        clients = [self.start_program(*program, daemons[i % 2].path, str(file)) for i in range(n_clients)]
-        for number in range(n_rounds):
-            for client in clients:
-                client.send(str(n_each))
-            under_way = number * n_clients * n_each + n_each
-            world.until("the first updates", lambda: int(file.read_text() or 0) >= under_way)
-            daemon = daemons[number % 2]
-            daemon.signal(ends[number % 3])
-            daemon.wait()
-            daemon.start()
-            for client in clients:
-                client.expect("done")
-        self.assertEqual(file.read_text(), "1000")
-        self.assert_freed("counter")
-        self.assertEqual([client.process.poll() for client in clients], [None] * n_clients)

@@ -1,31 +1,29 @@
 # SPDX-License-Identifier: MIT
-"""The first page of PROTOCOL.md is enough for a client that stops whenever another one could get its lock."""
+"""The Python example of doc/own-client.md stops whenever another client could get its lock."""
 
-import re
 import sys
-from pathlib import Path
 
 from url_case import OTHER_HOST, PASSWORD, URL, Holder, own_machine, world
 
 from bad_days import CRASH, LEASE_S, RESTART, SHORT_LEASE, SHORT_TIMEOUT, UPGRADE, BadDayCase
-from minimal_client import EXIT_LOST
+from pages import examples_of
 
-CLIENT = f"{world.SRCDIR}/tests/recipes/minimal_client.py"
+EXAMPLES = f"{world.SRCDIR}/examples/protocol"
 LONG_LEASE = f"{URL}?host_timeout_seconds=3000"  # so that its end cannot be what stops the client
 
 
 class ClientCase(BadDayCase):
     def start_client(self, url: str, **variables: str) -> Holder:
-        request = re.findall("(?m)^> (.*)", Path(world.SRCDIR, "proto/PROTOCOL.md").read_text("utf-8"))[0]
-        return self.start(sys.executable, CLIENT, request, url=url, **variables)
+        return self.start(sys.executable, f"{EXAMPLES}/connection_lock.py", "backup", url=url, **variables)
 
     def working(self, url: str) -> Holder:
         client = self.start_client(url)
-        client.expect("working")
+        client.expect("locked")
         return client
 
     def assert_stops(self, client: Holder) -> None:
-        self.assertEqual(client.process.wait(world.WAIT_S), EXIT_LOST, client.errors())
+        self.assertEqual(client.process.wait(world.WAIT_S), 1, client.errors())
+        self.assertNotIn("Traceback", client.errors())
 
 
 class WithService(ClientCase):
@@ -36,7 +34,7 @@ class WithService(ClientCase):
         self.replace_daemon(UPGRADE)
         self.assert_held_for(LEASE_S, "backup")
         first.exit()
-        second.expect("working")
+        second.expect("locked")
         second.exit()
         self.assertFalse(self.is_held("backup"))
 
@@ -69,6 +67,21 @@ class WithService(ClientCase):
             client.exit()
         self.command("run", "backup", "--", "true", url=OTHER_HOST)
 
+    def test_program_of_the_guide_stops_between_its_steps(self) -> None:
+        [program] = [each.text for each in examples_of("doc/own-client.md") if each.kind == "python"]
+        work = "chunks = range(3)\ndef copy(chunk): input(f'{chunk}\\n')\n"
+        client = self.start(sys.executable, "-Bc", work + program, url=LONG_LEASE, PYTHONPATH=EXAMPLES)
+        client.expect("0")
+        self.assertEqual(client.ask(""), "1")
+        self.command("break", "backup")
+        self.assertEqual(client.ask(""), "")
+        self.assertIn("LockError: the lock was lost: broken", client.errors())
+
+    def test_user_daemon_is_refused(self) -> None:
+        client = self.start_client(URL, REDMUTEX_SOCKET="user")
+        self.assert_stops(client)
+        self.assertIn("REDMUTEX_SOCKET=user", client.errors())
+
 
 class WithUrl(ClientCase):
     daemon_kind = "url"
@@ -76,7 +89,7 @@ class WithUrl(ClientCase):
     def test_url_wins_over_a_service_with_local_locks(self) -> None:
         service = world.Daemon("[mutex *]\nurl = local:\n")
         client = self.start_client(URL, REDMUTEX_SOCKET=service.path)
-        client.expect("working")
+        client.expect("locked")
         self.command("run", "-n", "backup", "--", "true", url=OTHER_HOST, status=1)
         client.exit()
         self.assertFalse(self.is_held("backup"))

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: MIT
+"""A lock that its connection owns, for work that can stop within a second.
+
+This is an example to copy or translate; doc/own-client.md explains it.
+`python3 connection_lock.py NAME` holds a lock until you press Enter.
+"""
+
+import contextlib
+import os
+import select
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from urllib.parse import quote
+
+REPLY_TIMEOUT_S = 10
+STEP_S = 0.5  # the longest time that the program works between two checks
+
+
+class LockError(Exception):
+    """The program does not have the lock, or can no longer be sure of it."""
+
+
+def now_s() -> float:
+    return time.clock_gettime(time.CLOCK_BOOTTIME)  # like a lease, it keeps running during a suspend
+
+
+def socket_path() -> str:
+    url = os.environ.get("REDMUTEX_URL")
+    if url is not None:
+        output = subprocess.run(["redmutex", "url-socket"], input=url, stdout=subprocess.PIPE, text=True).stdout
+        for line in output.splitlines():
+            if line.startswith("socket "):
+                return line.removeprefix("socket ")
+        raise LockError(output.strip())
+    path = os.environ.get("REDMUTEX_SOCKET") or "/run/redmutexd/redmutexd.sock"
+    if path == "user":
+        raise LockError("this client does not support REDMUTEX_SOCKET=user")
+    return path
+
+
+class ConnectionLock:
+    def __init__(self, connection: socket.socket, name: str, wait_ms: int) -> None:
+        self._connection = connection
+        self._name = quote(name, safe="")
+        self._deadline_s = now_s() + wait_ms / 1000 + REPLY_TIMEOUT_S
+        reply = self._ask(f"ACQUIRE {self._name} wait={wait_ms} renew=yes")
+        if reply[0] != "OK":
+            raise LockError(" ".join(reply))
+        self._token = reply[1]
+        self.check()
+
+    def check(self) -> None:
+        """Raise LockError unless the program may do another step of its work."""
+        sent_s = now_s()
+        reply = self._ask(f"INFO {self._name} {self._token}")
+        if reply[0] != "OK":
+            raise LockError(" ".join(reply))
+        ttl = next(word for word in reply if word.startswith("ttl="))
+        self._deadline_s = sent_s + int(ttl.removeprefix("ttl=")) / 1000
+        if now_s() + STEP_S > self._deadline_s:
+            raise LockError("the lease is about to end")
+
+    def wait_for_input(self, fd: int) -> None:
+        """Block until fd is readable, and watch the lock meanwhile."""
+        while True:
+            halfway_s = max(self._deadline_s - now_s(), 0) / 2
+            readable, _, _ = select.select([self._connection, fd], [], [], halfway_s)
+            self.check()
+            if fd in readable:
+                return
+
+    def release(self) -> None:
+        reply = self._ask(f"RELEASE {self._name} {self._token}")
+        # After "unavailable", the daemon releases the lock as soon as Redis is back.
+        if reply[0] != "OK" and reply[1] != "unavailable":
+            raise LockError(" ".join(reply))
+
+    def _ask(self, request: str) -> list[str]:
+        try:
+            self._connection.sendall(f"{request}\n".encode())
+            while True:
+                words = self._read_line().split()
+                if words[0] != "EVENT":
+                    return words
+                if words[1] == "LOST":
+                    raise LockError(f"the lock was lost: {words[4]}")
+        except OSError as error:
+            raise LockError(f"no reply from redmutexd: {error}") from error
+
+    def _read_line(self) -> str:
+        self._connection.settimeout(max(self._deadline_s - now_s(), 0.001))
+        # A buffer could hide the next event from select().
+        with self._connection.makefile("rb", buffering=0) as stream:
+            line = stream.readline().decode()
+        if not line.endswith("\n"):
+            raise LockError("redmutexd has closed the connection")
+        return line
+
+
+@contextlib.contextmanager
+def locked(name: str, wait_ms: int = 0) -> Iterator[ConnectionLock]:
+    # Python's sockets are close-on-exec. After an exception, closing the socket releases the lock.
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(socket_path())
+        lock = ConnectionLock(connection, name, wait_ms)
+        yield lock
+        lock.release()
+
+
+if __name__ == "__main__":
+    try:
+        with locked(sys.argv[1], wait_ms=60_000) as lock:
+            print("locked; press Enter to release", flush=True)
+            lock.wait_for_input(sys.stdin.fileno())
+    except (LockError, OSError) as error:
+        sys.exit(str(error))

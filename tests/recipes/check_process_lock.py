@@ -1,0 +1,224 @@
+# SPDX-License-Identifier: MIT
+"""The PHP example avoids each trap that doc/own-client.md names. check_counting.py runs it through real faults."""
+
+import contextlib
+import shutil
+import unittest
+from pathlib import Path
+
+import world
+from holders import Holder
+from pages import examples_of
+from shared_clock import SharedClock
+
+from relay import SHUTTING_DOWN, Relay
+from restart_case import RestartCase, ask
+
+EXAMPLES = f"{world.SRCDIR}/examples/protocol"
+PRELUDE = """
+function say(mixed $value): void { echo json_encode($value), "\\n"; }
+function pause(): void { echo "paused\\n"; fgets(STDIN); }
+set_exception_handler(fn ($error) => print($error::class . " {$error->getMessage()}\\n"));
+"""
+REQUIRE = "require 'ProcessLock.php';"
+TAKE = "$lock = ProcessLock::acquire('job');"
+
+
+def option(request: str, key: str) -> int:
+    return int(request.split(f" {key}=")[1].split()[0])
+
+
+@unittest.skipUnless(shutil.which("php"), "php is not installed")
+class PhpCase(RestartCase):
+    def start_script(self, code: str, **variables: str) -> Holder:
+        script = Path(self.host.directory, "script.php")
+        script.write_text(f"<?php {PRELUDE} {code}")
+        settings = {
+            "include_path": EXAMPLES,
+            "open_basedir": f"{EXAMPLES}:{self.host.directory}",  # which hides /proc/uptime
+            "default_socket_timeout": 1,
+            "display_errors": "stderr",
+            "session.save_path": self.host.directory,
+        }
+        options = [f'-d{key}="{value}"' for key, value in settings.items()]
+        return self.start_program("php", "-n", *options, str(script), **variables)
+
+    def php(self, code: str, **variables: str) -> Holder:
+        return self.start_script(REQUIRE + code, **variables)
+
+    def holding(self, then: str, **variables: str) -> Holder:
+        client = self.php(f"{TAKE} pause(); {then}", **variables)
+        client.expect("paused")
+        return client
+
+    def stopped_clock(self) -> SharedClock:
+        clock = SharedClock(self.host.directory)
+        clock.stop()
+        if self.php("say(hrtime(true));", **clock.variables).reply() != str(clock.now_ns()):
+            self.skipTest("this PHP does not follow the test clock")
+        return clock
+
+
+class Calls(PhpCase):
+    def test_name_is_encoded(self) -> None:
+        client = self.php("$name = 'é +%='; ProcessLock::acquire($name)->check(); pause();")
+        client.expect("paused")
+        self.assert_kept("%C3%A9%20+%25%3D")
+
+    def test_exists_sees_another_host(self) -> None:
+        self.take("a%20b")
+        code = "say([ProcessLock::exists('a b'), ProcessLock::exists('free')]);"
+        self.php(code, REDMUTEX_SOCKET=self.other.path).expect("[true,false]")
+
+    def test_busy_lock_is_no_error(self) -> None:
+        self.take("job")
+        self.php(f"{TAKE} say($lock);").expect("null")
+
+    def test_other_refusal_is_an_error(self) -> None:
+        self.php("ProcessLock::acquire(str_repeat('n', 256));").expect("LockError ERR syntax")
+
+    def test_check_and_release_report_a_loss(self) -> None:
+        for call in ("check", "release"):
+            client = self.holding(f"$lock->{call}();")
+            self.assertEqual(ask(self.host, "BREAK job"), "OK")
+            self.assertRegex(client.ask(""), "^LockError ERR unlock_fail")
+
+    def test_check_refuses_a_step_beyond_the_lease(self) -> None:
+        self.php(f"{TAKE} $lock->check(stepMs: 3_600_000);").expect("LockError the lease would end")
+
+    def test_url_takes_no_lock_from_the_service(self) -> None:
+        for url in (self.redis.url, ""):
+            self.php(TAKE, REDMUTEX_URL=url).expect("LockError REDMUTEX_URL is set")
+            self.php(f"$_ENV['REDMUTEX_URL'] = '{url}'; {TAKE}").expect("LockError REDMUTEX_URL is set")
+
+    def test_user_daemon_is_refused(self) -> None:
+        self.php(TAKE, REDMUTEX_SOCKET="user").expect("LockError this client does not support")
+
+    def test_gives_up_if_no_daemon_returns(self) -> None:
+        clock = self.stopped_clock()
+        calls = (TAKE, "$lock->check();", "$lock->release();", "ProcessLock::exists('job');")
+        for call in calls:
+            client = self.holding(call, **clock.variables)
+            self.host.kill()
+            client.send("")
+            world.until("the error", lambda: clock.advance(1) or client.has_output())
+            client.expect(f"LockError cannot reach redmutexd at {self.host.path}: ")
+            self.host.start()
+            self.assertEqual(ask(self.host, "WAIT job wait=forever"), "OK")
+
+
+class Repeats(PhpCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.relay = Relay(self.host)
+        self.addCleanup(self.relay.close)
+
+    def relayed(self, code: str, **variables: str) -> Holder:
+        return self.php(code, REDMUTEX_SOCKET=self.relay.path, **variables)
+
+    def test_wait_ends_on_time_however_often_it_is_repeated(self) -> None:
+        self.take("job")
+        clock = self.stopped_clock()
+        client = self.relayed("say(ProcessLock::acquire('job', 90_000));", **clock.variables)
+        for left_ms in (90_000, 59_000, 28_000):
+            self.assertEqual(option(self.relay.receive(), "wait"), left_ms)
+            clock.advance(31)
+            self.relay.answer("")
+        request = self.relay.receive()
+        self.assertEqual(option(request, "wait"), 0)
+        self.relay.answer(self.relay.forward(request))
+        client.expect("null")
+
+    def test_wait_outlasts_the_default_socket_timeout(self) -> None:
+        self.take("job")
+        client = self.relayed("say(ProcessLock::acquire('job', 2000));")
+        self.relay.serve()
+        client.expect("null")
+
+    def test_gives_up_if_the_daemon_hangs(self) -> None:
+        clock = self.stopped_clock()
+        client = self.relayed(TAKE, **clock.variables)
+        self.relay.receive()
+        clock.advance(10)
+        with self.relay.client as connection:
+            # An event makes the client look at the clock, unless it has already done so and left.
+            with contextlib.suppress(BrokenPipeError):
+                connection.sendall(b"EVENT UNKNOWN job\n")
+            self.assertRegex(client.reply(), "^LockError cannot reach redmutexd .*: no reply")
+
+    def test_ids_are_valid_and_differ_despite_a_seed(self) -> None:
+        n_processes, n_each = 2, 20
+        ids = set()
+        for _ in range(n_processes):
+            self.relayed(f"mt_srand(1); for ($i = 0; $i < {n_each}; $i++) {TAKE}")
+            for _ in range(n_each):
+                ids.add(option(self.relay.receive(), "id"))
+                self.relay.answer("ERR already_locked busy\n")
+        self.assertEqual(len(ids), n_processes * n_each)
+        self.assertEqual([each for each in ids if not 0 < each < 2**63], [])
+
+    def test_repeated_acquire_gets_its_lock_without_proc_uptime(self) -> None:
+        self.relayed(TAKE)
+        grant = self.relay.forward(self.relay.receive())
+        self.host.kill()
+        self.host.start()
+        self.relay.answer("")
+        repeated_grant = self.relay.forward(self.relay.receive())
+        self.relay.answer(repeated_grant)
+        self.assertEqual(repeated_grant.split()[:2], ["OK", grant.split()[1]])
+
+    def test_shutting_down_is_no_loss(self) -> None:
+        client = self.relayed(f"{TAKE} $lock->check(); pause();")
+        self.relay.serve()
+        self.assertRegex(self.relay.receive(), "^INFO ")
+        self.relay.answer(SHUTTING_DOWN)
+        self.relay.serve()
+        client.expect("paused")
+
+    def test_outage_at_the_release_is_no_failure(self) -> None:
+        client = self.relayed(f"{TAKE} $lock->release(); pause();")
+        self.relay.serve()
+        self.relay.receive()
+        self.relay.answer("ERR unavailable no reply from Redis\n")
+        client.expect("paused")
+
+
+class EndOfRequest(PhpCase):
+    """The guide's script saves its session under the lock. The process then lives on, as a PHP-FPM worker does."""
+
+    SESSIONS = """
+    session_set_save_handler(new class extends SessionHandler {
+        public function write(string $id, string $data): bool {
+            echo "saving\\n";
+            fgets(STDIN);
+            return parent::write($id, $data);
+        }
+    }, false);
+    """
+
+    def check_end(self, work: str) -> None:
+        [script] = [each.text for each in examples_of("doc/own-client.md") if each.kind == "php"]
+        add_to_cart = f"function add_to_cart() {{ register_shutdown_function('pause'); $_SESSION['n'] = 1; {work} }}"
+        client = self.start_script(f"{self.SESSIONS} {add_to_cart} set_exception_handler(null); $userId = 7; {script}")
+        client.expect("saving")
+        self.assert_kept("cart-7")
+        self.assertEqual(client.ask(""), "paused")
+        self.assertEqual(ask(self.other, "EXISTS cart-7"), "OK false")
+
+    def test_success(self) -> None:
+        self.check_end("")
+
+    def test_exception(self) -> None:
+        self.check_end("throw new Exception();")
+
+    def test_exit(self) -> None:
+        self.check_end("exit;")
+
+    def test_fatal_error(self) -> None:
+        self.check_end("str_repeat('x', 1 << 30);")
+
+    def test_forked_child_releases_nothing(self) -> None:
+        if self.php("say(function_exists('pcntl_fork'));").reply() != "true":
+            self.skipTest("this PHP cannot fork")
+        self.php(f"{TAKE} if (pcntl_fork() === 0) exit; pcntl_wait($status); pause();").expect("paused")
+        self.assert_kept("job")
