@@ -349,6 +349,16 @@ check_node()
 	srcdir=$src "$src/tests/node/check_lint.sh"
 }
 
+check_php()
+{
+	local file
+
+	cd "$src"
+	for file in examples/protocol/*.php tests/recipes/*.php; do
+		php -l "$file"
+	done
+}
+
 check_spelling()
 {
 	need_version codespell 2.2
@@ -627,8 +637,7 @@ test_node_tools()
 
 test_originals()
 {
-	deps_install 'php-cli cmd php
-		php-laravel-framework file /usr/share/php/Illuminate/autoload.php'
+	deps_install 'php-laravel-framework file /usr/share/php/Illuminate/autoload.php'
 	cd "$ci/gcc"
 	"$src/tests/recipes/originals.sh"
 }

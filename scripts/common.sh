@@ -147,6 +147,7 @@ python3-prometheus-client py prometheus_client
 python3-pytest     py  pytest
 python3-yaml       py  yaml
 npm                cmd npm
+php-cli            cmd php
 btrfs-progs        cmd mkfs.btrfs
 e2fsprogs          cmd mkfs.ext4
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
