@@ -321,7 +321,11 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
     ],
-    "check_minimal_client.py has the rows of the protocol": [(README, "^> ACQUIRE"), (PROTOCOL_MAN, "^> ACQUIRE")],
+    "check_connection_lock.py and check_process_lock.py have the rows of the protocol": [
+        (README, "^> ACQUIRE"),
+        (PROTOCOL_MAN, "^> ACQUIRE"),
+        "examples/protocol/*",
+    ],
     "tests/python/check_redis_py.py runs it": [
         (COMING_FROM, "^with cache.lock"),
         (COMING_FROM, "^def deposit"),
