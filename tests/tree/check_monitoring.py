@@ -7,26 +7,30 @@ the right alerts. Skipped without Prometheus. PROMETHEUS and PROMTOOL are the pa
 """
 
 import contextlib
+import hashlib
 import json
 import os
 import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import threading
 import unittest
 import urllib.error
 import urllib.parse
 import urllib.request
+from pathlib import Path
 
 import redmutex
+from pages import examples_of
 from timeouts import default_timeouts
 from world import SRCDIR, Daemon, Process, Redis, free_port, spawn, until
 
 PROMETHEUS = os.environ.get("PROMETHEUS") or shutil.which("prometheus")
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
 DASHBOARD = os.path.join(SRCDIR, "etc", "redmutexd-dashboard.json")
-PAGE = os.path.join(SRCDIR, "doc", "monitoring.md")
+DEBIAN_CONFIG = Path("/etc/prometheus/prometheus.yml")
 ALERTS = os.path.join(SRCDIR, "etc", "redmutexd-alerts.yml")
 SECTIONS = """
 [defaults]
@@ -50,17 +54,37 @@ url = {url} {others}
 """
 
 
+def config_of_page() -> str:
+    """The page's lines for prometheus.yml, with the alerts of this tree."""
+    (block,) = [example.text for example in examples_of("doc/monitoring.md") if example.kind == "yaml"]
+    return block.replace("/etc/prometheus/redmutexd-alerts.yml", os.path.abspath(ALERTS))
+
+
+def is_debian_config_unchanged() -> bool:
+    if not DEBIAN_CONFIG.exists() or not shutil.which("dpkg-query"):
+        return False
+    checksum = hashlib.md5(DEBIAN_CONFIG.read_bytes(), usedforsecurity=False).hexdigest()
+    status = subprocess.run(["dpkg-query", "--status", "prometheus"], capture_output=True, text=True)
+    return f"{DEBIAN_CONFIG} {checksum}" in status.stdout
+
+
+def merge(config: str, block: str) -> str:
+    """Pastes the lines under each top-level key of the block directly below the same key of the configuration."""
+    for section in re.split(r"\n(?=\w)", block.rstrip()):
+        key = section.splitlines()[0]
+        assert f"\n{key}\n" in config, f"the configuration lacks {key}"
+        config = config.replace(f"\n{key}\n", f"\n{section}\n")
+    return config
+
+
 class Prometheus(Process):
     def __init__(self, target):
         super().__init__()
         self.address = None
         config = os.path.join(self.directory, "prometheus.yml")
-        with open(PAGE, encoding="utf-8") as file:
-            shown = re.search(r"^```yaml\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL).group(1)
-        shown = shown.replace("/etc/prometheus/redmutexd-alerts.yml", os.path.abspath(ALERTS))
         with open(config, "w", encoding="utf-8") as file:
             file.write("global: {scrape_interval: 200ms, evaluation_interval: 200ms}\n")
-            file.write(shown.replace("127.0.0.1:19121", target))
+            file.write(config_of_page().replace("127.0.0.1:19121", target))
         argv = [
             PROMETHEUS,
             f"--config.file={config}",
@@ -166,6 +190,14 @@ def check_outages(prometheus: Prometheus, redis: Redis, client: redmutex.Client)
 class Monitoring(unittest.TestCase):
     def test_rules_are_valid(self):
         promtool("check", "rules", ALERTS)
+
+    def test_block_of_the_page_merges_into_debians_configuration(self) -> None:
+        if PROMTOOL is None or not is_debian_config_unchanged():
+            self.skipTest(f"needs promtool, and Debian's unchanged {DEBIAN_CONFIG}")
+        with tempfile.TemporaryDirectory() as directory:
+            merged = Path(directory, "prometheus.yml")
+            merged.write_text(merge(DEBIAN_CONFIG.read_text("utf-8"), config_of_page()), "utf-8")
+            promtool("check", "config", str(merged))
 
     @default_timeouts
     def test_queries_have_results_and_alerts_fire(self):
