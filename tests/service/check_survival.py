@@ -40,21 +40,21 @@ ROWS = {
     "`redmutex run`": {
         "run": [holders.REDMUTEX, "run", "NAME", "--", "sh", "-c", "echo held; exec cat >/dev/null"],
     },
-    "`owner=pid`": {
+    "Node.js, or a lock that a process owns": {
         "socket-pid": [*SOCKET, "pid:%(pid)d", "reads"],
         "c-pid": [BUSY_HOLDER, "NAME", "pid"],
         "node": [*NODE, "{}"],
     },
-    "Python, the simple calls of C, `restart_wait_ms`": {
+    "Python, or C with `redmutex_simple_lock()` or `restart_wait_ms`": {
         "python": [sys.executable, "-c", holders.PYTHON_HOLDER, "NAME", "exclusive"],
         "c-simple": [BUSY_HOLDER, "NAME", "simple"],
         "c-resuming": [BUSY_HOLDER, "NAME", "resuming"],
     },
-    "Any other connection": {
+    "A plain client that does not read": {
         "socket": [*SOCKET, "connection", "sleeps"],
         "c-default": [BUSY_HOLDER, "NAME"],
     },
-    "The same, if a thread": {
+    "A plain client whose socket is read": {
         "socket-reader": [*SOCKET, "connection", "reads"],
         "c-thread": [BUSY_HOLDER, "NAME", "thread"],
         "node-connection": [*NODE, '{"reconnect": 0}'],
@@ -117,14 +117,14 @@ class Survival(RestartCase):
     def test_crash(self) -> None:
         self.host.kill()
         self.host.start()
-        self.check_column("crash, or the watchdog")
+        self.check_column("crash, or killed by systemd's watchdog")
 
     def test_watchdog(self) -> None:
         resource.prlimit(self.host.process.pid, resource.RLIMIT_CORE, (0, 0))
         self.host.signal(signal.SIGABRT)
         self.host.wait()
         self.host.start()
-        self.check_column("crash, or the watchdog")
+        self.check_column("crash, or killed by systemd's watchdog")
 
     def test_stop(self) -> None:
         self.assertEqual(self.host.stop(), 0)

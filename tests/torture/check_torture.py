@@ -256,7 +256,8 @@ class Checker(unittest.TestCase):
 class Claims(unittest.TestCase):
     def test_each_cell_of_the_page_says_what_its_rounds_show(self) -> None:
         with open(os.path.join(world.SRCDIR, "doc", "safety.md"), encoding="utf-8") as file:
-            lines = re.search(r"(^\|.*\n)+", file.read(), re.MULTILINE)[0].splitlines()[2:]
+            section = file.read().partition("## Several servers")[2]
+        lines = re.search(r"(^\|.*\n)+", section, re.MULTILINE)[0].splitlines()[2:]
         phrases = {1: "one holder", 2: "two holders"}
         said = {}
         for line in lines:

@@ -62,7 +62,7 @@ ONE = Setup("one")
 THREE = Setup("quorum", n_servers=3)
 SENTINEL, CLUSTER = replicated(0, 2)
 
-# The first table of the page, by the text of its first column.
+# The first table under "Several servers", by the text of its first column.
 ROWS = {
     "One server": row([ONE], failover=[(Events.server_replaced_at_once, 2)], split=[(Events.host_split_off, 1)]),
     "Three independent servers": row(
