@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""`status` and the daemon's log name two risky defaults, each once and with its cure. Clients print nothing."""
+"""`status` and the daemon's log name risky settings, each once and with its cure. Clients print nothing."""
 
 from __future__ import annotations
 
@@ -13,6 +13,8 @@ from url_case import DAEMON, PASSWORD, PORT, URL, UrlCase, for_clients, own_mach
 
 FAILOVER = "a failover can lose locks"
 LONG_LEASE = "a dead host blocks the others"
+LOOPBACK = "names the loopback address"
+REMOTE = "10.77.0.1"  # another address of the test's own machine
 PLAIN_URL = f"redis://127.0.0.1:{PORT}"
 QUICK_SYNC = ("--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1")
 
@@ -22,6 +24,18 @@ def add_replica(master: Any, port: int = PORT) -> None:
     master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
     start_server(port + 100, "--replicaof", "127.0.0.1", str(port))
     world.until("the replica", lambda: b"state=online" in master.ask("INFO", "replication"))
+
+
+def start_sentinel(host: str = "127.0.0.1", master_host: str = "127.0.0.1") -> str:
+    """Return its URL."""
+    sentinel = world.Process()
+    conf = Path(sentinel.directory, "conf")
+    conf.write_text(
+        f"port {PORT + 1}\nunixsocket {sentinel.path}\nprotected-mode no\nsentinel monitor m {master_host} {PORT} 1\n"
+    )
+    sentinel.process = world.spawn([world.REDIS, str(conf), "--sentinel"], sentinel.log)
+    sentinel.until_ready("the sentinel", lambda: world.accepts(sentinel.path))
+    return f"redis-sentinel://{host}:{PORT + 1}/m"
 
 
 class RiskCase(UrlCase):
@@ -48,15 +62,31 @@ class RiskCase(UrlCase):
         self.assertEqual(self.service.log_text().count(risk), times if times_in_log is None else times_in_log)
 
 
-class Failover(RiskCase):
-    def start_sentinel(self) -> str:
-        sentinel = world.Process()
-        conf = Path(sentinel.directory, "conf")
-        conf.write_text(f"port {PORT + 1}\nunixsocket {sentinel.path}\nsentinel monitor m 127.0.0.1 {PORT} 1\n")
-        sentinel.process = world.spawn([world.REDIS, str(conf), "--sentinel"], sentinel.log)
-        sentinel.until_ready("the sentinel", lambda: world.accepts(sentinel.path))
-        return f"redis-sentinel://127.0.0.1:{PORT + 1}/m"
+class LoopbackMaster(RiskCase):
+    """Each host would connect to its own Redis. Only the log says so, since a tunnel makes it right."""
 
+    def count_warnings(self, host: str, master_host: str) -> int:
+        own_machine.require()
+        subprocess.run(["ip", "address", "replace", f"{REMOTE}/32", "dev", "lo"], check=True)
+        self.redis.end()
+        self.redis = world.Redis("--port", str(PORT), "--bind", master_host, "--protected-mode", "no")
+        self.start_service(f"[mutex *]\nurl = {start_sentinel(host, master_host)}\n")
+        for _ in range(2):
+            self.command("-s", self.service.path, "run", "a", "true", url=None)
+            self.redis.ask("CLIENT", "KILL", "TYPE", "normal")  # the daemon then asks the sentinel again
+        return int(self.service.log_text().count(LOOPBACK))
+
+    def test_remote_sentinel_is_followed_with_one_warning(self) -> None:
+        self.assertEqual(self.count_warnings(REMOTE, "127.0.0.1"), 1)
+
+    def test_local_sentinel_gets_no_warning(self) -> None:
+        self.assertEqual(self.count_warnings("127.0.0.1", "127.0.0.1"), 0)
+
+    def test_remote_master_gets_no_warning(self) -> None:
+        self.assertEqual(self.count_warnings(REMOTE, REMOTE), 0)
+
+
+class Failover(RiskCase):
     def start_node(self, port: int) -> Any:
         return start_server(port, "--cluster-enabled", "yes", "--cluster-node-timeout", "2000", *QUICK_SYNC)
 
@@ -70,7 +100,7 @@ class Failover(RiskCase):
         self.assertRegex(self.status(), rf"warning: {PLAIN_URL}: {FAILOVER}.*\nhint: set 'wait_replicas' to")
 
     def test_sentinel_is_named(self) -> None:
-        self.start_service(f"[mutex *]\nurl = {self.start_sentinel()}\n")
+        self.start_service(f"[mutex *]\nurl = {start_sentinel()}\n")
         self.assert_named(FAILOVER, 1)
 
     def test_only_a_cluster_with_a_replica_is_named(self) -> None:

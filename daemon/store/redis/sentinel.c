@@ -18,6 +18,7 @@
 
 #include "store/redis/sentinel.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -191,6 +192,25 @@ void sentinel_ask(struct sentinel *sentinel)
 	}
 }
 
+static bool is_loopback(const char *host)
+{
+	struct in_addr address;
+
+	if (inet_pton(AF_INET, host, &address) == 1)
+		return ntohl(address.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+	return strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0;
+}
+
+/* Such an address is still followed, because it may lead into a tunnel to the master. */
+static void peer_warn_of_loopback(const struct sentinel_peer *peer)
+{
+	if (is_loopback(peer->answer.host) && !is_loopback(peer->address.host))
+		log_warning("sentinel %s:%d names the loopback address %s as the master, so hosts "
+			    "may not share their locks; hint: in 'sentinel monitor', use an "
+			    "address that all hosts can reach",
+			    peer->address.host, peer->address.port, peer->answer.host);
+}
+
 static void peer_read_address(struct sentinel_peer *peer, const redisReply *reply)
 {
 	struct opinion *answer = &peer->answer;
@@ -201,6 +221,8 @@ static void peer_read_address(struct sentinel_peer *peer, const redisReply *repl
 	strcpy(answer->host, master.host);
 	answer->port = master.port;
 	answer->valid = true;
+	if (!opinion_same_address(answer, &peer->opinion))
+		peer_warn_of_loopback(peer);
 }
 
 /*
