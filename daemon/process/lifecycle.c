@@ -95,7 +95,8 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 		user_state_inherit(conf, *journal, &program->user.state_warning);
 	if (error == JOURNAL_E_BUSY)
 		log_error("%s is in use by another daemon" PROTO_TEXT_HINT
-			  "use a different state_file or socket for this daemon",
+			  "to reload that daemon, send SIGHUP to the pid that 'redmutex status' "
+			  "shows; a second daemon needs its own socket and state_file",
 			  env.path);
 	else if (error)
 		log_error("running without a state file; after a crash, locks will stay held until "

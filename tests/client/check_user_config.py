@@ -2,6 +2,7 @@
 """redmutex --user: one configuration, whichever environment starts the daemon."""
 
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -315,3 +316,15 @@ class Background(User):
     def test_unset_variable_is_an_error(self):
         message = self.run_command(REDMUTEXD, "-c", self.path, "--background", status=1)[1]
         self.assertIn("the variable in '${DIR}/run/sock' is not set", message)
+
+    def test_second_start_says_how_to_reload(self) -> None:
+        start = (REDMUTEXD, "-c", self.path, "--background")
+        env = {**LOGIN, "DIR": "/tmp/rmx"}
+        status = (REDMUTEX, "-s", "/tmp/rmx/run/sock", "status")
+        self.run_command(*start, env=env)
+        self.write_conf(f"{Path(self.path).read_text()}[mutex added]\nurl = local:\n", "/tmp/rmx")
+        message = self.run_command(*start, env=env, status=1)[1]
+        self.assertIn("send SIGHUP to the pid that 'redmutex status' shows", message)
+        (pid,) = re.findall(r"pid (\d+)", self.run_command(*status)[0])
+        os.kill(int(pid), signal.SIGHUP)
+        world.until("the reload", lambda: "added" in self.run_command(*status)[0])
