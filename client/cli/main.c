@@ -103,7 +103,7 @@ NORETURN static void refuse_subcommand(const struct invocation *inv, const char 
 	struct suggestion suggestion = {.typed = name};
 
 	if (strcmp(name, "daemon") == 0)
-		usage_error(inv, "the daemon is a separate program" HINT "see 'redmutexd --help'");
+		usage_error(inv, "the daemon is a separate program" HINT "see redmutexd(8)");
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		suggestion_offer(&suggestion, rows[i].subcommand->name);
 	for (size_t i = 0; i < ARRAY_SIZE(synonyms); i++)

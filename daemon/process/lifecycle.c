@@ -232,6 +232,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		conf_free(conf);
 		return EXIT_FAILURE;
 	}
+	program->user.program_path = program->upgrade.path;
 	program->user.state_file = env.journal ? env.journal->path : NULL;
 	note_user_config(program, conf);
 	raise_descriptor_limit(conf);

@@ -16,6 +16,7 @@ typedef struct store *server_open_store_fn(const struct store_env *env,
 
 /* What the user daemon reports in HELLO and DAEMON. The main program fills it in. */
 struct server_user {
+	const char *program_path;
 	const char *config_path; /* NULL: none */
 	char config_id[USER_FILE_ID_SIZE];
 	const char *state_file; /* NULL: none */

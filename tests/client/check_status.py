@@ -116,6 +116,7 @@ class Status(Case):
         daemon.until_it_logs("reload failed")
         self.assertIn("did you mean url?", daemon.log_text())
         self.assertIn("reload failed", self.json("status")["warnings"][0])
+        self.assertIn("\nhint: see 'sudo redmutexd -t'\n", self.says("status"))
 
     def test_status_counts_the_sections_that_it_omits(self) -> None:
         self.start_daemon("".join(f"[mutex m{n}-*]\nurl = local:\n" for n in range(203)))

@@ -301,6 +301,16 @@ class Files(User):
         self.assertIn(f"{path}:2: ", message)
 
 
+class Hints(User):
+    """A user's PATH lacks the daemon, and sudo would select root's configuration."""
+
+    def test_status_advises_a_check_that_the_user_can_run(self) -> None:
+        self.write_conf("".join(f"[mutex m{n}]\nurl = local:\nkey = k{n} # comment\n" for n in range(21)))
+        self.user("ping")
+        (command,) = re.findall(r"more not shown\nhint: see '(.*)'", self.user("status")[0])
+        self.assertIn("k20 # comment", self.run_command("/bin/sh", "-c", command)[1])
+
+
 class Background(User):
     """redmutexd --background, without --user"""
 

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "proto/error_texts.h"
@@ -82,6 +83,24 @@ static void put_sections(struct session *session, struct span tag,
 
 /* ------------------------------------------------------------------ warnings */
 
+/* Warns, and advises -t in a form that works although a user's PATH lacks the daemon. */
+static void advise_conf_test(struct session *session, struct span tag, const char *problem)
+{
+	const struct server_user *user = session->server->env.user;
+	const char *slash;
+	bool is_single_binary;
+
+	if (!user) {
+		status_put_item(session, tag, "warning",
+				"%s" PROTO_TEXT_HINT "see 'sudo redmutexd -t'", problem);
+		return;
+	}
+	slash = strrchr(user->program_path, '/');
+	is_single_binary = slash && strcmp(slash, "/redmutexd") != 0;
+	status_put_item(session, tag, "warning", "%s" PROTO_TEXT_HINT "see '%s%s --user -t'",
+			problem, user->program_path, is_single_binary ? " daemon" : "");
+}
+
 void status_put_conf_warnings(struct session *session, struct span tag)
 {
 	const struct server *server = session->server;
@@ -94,11 +113,13 @@ void status_put_conf_warnings(struct session *session, struct span tag)
 				warning->line > 0 ? "%s:%d: %s" : "%s%.0d: %s", warning->file,
 				warning->line, warning->text);
 	}
-	if (conf->n_warnings > CONF_WARNINGS_MAX)
-		status_put_item(session, tag, "warning",
-				"%zu more not shown" PROTO_TEXT_HINT "see 'redmutexd %s-t'",
-				conf->n_warnings - CONF_WARNINGS_MAX,
-				server->env.user ? "--user " : "");
+	if (conf->n_warnings > CONF_WARNINGS_MAX) {
+		char problem[64];
+
+		snprintf(problem, sizeof(problem), "%zu more not shown",
+			 conf->n_warnings - CONF_WARNINGS_MAX);
+		advise_conf_test(session, tag, problem);
+	}
 }
 
 /* Warns if the daemon does not use the configuration that its administrator may think it does. */
@@ -111,10 +132,9 @@ static void put_file_warnings(struct session *session, struct span tag)
 	if (unread)
 		status_put_item(session, tag, "warning", "%s exists, but is not read", unread);
 	if (server->report.stats.reload_failed)
-		status_put_item(session, tag, "warning",
-				"the last reload failed, so the previous configuration is still in "
-				"use" PROTO_TEXT_HINT "see 'redmutexd %s-t'",
-				server->env.user ? "--user " : "");
+		advise_conf_test(
+			session, tag,
+			"the last reload failed, so the previous configuration is still in use");
 }
 
 static void put_metrics_warning(struct session *session, struct span tag)
