@@ -206,6 +206,8 @@ static int check_config(struct program *program, const struct options *options)
 
 	if (options->user && !options->conf_path)
 		program->conf_path = preview = user_config_preview();
+	if (!options->user)
+		impersonate_credentials();
 	if (!options->user && options->test) {
 		const char *path = options->conf_path;
 

@@ -254,6 +254,12 @@ const struct conf_type conf_type_name = {CONF_NAME, text_parse, name_format};
 
 const struct conf_type conf_type_path = {CONF_PATH, text_parse, text_format};
 
+/* @path: begins with the variable itself if that is not set */
+static bool is_credential(const char *path)
+{
+	return strstr(path, "CREDENTIALS_DIRECTORY") || strstr(path, "/run/credentials/");
+}
+
 static bool file_check(const char *text, char *why)
 {
 	char byte;
@@ -264,12 +270,14 @@ static bool file_check(const char *text, char *why)
 		return true; /* text_parse() will refuse an empty path */
 	fd = open(text, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	is_ok = fd >= 0 && read(fd, &byte, 1) >= 0;
-	if (!is_ok)
-		snprintf(why, CONF_ERROR_MAX, "cannot read %s: %s%s", text, strerror(errno),
-			 strncmp(text, "${CREDENTIALS_DIRECTORY}", 24) == 0
-				 ? "; no credentials were passed by systemd (check LoadCredential= "
-				   "in the unit)"
-				 : "");
+	if (!is_ok && errno == ENOENT && is_credential(text))
+		snprintf(why, CONF_ERROR_MAX,
+			 "cannot read %s: no credentials were passed by systemd under this name; "
+			 "hint: they exist only while the service runs, so start it, or restart it "
+			 "after adding LoadCredential=",
+			 text);
+	else if (!is_ok)
+		snprintf(why, CONF_ERROR_MAX, "cannot read %s: %s", text, strerror(errno));
 	if (fd >= 0)
 		close(fd);
 	return is_ok;

@@ -114,8 +114,12 @@ const char *impersonate_service(const char **conf_path)
 		return NULL;
 	*conf_path = path;
 	hide_directories();
-	if (access(CREDENTIALS, F_OK) == 0)
-		setenv("CREDENTIALS_DIRECTORY", CREDENTIALS, 0);
 	user = getpwnam(property("User", name));
 	return user && user->pw_uid != 0 && become(name, user->pw_uid, user->pw_gid) ? name : NULL;
+}
+
+void impersonate_credentials(void)
+{
+	if (access(CREDENTIALS, F_OK) == 0)
+		setenv("CREDENTIALS_DIRECTORY", CREDENTIALS, 0);
 }

@@ -3,7 +3,7 @@
 #define REDMUTEXD_PROCESS_IMPERSONATE_H
 
 /*
- * impersonate_service - assume the user, groups, credentials and mounts of redmutexd.service
+ * impersonate_service - assume the user, groups and mounts of redmutexd.service
  * @conf_path: the configuration to be checked. If it is NULL, it is set to that of the service.
  *
  * Without this, root's `redmutexd -t` would accept files that the service can't read. Does nothing
@@ -12,5 +12,8 @@
  * Return: the name of the service's user, or NULL if this process has kept its user.
  */
 const char *impersonate_service(const char **conf_path);
+
+/* Sets CREDENTIALS_DIRECTORY to that of the running service, unless it is already set. */
+void impersonate_credentials(void);
 
 #endif

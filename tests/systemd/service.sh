@@ -129,9 +129,25 @@ cat >>"$root/etc/other.ini" <<-'END'
 	password_file = ${CREDENTIALS_DIRECTORY}/redis
 END
 drop_in redmutexd.service '[Service]' LoadCredential=redis:/etc/secret ExecStart= "ExecStart=$daemon -c /etc/other.ini"
+advises_restart()
+{
+	[[ $(inside "$daemon" -t 2>&1) == *"restart it after adding LoadCredential="* ]]
+}
+advises_restart || fail "-t does not say that a new credential needs a restart"
 inside systemctl restart redmutexd.service || fail "a password from LoadCredential="
 inside systemctl reload redmutexd.service || fail "a reload with LoadCredential="
 inside "$daemon" -t 2>/dev/null || fail "-t with LoadCredential="
+inside "$daemon" --dump-config -c /etc/other.ini &>/dev/null || fail "--dump-config with LoadCredential="
+cp "$root/etc/other.ini" "$root/root/draft.ini"
+inside "$daemon" -t -c /root/draft.ini 2>/dev/null || fail "-t refuses a draft with a credential"
+sed -i 's|}/redis|}/second|' "$root/etc/other.ini"
+advises_restart || fail "-t does not say that a second credential needs a restart"
+cp "$root/root/draft.ini" "$root/etc/other.ini"
+echo changed >"$root/etc/secret"
+inside redis-cli config set requirepass changed >/dev/null
+inside systemctl restart redmutexd.service
+inside "$redmutex" run -w 5 locked -- /bin/true || fail "a restart does not load a changed credential"
+inside redis-cli --no-auth-warning -a changed config set requirepass '' >/dev/null
 echo nonsense >>"$root/etc/other.ini"
 inside "$daemon" -t 2>/dev/null && fail "-t does not read the file of a drop-in"
 inside systemctl reload redmutexd.service 2>/dev/null && fail "a fault in the file of a drop-in is not found"
