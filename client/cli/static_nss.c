@@ -19,11 +19,14 @@
 #include "common/getent.h"
 #include "proto/basics.h"
 
-/* The option --wrap of ld(1) calls these instead of the functions without the prefix. */
-struct group *__wrap_getgrgid(gid_t gid);
-struct passwd *__wrap_getpwuid(uid_t uid);
-int __wrap_getpwuid_r(uid_t uid, struct passwd *entry, char *room, size_t size,
-		      struct passwd **found);
+/*
+ * The option --wrap of ld(1) calls these instead of the functions without the prefix. With -flto,
+ * the compiler does not see all of those calls, and would drop the functions as unused.
+ */
+__attribute__((used)) struct group *__wrap_getgrgid(gid_t gid);
+__attribute__((used)) struct passwd *__wrap_getpwuid(uid_t uid);
+__attribute__((used)) int __wrap_getpwuid_r(uid_t uid, struct passwd *entry, char *room,
+					    size_t size, struct passwd **found);
 
 /* Searches the stream, and closes it. @stream: may be NULL */
 static struct group *find_group(FILE *stream, gid_t gid)
