@@ -66,7 +66,8 @@ tests_client_periods_SOURCES = tests/client/periods.c client/cli/time_zone.c $(c
 tests_client_periods_LDADD = common/libcommon.a proto/libproto.a
 
 # Programs that these tests run.
-check_PROGRAMS += examples/order tests/client/event_service tests/client/order_pool
+noinst_PROGRAMS += examples/order tests/client/order_pool
+check_PROGRAMS += tests/client/event_service
 examples_order_CPPFLAGS = -I$(top_srcdir)/client/lib
 examples_order_LDADD = client/libredmutex.la
 examples_order_LINK = $(libtool_link)

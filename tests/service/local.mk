@@ -14,7 +14,5 @@ TESTS += \
 	tests/service/check_schedule_option.py \
 	tests/service/check_survival.py
 
-check_PROGRAMS += tests/service/busy_holder
+noinst_PROGRAMS += tests/service/busy_holder
 tests_service_busy_holder_LDADD = $(client_libs)
-tests_service_check_kept_locks_py_runs = tests/service/busy_holder
-tests_service_check_survival_py_runs = tests/service/busy_holder

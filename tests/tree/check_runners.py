@@ -185,3 +185,12 @@ class Runners(unittest.TestCase):
             self.assertIn(f" 2 {test}\n", output)
         self.assertNotIn("test_passes\n", output)
         self.assertEqual(sorted(log.name for log in self.top.glob("build/repeat.*/*")), ["2.log", "3.log"])
+
+
+class RealTree(unittest.TestCase):
+    def test_python_tests_need_no_program_of_make_check(self) -> None:
+        """pytest must work after a plain `make`, which builds noinst_PROGRAMS, but not check_PROGRAMS."""
+        makefiles = "".join(path.read_text("utf-8") for path in Path(world.SRCDIR).glob("tests/**/local.mk"))
+        # scripts/test builds check_PROGRAMS only for the tests that name them in such a variable.
+        tests = re.findall(r"^(\w+)_py_runs\b", makefiles, re.MULTILINE)
+        self.assertEqual(tests, ["tests_serve_check_failures"])  # it needs Check, and is skipped without its programs
