@@ -306,7 +306,7 @@ def for_clients(clients: Sequence[str] = tuple(HOLDERS)) -> Callable[[type], Non
             omitted = {row: None for row in rows if client not in clients_of_row(tests, row, kind, clients)}
             if len(omitted) < len(rows):
                 name = f"{tests.__name__}_{client}_{kind}"
-                members = {"client": client, "daemon_kind": kind, **omitted}
+                members = {"__module__": tests.__module__, "client": client, "daemon_kind": kind, **omitted}
                 setattr(sys.modules[tests.__module__], name, type(name, (tests,), members))
 
     return define
