@@ -4,7 +4,6 @@
 
 #ifdef HAVE_LIBSYSTEMD
 
-#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,6 +16,7 @@
 
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 static const char sections[] = "[mutex a]\nkey = a\n";
 
@@ -158,34 +158,23 @@ START_TEST(stop_is_reported_when_it_begins)
 }
 END_TEST
 
-START_TEST(the_watchdog_is_fed_by_the_loop_that_serves)
+START_TEST(the_watchdog_is_fed_twice_in_each_interval)
 {
-	enum { INTERVAL_MS = 1000 };
-	long long told_ms, shortest_ms = LLONG_MAX;
+	enum { HALF_INTERVAL_MS = 15000 };
 	struct daemon *service;
 
-	setenv("WATCHDOG_USEC", "1000000", 1);
+	setenv("WATCHDOG_USEC", "30000000", 1);
+	test_clock_enable(); /* only here: another test compares MONOTONIC_USEC with real time */
+	test_clock_stop();
 	service = daemon_spawn("", sections);
 	expect_told("READY=1");
-	told_ms = now_ms();
-	/* Told twice as often; but a busy machine may stop anybody for a while. */
+	expect_told("WATCHDOG=1");
 	for (int i = 0; i < 3; i++) {
-		const long long last_ms = told_ms;
-
+		test_clock_advance_ms(service, HALF_INTERVAL_MS - 1);
+		expect_untold(0);
+		test_clock_advance_ms(service, 1);
 		expect_told("WATCHDOG=1");
-		told_ms = now_ms();
-		if (told_ms - last_ms < shortest_ms)
-			shortest_ms = told_ms - last_ms;
 	}
-	ck_assert_int_lt(shortest_ms, INTERVAL_MS);
-	ck_assert_int_eq(kill(service->pid, SIGSTOP), 0);
-	ck_assert_int_eq(waitpid(service->pid, NULL, WUNTRACED), service->pid);
-	while (told(0))
-		;
-	expect_untold(INTERVAL_MS);
-	ck_assert_int_eq(kill(service->pid, SIGCONT), 0);
-	expect_told("WATCHDOG=1");
-	expect_told("WATCHDOG=1");
 	ck_assert_int_eq(daemon_stop(service), 0);
 }
 END_TEST
@@ -232,7 +221,7 @@ static Suite *systemd_suite(void)
 	tcase_add_test(notify, daemon_that_cannot_serve_never_reports_ready);
 	tcase_add_test(notify, reload_is_reported_at_its_start_and_end);
 	tcase_add_test(notify, stop_is_reported_when_it_begins);
-	tcase_add_test(notify, the_watchdog_is_fed_by_the_loop_that_serves);
+	tcase_add_test(notify, the_watchdog_is_fed_twice_in_each_interval);
 	tcase_add_test(notify, each_upgrade_feeds_the_watchdog_before_and_after);
 	tcase_add_test(notify, no_watchdog_message_is_sent_without_a_watchdog);
 	suite_add_tcase(suite, notify);
