@@ -13,6 +13,7 @@
 #include "store/redis/script.h"
 #include "store/redis/server_error.h"
 #include "store_fixture.h"
+#include "tests/support/stopwatch.h"
 #include "tests/support/suite.h"
 
 static struct store_fixture fixture;
@@ -567,20 +568,17 @@ END_TEST
 /* Otherwise the last requests would each wait for a backoff of 0.5 to 1 s. */
 START_TEST(a_request_brings_the_next_attempt_forward)
 {
-	int64_t shortest_ms = INT64_MAX;
+	struct stopwatch watch;
 
 	fake.answer = loading;
+	/* The pause grows with the outage, which must stay short on a busy machine too. */
+	fixture.clock.stopped_us = clock_now_us(&fixture.clock);
 	for (int i = 0; i < 12; i++) {
-		const int64_t start_ms = now_ms();
-		int64_t took_ms;
-
+		stopwatch_start(&watch, 0);
 		ck_assert_int_eq(fixture_do(&fixture, STORE_ACQUIRE, &key, 'a')->op.status,
 				 STORE_REFUSED);
-		took_ms = now_ms() - start_ms;
-		if (i >= 6 && took_ms < shortest_ms)
-			shortest_ms = took_ms;
+		ck_assert_int_lt(stopwatch_stop_us(&watch), 400 * MS_US);
 	}
-	ck_assert_int_lt(shortest_ms, 400);
 	/* There is still a pause between attempts. */
 	ck_assert_uint_lt(fake.n_accepted, 20);
 }

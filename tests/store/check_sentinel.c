@@ -15,6 +15,7 @@
 #include "proto/basics.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
+#include "tests/support/stopwatch.h"
 #include "tests/support/suite.h"
 #include "util/alloc.h"
 
@@ -490,15 +491,12 @@ static void teardown_fakes(void)
 	store_key_deinit(&key);
 }
 
-/* Locks with that value until it stands at a place. Return: how long that took. */
-static int64_t await_service_at(int at, char value)
+/* Locks with that value until the server @at has it. */
+static void await_service_at(int at, char value)
 {
-	const int64_t began_ms = now_ms();
-
-	AWAIT_BY(began_ms + 15000,
-		 acquire(value) == STORE_OK && redis_server_ask(&servers[at], "GET k")[0] == value,
-		 fixture_turn_for(&fixture, 10), "no service at %d", at);
-	return now_ms() - began_ms;
+	AWAIT(15000,
+	      acquire(value) == STORE_OK && redis_server_ask(&servers[at], "GET k")[0] == value,
+	      fixture_turn_for(&fixture, 10), "no service at %d", at);
 }
 
 START_TEST(the_latest_failover_counts_when_sentinels_disagree)
@@ -582,7 +580,7 @@ END_TEST
 
 START_TEST(unannounced_failover_is_followed_within_3_s)
 {
-	int64_t there_ms, back_ms;
+	struct stopwatch watch;
 
 	for (int i = 0; i < 3; i++)
 		fake_says(i, AT_A, 1);
@@ -590,11 +588,14 @@ START_TEST(unannounced_failover_is_followed_within_3_s)
 	await_service_at(AT_A, 'a');
 	/* The old master lives, and would continue. */
 	fake_says(1, AT_B, 2);
-	there_ms = await_service_at(AT_B, 'b');
+	stopwatch_start(&watch, servers[AT_B].pid);
+	await_service_at(AT_B, 'b');
+	/* Each sentinel is asked every 2 s. */
+	ck_assert_int_le(stopwatch_stop_us(&watch), 3 * SECOND_US);
 	fake_says(1, AT_A, 3);
-	back_ms = await_service_at(AT_A, 'a');
-	/* It is asked every 2 s; a busy machine may delay one of the two. */
-	ck_assert_int_le(min_i64(there_ms, back_ms), 3000);
+	stopwatch_start(&watch, servers[AT_A].pid);
+	await_service_at(AT_A, 'a');
+	ck_assert_int_le(stopwatch_stop_us(&watch), 3 * SECOND_US);
 }
 END_TEST
 

@@ -5,7 +5,8 @@ check_LIBRARIES += tests/libredisserver.a
 tests_libredisserver_a_SOURCES = common/process.c tests/support/redis_server.c
 
 check_LIBRARIES += tests/libstorefixture.a
-tests_libstorefixture_a_SOURCES = tests/store/fake_redis.c tests/store/quorum_fixture.c tests/store/store_fixture.c
+tests_libstorefixture_a_SOURCES = tests/store/fake_redis.c tests/store/quorum_fixture.c tests/store/store_fixture.c \
+	tests/support/stopwatch.c
 store_fixture_libs = tests/libstorefixture.a tests/libredisserver.a $(daemon_libs) $(CHECK_LIBS)
 
 store_tests = \
