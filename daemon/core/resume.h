@@ -80,11 +80,13 @@ const struct lock *table_keep_unaware(struct table *table, struct holder *sessio
 
 /*
  * mutex_find_granted - find the lock that an earlier attempt of a request has got
+ * @owner_pid: the process that the request names; 0: none
  *
  * The daemon may have ended between the grant and its reply, so that the client repeats the
  * request. Return: the lock with this lock_options.id, for lock_resume(); or NULL.
  */
-struct lock *mutex_find_granted(const struct mutex *mutex, const struct lock_options *options);
+struct lock *mutex_find_granted(const struct mutex *mutex, const struct lock_options *options,
+				pid_t owner_pid);
 
 /*
  * mutex_find_reclaimable - find a lock that a process has left behind by execve(2)

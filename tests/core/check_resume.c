@@ -472,9 +472,9 @@ START_TEST(repeated_request_needs_an_id_and_a_reported_grant)
 
 	world_acquire_as(&acquire_a, &a, (struct lock_request){.options.id = again.id});
 	world_answer_undelivered(world_expect(STORE_ACQUIRE), STORE_OK);
-	ck_assert_ptr_null(mutex_find_granted(world_mutex(), &again));
+	ck_assert_ptr_null(mutex_find_granted(world_mutex(), &again, 0));
 	table_deliver(table);
-	ck_assert_ptr_eq(mutex_find_granted(world_mutex(), &again), again.id ? held() : NULL);
+	ck_assert_ptr_eq(mutex_find_granted(world_mutex(), &again, 0), again.id ? held() : NULL);
 }
 END_TEST
 
@@ -491,13 +491,13 @@ START_TEST(repeated_request_finds_only_its_own_lock)
 	enclosing.locks[0].lock = held();
 	world_acquire_as(&acquire_b, &b,
 			 (struct lock_request){.options.id = 7, .enclosing = &enclosing});
-	ck_assert_ptr_eq(mutex_find_granted(mutex, &again), held());
-	ck_assert_str_eq(mutex_find_granted(mutex, &child)->token, acquire_b.token);
-	ck_assert_ptr_null(mutex_find_granted(mutex, &first));
-	ck_assert_ptr_null(mutex_find_granted(mutex, &other));
-	ck_assert_ptr_null(mutex_find_granted(mutex, &plain));
+	ck_assert_ptr_eq(mutex_find_granted(mutex, &again, 0), held());
+	ck_assert_str_eq(mutex_find_granted(mutex, &child, 0)->token, acquire_b.token);
+	ck_assert_ptr_null(mutex_find_granted(mutex, &first, 0));
+	ck_assert_ptr_null(mutex_find_granted(mutex, &other, 0));
+	ck_assert_ptr_null(mutex_find_granted(mutex, &plain, 0));
 	world_release(&release, acquire_a.token);
-	ck_assert_ptr_null(mutex_find_granted(mutex, &again));
+	ck_assert_ptr_null(mutex_find_granted(mutex, &again, 0));
 	world_release_ok(acquire_b.token);
 }
 END_TEST

@@ -361,7 +361,9 @@ static void job_acquire(struct job *job)
 	job_prepare(job);
 	job_choose_outer(job, &enclosing);
 	options->ticket = job_no(job);
-	options->id = job->request_id = ++machine->n_requests;
+	/* The jobs that name their process all draw the same id. */
+	job->request_id = job->holder.pid ? INT64_MAX : ++machine->n_requests;
+	options->id = job->request_id;
 	options->hold_ms = -1;
 	if (chance(machine, machine->takes))
 		options->take = chance(machine, 2000)
@@ -422,8 +424,10 @@ static void start_daemon(struct machine *machine)
 
 	machine->table = table_new(&env);
 	configure(machine);
-	for (unsigned i = 0; i < machine->n_jobs; i++)
+	for (unsigned i = 0; i < machine->n_jobs; i++) {
 		holder_init(&machine->jobs[i].holder, &job_class, HOLDER_CONNECTION);
+		machine->jobs[i].holder.pid = i % 2 == 1 ? (pid_t)i : 0;
+	}
 }
 
 static void end_daemon(struct machine *machine)

@@ -205,7 +205,7 @@ void check_lock_without_client(const struct job *job)
 	const struct machine *machine = job->machine;
 	const struct mutex *mutex = machine_mutex(machine);
 	const struct lock_options repeated = {.id = job->request_id, .since_us = 1};
-	const struct lock *granted = mutex_find_granted(mutex, &repeated);
+	const struct lock *granted = mutex_find_granted(mutex, &repeated, job->holder.pid);
 
 	if (!granted || strcmp(granted->token, job->token) != 0)
 		machine_fail(machine, "a repeated request would not get its lock");
