@@ -55,7 +55,8 @@ function wireOptions(options, start) {
 }
 
 // If the daemon ends between a grant and its reply, the repeated request finds its lock by its id.
-let lastRequestId = Math.floor(Math.random() * 2 ** 52);
+// The clock keeps the ids apart if programs seed or replace Math.random().
+let lastRequestId = Math.floor(Math.random() * 2 ** 51) + Number(process.hrtime.bigint()) % 2 ** 51;
 
 class Holder {
     #backlog = new Backlog();

@@ -366,6 +366,27 @@ test("the connection owns the lock if the daemon refuses the pid", async () => {
     await assert.rejects(denied, { code: "denied" });
 });
 
+test("programs and workers with the same Math.random() send different ids", async () => {
+    const source = `Math.random = () => 0.5; ${node('await redmutex.acquire("a");').at(-1)}`;
+    const inProgram = (env) => start([process.execPath, "-e", source], env);
+    const inWorker = (env) => {
+        const worker = new Worker(source, { eval: true, env });
+        afterTest(() => worker.terminate());
+    };
+    const ids = new Set();
+    for (const run of [inProgram, inProgram, inWorker, inWorker]) {
+        const socket = `${temporaryDirectory()}/sock`;
+        const server = net.createServer().listen(socket);
+        afterTest(() => server.close());
+        run({ REDMUTEX_SOCKET: socket });
+        const [peer] = await once(server, "connection");
+        let requests = "";
+        peer.on("data", (data) => (requests += data));
+        ids.add(await until(() => requests.match(/ id=(\d+)\s/)?.[1]));
+    }
+    assert.equal(ids.size, 4);
+});
+
 test("a release is repeated after a limit; other refusals are reported", async () => {
     const daemon = await scriptedDaemon();
     const locked = daemon.client.lock("a", () => undefined);
