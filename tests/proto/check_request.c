@@ -359,6 +359,7 @@ static const struct {
 	/* values */
 	{S("ACQUIRE a ttl=9"), PROTO_E_SYNTAX, "", "from 10 to 315360000000"},
 	{S("ACQUIRE a ttl=315360000001"), PROTO_E_SYNTAX, "", "ttl= takes"},
+	{S("ACQUIRE a id=9223372036854775808"), PROTO_E_SYNTAX, "", "from 1 to 2^63 - 1"},
 	{S("ACQUIRE a ttl="), PROTO_E_SYNTAX, "", "ttl= takes"},
 	{S("ACQUIRE a ttl=forever"), PROTO_E_SYNTAX, "", "ttl= takes"},
 	{S("ACQUIRE a ttl=+50"), PROTO_E_SYNTAX, "", "ttl= takes"},
