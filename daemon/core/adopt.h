@@ -4,6 +4,9 @@
 /*
  * Recovery after a crash. Before a client can use a mutex, each of its claims in the journal is
  * either removed from the store or adopted with its lock. The claim keeps its journal entry.
+ *
+ * If the url has changed, the claim's store is a guess until it confirms the claim. Meanwhile no
+ * new client gets a lock under the claim.
  */
 #include "core/table.h"
 

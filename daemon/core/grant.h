@@ -15,7 +15,7 @@ enum fair_choice slot_next_choice(const struct slot *slot);
  * Return: when it opens again, or CLOCK_NEVER if it is not closed, or no client waits to join it.
  */
 int64_t slot_reopens_us(const struct slot *slot);
-/* Would the lease that the request asks for end later than the lease of the shared claim? */
+/* Would the request's lease end later than the store has promised to keep the shared claim? */
 bool slot_lacks_time(const struct slot *slot, const struct lock_request *request);
 /* Is the shared lock closed to new clients because a writer may be waiting on another host? */
 bool slot_awaits_writer(const struct slot *slot);

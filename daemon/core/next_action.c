@@ -208,6 +208,7 @@ static bool is_turn_of_others(const struct slot *slot)
  *	the hold is not over, or the work is done: the mutex cools down	RELEASE
  *	a writer waits on another host					RELEASE
  *	a reload has changed the key or the slots, or the daemon stops	RELEASE
+ *	the store is a guess (see adopt.h)				RELEASE
  *	the waiters of the previous daemon are still returning		RELEASE
  *	it is the turn of other hosts, and the claim is not new		RELEASE
  *	a client waits for the other mode (shared or exclusive)		RELEASE
@@ -232,7 +233,7 @@ enum next_action next_action(const struct slot *slot)
 		return NEXT_WAIT;
 	if (has_expired(slot) || owes_cooldown(slot) || slot->writer_elsewhere || must_move(slot))
 		return NEXT_RELEASE;
-	if (mutex_is_gathering(mutex) || is_turn_of_others(slot))
+	if (slot->claim.is_guess || mutex_is_gathering(mutex) || is_turn_of_others(slot))
 		return NEXT_RELEASE;
 	return first ? next_for_waiter(slot, first) : next_without_waiter(slot);
 }

@@ -98,7 +98,7 @@ size_t journal_grant_extra_len(const struct journal_grant *grant)
 
 void journal_grant_omit_extra(struct journal_grant *grant)
 {
-	grant->unsettled &= 1;
+	grant->unsettled &= 1 | JOURNAL_AT_QUORUM;
 }
 
 size_t journal_grant_text_len(const struct journal_grant *grant)
@@ -233,6 +233,8 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.told_slot = (uint8_t)(2 * lock->slot_no + lock->expiring_sent),
 		.note_len = lock->note ? (uint32_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
 	};
+	if (store_is_quorum(mutex_store(lock->mutex)))
+		grant->unsettled |= JOURNAL_AT_QUORUM;
 	/* In the extra, an id costs a second cell. Releases up to 0.7.0 need a job's id there. */
 	if (lock->owner->kind == HOLDER_CONNECTION && !lock->job) {
 		grant->request_id = extra.request_id;
@@ -413,6 +415,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	entry->pid_namespace = extra.pid_namespace;
 	entry->unseen_us = time_valid(extra.unseen_us) ? max_i64(extra.unseen_us, 0) : 0;
 	entry->unsettled = (grant->unsettled & 1) != 0;
+	entry->at_quorum = (grant->unsettled & JOURNAL_AT_QUORUM) != 0;
 	entry->lock = (struct lock){
 		.fence = grant->fence,
 		.lease = lease_make(grant->from_us + shift_us, grant->ttl_us),

@@ -59,7 +59,7 @@ struct journal_grant {
 	int32_t pid, asker_pid;
 	uint32_t asker_uid;
 	uint8_t kind, renew;
-	uint8_t unsettled; /* bit 0; from JOURNAL_EXTRA_SHIFT on: see journal_grant_extra_len() */
+	uint8_t unsettled; /* bit 0; also JOURNAL_AT_QUORUM and journal_grant_extra_len() */
 	uint8_t told_slot; /* the number of the slot times 2, plus 1 if EXPIRING was sent */
 	char token[TOKEN_LEN];
 	uint32_t note_len;
@@ -70,7 +70,7 @@ struct journal_grant {
  * one flag that makes them more careful, so its high bits can hold the size of the extra members.
  * They reject a kind that they do not know, and that hides child locks from them.
  */
-enum { JOURNAL_EXTRA_SHIFT = 3, JOURNAL_KIND_CHILD = 0x80 };
+enum { JOURNAL_AT_QUORUM = 2, JOURNAL_EXTRA_SHIFT = 3, JOURNAL_KIND_CHILD = 0x80 };
 
 /*
  * The members of a grant that most locks do not need. They follow the note, with a checksum of
@@ -187,6 +187,8 @@ struct journal_entry {
 
 	/* The members below are valid if the lock was ever granted. Times use this boot's clock. */
 	bool same_boot;
+	/* Its store was a quorum. Releases up to 1.0.3 did not record that. */
+	bool at_quorum;
 	bool is_done; /* see claim.is_done */
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID; see struct holder_id */

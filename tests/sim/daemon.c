@@ -463,6 +463,7 @@ static void recover_cell(struct daemon *daemon, unsigned i, struct sim_lock *hel
 		lock.owner = restart_find_holder(daemon, cell);
 	claim.lease = cell->claim.lease;
 	claim.unsettled = cell->claim.unsettled;
+	restart_guess_store(daemon, &claim);
 	TRACE(world, "d%d: adopts %t", daemon->index, trace_tag(cell->token));
 	held->known = true;
 	held->compared_us = world->now_us;
@@ -590,6 +591,7 @@ void daemon_start(struct daemon *daemon)
 	daemon->resumed_us = daemon->started_us = world->now_us;
 	memset(daemon->fence_seen, 0, sizeof(daemon->fence_seen));
 	strings_deinit(&daemon->dead);
+	restart_forget_guesses(daemon);
 	for (int i = 0; i < N_KEYS; i++) {
 		daemon->counts[i] = (struct key_watch_counts){.window_us = world->now_us};
 		/* The new process does not know earlier passes. */
@@ -757,6 +759,7 @@ void daemon_deinit(struct daemon *daemon)
 
 	assert(!daemon->up && TAILQ_EMPTY(&daemon->inbox) && TAILQ_EMPTY(&daemon->requests));
 	strings_deinit(&daemon->dead);
+	restart_forget_guesses(daemon);
 	restart_free_survivors(daemon);
 	while ((client = TAILQ_FIRST(&daemon->clients))) {
 		TAILQ_REMOVE(&daemon->clients, client, entry);

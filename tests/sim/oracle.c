@@ -309,6 +309,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	TAILQ_INSERT_TAIL(&daemon->locks, held, daemon_entry);
 	oracle_check_grant(held, request);
 	restart_check_grant(request);
+	restart_check_confirmed(held);
 	daemon->granted_us[held->key] = world->now_us;
 	return held;
 }

@@ -322,6 +322,41 @@ void restart_free_survivors(struct daemon *daemon)
 		survivor_free(LIST_FIRST(&daemon->survivors));
 }
 
+/* ------------------------------------------------------------------ a new url */
+void restart_guess_store(struct daemon *daemon, struct claim *claim)
+{
+	if (store_is_quorum(daemon->base) || daemon->n_born % 2 == 1)
+		return;
+	claim->is_guess = true;
+	strings_add(&daemon->guessed, claim->value);
+}
+
+static bool is_unconfirmed(const struct daemon *daemon, const char *value)
+{
+	return strings_have(&daemon->guessed, value) && !strings_have(&daemon->confirmed, value);
+}
+
+void restart_note_reply(struct daemon *daemon, const struct store_op *op)
+{
+	if (op->status == STORE_OK && is_unconfirmed(daemon, op->value))
+		strings_add(&daemon->confirmed, op->value);
+}
+
+void restart_check_confirmed(const struct sim_lock *held)
+{
+	const struct daemon *daemon = held->daemon;
+
+	if (is_unconfirmed(daemon, held->value))
+		world_fail(daemon->world, "d%d: %.6s was granted before the new url confirmed %.6s",
+			   daemon->index, held->token, held->value);
+}
+
+void restart_forget_guesses(struct daemon *daemon)
+{
+	strings_deinit(&daemon->guessed);
+	strings_deinit(&daemon->confirmed);
+}
+
 /* ------------------------------------------------------------------ checks */
 bool restart_is_overdue(const struct sim_lock *held)
 {

@@ -23,6 +23,14 @@ void restart_note_exit(struct daemon *daemon);
 struct holder *restart_find_holder(struct daemon *daemon, const struct journal_cell *cell);
 void restart_free_survivors(struct daemon *daemon);
 
+/* Call it before a claim is adopted. Every other start has a new url for the same server. */
+void restart_guess_store(struct daemon *daemon, struct claim *claim);
+/* Call it before the core gets a reply. */
+void restart_note_reply(struct daemon *daemon, const struct store_op *op);
+/* Fails if the lock was granted under a claim that the new url has not confirmed. */
+void restart_check_confirmed(const struct sim_lock *held);
+void restart_forget_guesses(struct daemon *daemon);
+
 /* May the daemon drop this lock, since it has not seen the holder for a whole lease? */
 bool restart_is_overdue(const struct sim_lock *held);
 /* The daemon has dropped a lock without a notice. Fails if a survivor still relies on it. */

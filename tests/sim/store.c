@@ -14,6 +14,7 @@
 
 #include "nodes.h"
 #include "proto/basics.h"
+#include "restart.h"
 #include "util/alloc.h"
 
 enum stage {
@@ -228,6 +229,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 		daemon->attempted_us[key_base(cmd->call.key)] = op->submitted_us;
 	if (op->verb == STORE_ACQUIRE && status_is_answer(status))
 		oracle_note_attempt(daemon, op, cmd->call.key, cmd->conn->run_id);
+	restart_note_reply(daemon, op);
 	oracle_note_writer(daemon, op, key_base(cmd->call.key));
 	oracle_note_outage(daemon, op, key_base(cmd->call.key));
 	oracle_note_replication(daemon, op, key_base(cmd->call.key));

@@ -446,6 +446,8 @@ struct daemon {
 	int64_t trouble_us;	 /* when its way to the store was last disturbed */
 	unsigned n_born;	 /* number of processes so far */
 	struct tokens dead;	 /* locks whose loss this process has reported */
+	/* Values adopted under a new url, and those of them that the store has confirmed since. */
+	struct tokens guessed, confirmed;
 	TAILQ_HEAD(, event) inbox;
 	struct event turn, wake, life;
 	int64_t wake_local_us; /* the time for which `wake` is set */

@@ -46,6 +46,7 @@ const struct record_row claim_rows[] = {
 	RECORD_FLAG(struct claim, unsettled, "doubtful"),
 	TIME(struct claim, unsettled_since_us, "doubtful_us"),
 	RECORD_FLAG(struct claim, prolonged, "prolonged"),
+	RECORD_FLAG(struct claim, is_guess, "guess"),
 	TTL(struct claim, late_ttl_ms, "stray_ttl_ms"),
 	TIME(struct claim, late_since_us, "stray_us"),
 	RECORD_ROWS_END,
