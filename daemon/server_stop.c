@@ -21,13 +21,23 @@
 #define GRACE_US SECOND_US
 #define STOP_US (1600 * MS_US)
 
-/* @owns: true: does any client own a lock? false: does any client wait for an answer? */
-static bool any_session(const struct server *server, bool owns)
+static bool any_client_owns_a_lock(const struct server *server)
 {
 	const struct session *session;
 
 	TAILQ_FOREACH (session, &server->sessions, entry) {
-		if (owns ? session->holder.n_owned > 0 : session->n_open > 0)
+		if (session->holder.n_owned > 0)
+			return true;
+	}
+	return false;
+}
+
+static bool any_client_awaits_a_reply(const struct server *server)
+{
+	const struct session *session;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (session->n_open > 0)
 			return true;
 	}
 	return false;
@@ -52,7 +62,7 @@ static bool expects_request(const struct server *server)
 
 static bool needs_grace(const struct server *server)
 {
-	return any_session(server, true) || expects_request(server);
+	return any_client_owns_a_lock(server) || expects_request(server);
 }
 
 bool server_stop_step(struct server *server)
@@ -69,7 +79,7 @@ bool server_stop_step(struct server *server)
 		return true;
 	}
 	if (server->phase == SERVER_RELEASING &&
-	    (over || (table_stopped(server->table) && !any_session(server, false) &&
+	    (over || (table_stopped(server->table) && !any_client_awaits_a_reply(server) &&
 		      !shared_history_is_writing(server->report.shared_history)))) {
 		if (!table_stopped(server->table))
 			log_warning("stopping with unconfirmed releases; the remaining locks will "
