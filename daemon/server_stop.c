@@ -21,6 +21,9 @@
 #define GRACE_US SECOND_US
 #define STOP_US (1600 * MS_US)
 
+/* The grace if no client owns a lock. A longer pause would end jobs with short leases. */
+#define SHORT_GRACE_US (100 * MS_US)
+
 static bool any_client_owns_a_lock(const struct server *server)
 {
 	const struct session *session;
@@ -65,10 +68,17 @@ static bool needs_grace(const struct server *server)
 	return any_client_owns_a_lock(server) || expects_request(server);
 }
 
+int64_t server_stop_due_us(const struct server *server)
+{
+	if (server->phase == SERVER_GRACE && !any_client_owns_a_lock(server))
+		return server->phase_end_us - GRACE_US + SHORT_GRACE_US;
+	return server->phase_end_us;
+}
+
 bool server_stop_step(struct server *server)
 {
-	const bool over =
-		server->phase != SERVER_RUNNING && server_now_us(server) >= server->phase_end_us;
+	const bool over = server->phase != SERVER_RUNNING &&
+			  server_now_us(server) >= server_stop_due_us(server);
 
 	if (server->phase == SERVER_GRACE && (over || !needs_grace(server))) {
 		table_check_all_absent(server->table);

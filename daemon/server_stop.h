@@ -3,6 +3,7 @@
 #define REDMUTEXD_SERVER_STOP_H
 /* The phases in which the daemon stops, for good or for a restart. */
 #include <stdbool.h>
+#include <stdint.h>
 
 struct server;
 
@@ -22,5 +23,8 @@ void server_restart(struct server *server);
 
 /* Enters the next phase of the daemon's stop, if that is due. Return: whether the phase changed. */
 bool server_stop_step(struct server *server);
+
+/* Return: when the current phase of a stop ends at the latest. */
+int64_t server_stop_due_us(const struct server *server);
 
 #endif

@@ -72,13 +72,30 @@ class ReleaseOnNewConnection(RestartCase):
     def test_restart_waits_for_the_rest_of_a_line(self) -> None:
         self.check_release(10)
 
-    def test_silent_client_gets_only_a_second(self) -> None:
-        self.connect()
-        latecomer = self.connect()
+    def test_silent_client_gets_only_a_tenth_of_a_second(self) -> None:
+        silent, latecomer = self.connect(), self.connect()
         self.begin_stop(signal.SIGUSR1)
+        self.clock.advance(0.09)
         self.assertRegex(latecomer.ask("ACQUIRE another"), "^ERR shutting_down")
-        self.clock.advance(1)
+        self.clock.advance(0.02)
         self.assert_ends_and_keeps_the_lock()
+        self.assertRaises(BrokenPipeError, silent.say, self.release)
+
+    def test_half_a_line_gets_only_a_tenth_of_a_second(self) -> None:
+        self.connect().socket.sendall(b"RELEASE ")
+        self.begin_stop(signal.SIGUSR1)
+        self.clock.advance(0.11)
+        self.assert_ends_and_keeps_the_lock()
+
+    def test_plain_holder_still_gets_a_second(self) -> None:
+        holder, observer = self.take("plain"), self.connect()
+        self.begin_stop(signal.SIGUSR1)
+        self.clock.advance(0.9)
+        for _ in range(2):  # so a whole tick has seen the new time
+            observer.ok("PING")
+        self.assertEqual(observer.ask(f"RELEASE plain {holder.token}"), "OK")
+        self.assert_ends_and_keeps_the_lock()
+        self.assert_freed("plain")
 
     def test_served_client_does_not_delay_a_restart(self) -> None:
         self.connect().ok("PING")
