@@ -10,7 +10,7 @@
 #include "client/lib/lease.h"
 #include "client/lib/loop.h"
 #include "client/lib/output.h"
-#include "client/lib/request.h"
+#include "client/lib/resume.h"
 #include "client/lib/threads.h"
 #include "client/lib/warning.h"
 #include "client/lib/watch.h"
@@ -59,7 +59,7 @@ static bool may_call_back(const struct redmutex *rm)
  * True if the release of the last lock has not reached the daemon, and no further call may come.
  * The next daemon keeps that lock until this connection reads, or repeats the release.
  * False if a read could run a callback, since the caller may hold a mutex that the callback takes.
- * @are_bound: out: the connection owns all of the released locks
+ * @are_bound: out: the end of the connection has the same effect as these releases
  */
 static bool has_stranded_release(struct redmutex *rm, bool *are_bound)
 {
@@ -77,7 +77,8 @@ static bool has_stranded_release(struct redmutex *rm, bool *are_bound)
 			if (ask->verb != VERB_RELEASE)
 				continue;
 			n_releases++;
-			n_bound += rm_lease_is_bound(rm, call->token);
+			if (!ask->is_done && !ask->no_rest)
+				n_bound += rm_lease_is_bound(rm, call->token);
 		}
 	}
 	*are_bound = n_bound == n_releases;
@@ -89,10 +90,15 @@ static bool finish_releases(struct redmutex *rm, bool are_bound)
 {
 	if (!rm_read(rm))
 		return false;
-	/* If no daemon listens yet, giving up closes the proof, which frees these locks too. */
-	if (are_bound)
-		rm_calls_clamp_patience(rm, 0, 0);
-	return TAILQ_EMPTY(&rm->unsent) || rm_read(rm);
+	if (!TAILQ_EMPTY(&rm->unsent) && !rm_read(rm))
+		return false;
+	/*
+	 * If no daemon listens yet, closing the proof frees these locks. The next call still
+	 * repeats the releases, since a forked child may have the proof too.
+	 */
+	if (are_bound && rm->fd < 0)
+		rm_resume_close(rm);
+	return true;
 }
 
 int redmutex_flush(redmutex_t *rm)

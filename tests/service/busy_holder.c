@@ -98,9 +98,42 @@ static void connect_and_acquire(struct redmutex_lock *lock)
 		options.owner = REDMUTEX_OWNER_PID;
 		options.owner_pid = getpid();
 	}
+	if (has("done"))
+		options.once_ms = 600000;
+	if (has("no-rest"))
+		options.hold_ms = 600000;
 	require(redmutex_connect(&rm, NULL, &connection));
 	require(redmutex_acquire(rm, name, &options, lock));
 	redmutex_on_lost(rm, on_lost, NULL);
+}
+
+/* The child has copies of all descriptors, and ends with its parent. */
+static void fork_idle_child(void)
+{
+	int pipe_fds[2];
+	pid_t pid;
+	char byte;
+
+	if (pipe(pipe_fds) < 0)
+		err(EXIT_FAILURE, "pipe");
+	pid = fork();
+	if (pid < 0)
+		err(EXIT_FAILURE, "fork");
+	if (pid > 0)
+		return;
+	close(pipe_fds[1]);
+	_exit(read(pipe_fds[0], &byte, 1) == 0 ? EXIT_SUCCESS : EXIT_FAILURE);
+}
+
+static int release_without_waiting(const char *token)
+{
+	struct redmutex_release_options options = REDMUTEX_RELEASE_OPTIONS_INIT;
+
+	options.done = has("done");
+	options.no_rest = has("no-rest");
+	if (options.done || options.no_rest)
+		return redmutex_release_with_async(rm, name, token, &options, NULL, NULL, NULL);
+	return redmutex_release_nowait(rm, name, token);
 }
 
 static void use_connection(void)
@@ -123,9 +156,11 @@ static void use_connection(void)
 	}
 	if (has("thread") && pthread_create(&thread, NULL, wait_for_the_lock, NULL) != 0)
 		errx(EXIT_FAILURE, "cannot start a thread");
+	if (has("forked"))
+		fork_idle_child();
 	end_step("held");
 
-	require(redmutex_release_nowait(rm, name, lock.lock));
+	require(release_without_waiting(lock.lock));
 	end_step(redmutex_flush(rm) == 0 ? "flushed" : "closed");
 
 	redmutex_ping(rm);

@@ -158,6 +158,34 @@ class FlushedRelease(RestartCase):
         self.take_step(programs, "called")
         self.assert_freed("resuming+pid")
 
+    def test_next_call_repeats_a_release_that_a_forked_child_delays(self) -> None:
+        programs = self.start_holders("resuming+forked")
+        self.stop_for_restart()
+        self.take_step(programs, "flushed")
+        self.host.start()
+        self.assert_kept(*programs)
+        self.take_step(programs, "called")
+        self.assert_freed(*programs)
+
+    def assert_options_took_effect(self) -> None:
+        self.assertRegex(ask(self.other, "ACQUIRE resuming+done once=600000 wait=forever"), "^ERR already_done")
+        self.assert_freed("resuming+no-rest")
+
+    def test_release_with_options_is_left_to_the_next_call(self) -> None:
+        programs = self.start_holders("resuming+done", "resuming+no-rest")
+        self.stop_for_restart()
+        self.take_step(programs, "closed")
+        self.host.start()
+        self.assert_kept(*programs)
+        self.take_step(programs, "called")
+        self.assert_options_took_effect()
+
+    def test_flush_after_a_restart_sends_a_release_with_its_options(self) -> None:
+        programs = self.start_holders("resuming+done", "resuming+no-rest")
+        self.restart()
+        self.take_step(programs, "flushed")
+        self.assert_options_took_effect()
+
     def test_callbacks_wait_for_the_next_blocking_call(self) -> None:
         programs = self.start_holders("on-warning", "second-lock", "open-request", "on-failure")
         self.restart()
