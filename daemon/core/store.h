@@ -366,7 +366,7 @@ struct store_op {
 	bool lists_hosts;      /* LOOK: also report the queue of hosts */
 	bool is_glance;	       /* LOOK: see there */
 	bool glances_at_queue; /* with is_glance and lists_hosts: see LOOK */
-	bool fails_fast;       /* LOOK: refuse it at once if the server is known to be down */
+	bool fails_fast;       /* LOOK, ACQUIRE: refuse it at once if the server is down */
 	bool forced;	       /* BREAK: also delete data, if it is a string that expires */
 	bool unannounced;      /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
 	const char *announce;  /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */

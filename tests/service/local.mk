@@ -9,6 +9,7 @@ TESTS += \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
 	tests/service/check_plain_clients.py \
+	tests/service/check_quorum_tries.py \
 	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \

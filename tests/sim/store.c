@@ -627,6 +627,20 @@ static struct conn *current_conn(struct sim_store *store)
 	return store->conns[store->current];
 }
 
+/* Moves the unwritten commands that do not wait for a server to return. */
+static void take_impatient(struct sim_store *store, struct cmd_list *list)
+{
+	struct cmd *cmd, *next;
+
+	for (cmd = TAILQ_FIRST(&store->unwritten); cmd; cmd = next) {
+		next = TAILQ_NEXT(cmd, entry);
+		if (!cmd->op || !cmd->op->fails_fast)
+			continue;
+		TAILQ_REMOVE(&store->unwritten, cmd, entry);
+		TAILQ_INSERT_TAIL(list, cmd, entry);
+	}
+}
+
 static bool sim_flush(struct store *base)
 {
 	struct sim_store *store = container_of(base, struct sim_store, base);
@@ -637,6 +651,8 @@ static bool sim_flush(struct store *base)
 
 	if (conn->up || store->refuse_fast)
 		TAILQ_CONCAT(&now, &store->unwritten, entry);
+	else if (store_is_down(base))
+		take_impatient(store, &now);
 	while ((cmd = TAILQ_FIRST(&now))) {
 		TAILQ_REMOVE(&now, cmd, entry);
 		if (conn->up) {

@@ -348,6 +348,28 @@ START_TEST(slot_count_is_respected_over_members_in_memory)
 }
 END_TEST
 
+/* @_i: the number of members that are down */
+START_TEST(attempt_waits_for_members_only_if_a_majority_is_down)
+{
+	struct asker asker;
+
+	begin_quorum(3);
+	begin_slots();
+	ask_slots(&asker, STORE_ACQUIRE, 'a', 0, N_SLOTS);
+	answer(0, STORE_GONE);
+	for (int i = 0; i < _i; i++)
+		members[i].is_down = true;
+	answer(1, STORE_GONE);
+	answer(2, STORE_GONE);
+	ck_assert_int_eq(expect(0, STORE_ACQUIRE, 'a')->fails_fast, _i < 2);
+	for (unsigned i = 0; i < 3; i++)
+		answer(i, STORE_OK);
+	expect_answer(&asker, STORE_OK);
+	end_slots();
+	end_quorum();
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("quorum_slots");
@@ -363,6 +385,7 @@ int main(void)
 	tcase_add_test(tcase, release_reports_whether_its_value_may_reach_a_slot);
 	tcase_add_test(tcase, untried_slots_are_not_reported_as_taken);
 	tcase_add_test(tcase, slot_count_is_respected_over_members_in_memory);
+	tcase_add_loop_test(tcase, attempt_waits_for_members_only_if_a_majority_is_down, 1, 3);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

@@ -41,6 +41,15 @@ static void slots_finish(struct slots *slots, enum store_status status)
 	free(slots);
 }
 
+static bool is_majority_up(const struct quorum *quorum)
+{
+	unsigned n_down = 0;
+
+	for (unsigned i = 0; i < quorum->n; i++)
+		n_down += store_is_down(quorum->members[i]);
+	return n_down <= spare(quorum);
+}
+
 static void slots_done(struct store_op *sub);
 
 /* Begins a step: a LOOK at all slots, or an ACQUIRE or RELEASE of the slot `at`. */
@@ -55,6 +64,8 @@ static void slots_ask(struct slots *slots, enum store_verb verb)
 	sub->done = slots_done;
 	sub->queuing = (struct store_queuing){0};
 	sub->release.thorough = verb == STORE_RELEASE;
+	/* Otherwise the next step would wait until a member that is down tries to reconnect. */
+	sub->fails_fast = verb == STORE_ACQUIRE && is_majority_up(slots->quorum);
 	sub->unannounced = !sub->announce;
 	sub->want = sub->want && verb == STORE_ACQUIRE;
 	if (verb != STORE_LOOK) {
