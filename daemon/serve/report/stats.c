@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "core/table.h"
+#include "proto/basics.h"
 #include "serve/report/gauges.h"
 #include "serve/session_output.h"
 #include "serve/state.h"
@@ -24,7 +25,6 @@ enum proto_error outcome_error(enum outcome outcome)
 	static const enum proto_error errors[N_OUTCOMES] = {
 #define OUTCOME(id) [OUTCOME_##id] = PROTO_E_##id,
 #include "core/outcomes.def"
-#include "proto/basics.h"
 #undef OUTCOME
 	};
 
