@@ -23,7 +23,13 @@ size_t utf8_read(const char *at, long *number)
 			return 0;
 		*number = *number << 6 | ((unsigned char)at[i] & 0x3f);
 	}
-	return *number >= smallest[len] && *number <= 0x10ffff && *number >> 11 != 0x1b ? len : 0;
+	if (*number < smallest[len])
+		return 0; /* an overlong encoding */
+	if (*number >= 0xd800 && *number <= 0xdfff)
+		return 0; /* a surrogate of UTF-16 */
+	if (*number > 0x10ffff)
+		return 0; /* beyond Unicode */
+	return len;
 }
 
 bool name_valid(struct span name)
