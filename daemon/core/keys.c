@@ -168,6 +168,7 @@ void store_key_init_slot(struct store_key *key, const char *name, unsigned slot_
 {
 	const bool tagged = store_key_has_tag(name);
 	const size_t len = strlen(name), stem_size = len + (tagged ? 1 : sizeof("{}"));
+	size_t key_size = len + 1;
 	char slot_suffix[sizeof(":slot:64")] = "";
 
 	assert(slot_no >= 1 && slot_no <= STORE_SLOTS_MAX);
@@ -175,13 +176,25 @@ void store_key_init_slot(struct store_key *key, const char *name, unsigned slot_
 	if (slot_no > 1) {
 		snprintf(key->holder, sizeof(key->holder), ":holder:%u", slot_no);
 		snprintf(slot_suffix, sizeof(slot_suffix), ":slot:%u", slot_no);
+		key_size = stem_size + strlen(slot_suffix);
 	}
-	key->stem =
-		xcalloc(stem_size + (slot_no > 1 ? stem_size + strlen(slot_suffix) : len + 1), 1);
+
+	/* One allocation holds the stem, and then the key. */
+	key->stem = xcalloc(stem_size + key_size, 1);
 	key->key = key->stem + stem_size;
-	strcpy(stpcpy(stpcpy(key->stem, tagged ? "" : "{"), name), tagged ? "" : "}");
+	if (tagged) {
+		memcpy(key->stem, name, stem_size);
+	} else {
+		key->stem[0] = '{';
+		memcpy(key->stem + 1, name, len);
+		key->stem[len + 1] = '}';
+	}
+
 	/* The key of the first slot is the configured one. */
-	strcpy(stpcpy(key->key, slot_no > 1 ? key->stem : name), slot_suffix);
+	if (slot_no == 1)
+		memcpy(key->key, name, key_size);
+	else
+		strcpy(stpcpy(key->key, key->stem), slot_suffix);
 }
 
 const char *store_key_suffix(const struct store_key *key, enum store_auxiliary auxiliary)
