@@ -4,6 +4,21 @@
 /*
  * How a session ends: its client closes one direction or both, sends QUIT, or is dropped. The
  * session is freed after its locks are released and the core has finished its calls (promise 4).
+ *
+ *	QUIT			end of input		client is gone		daemon drops it
+ *	session_quit()		session_hang_up()	session_gone() *	session_kill() *
+ *	session_release()		|			|			|
+ *		|			|			|			|
+ *		+-----------------------+-----------------------+			|
+ *					| all requests are answered			|
+ *				session_finish() *					|
+ *					| the last reply is written			|
+ *				session_close() <---------------------------------------+
+ *					| the core has finished all calls
+ *				session_reap()
+ *
+ * Each function with a star calls drop_locks(). A client can go or be dropped at any point before
+ * session_close(), so drop_locks() can run more than once for a session.
  */
 #include "serve/state.h"
 
