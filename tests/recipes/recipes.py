@@ -352,6 +352,10 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "it needs systemd, as in tests/systemd": [(UNITS, r"^\[Unit\]"), "examples/systemd/nightly.timer"],
     "tests/systemd/install.sh runs it without systemd": [(SERVICE, "^socket_group")],
     "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
+    "it is the screen of service_cron and its alert": [
+        (SCHEDULED, r"^web1\$ (?:.*\n){5}"),
+        (SCHEDULED, r"^\$ redmutex log"),
+    ],
     "it repeats readme_run": [(README, r"^\$ redmutex run deploy -- echo")],
     "it takes no lock": [
         (README, r"^redmutex \(command\)"),
