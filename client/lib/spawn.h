@@ -5,6 +5,13 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+/* The command that runs the daemon, for hints. A user's PATH often lacks SBINDIR. */
+#ifdef SINGLE
+#define RM_DAEMON_COMMAND "redmutex daemon"
+#else
+#define RM_DAEMON_COMMAND SBINDIR "/redmutexd"
+#endif
+
 struct rm_spawn {
 	char *const *argv;
 	char *const *environment; /* a set-uid program passes no variables, whatever this is */

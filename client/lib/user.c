@@ -11,6 +11,7 @@
 
 #include "client/lib/entry.h"
 #include "client/lib/error.h"
+#include "client/lib/spawn.h"
 #include "client/lib/system.h"
 #include "client/lib/url.h"
 #include "client/lib/user_start.h"
@@ -224,9 +225,10 @@ static int connect_wait(struct redmutex *rm, bool is_first)
 			return use_daemon(rm, &client);
 		}
 	}
-	return start_failed(
-		rm, "the daemon exited before replying" PROTO_TEXT_HINT "try 'redmutexd --user'",
-		ECONNREFUSED);
+	return start_failed(rm,
+			    "the daemon exited before replying" PROTO_TEXT_HINT
+			    "try '" RM_DAEMON_COMMAND " --user'",
+			    ECONNREFUSED);
 }
 
 int rm_user_connect(struct redmutex *rm, bool block)

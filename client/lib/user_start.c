@@ -64,7 +64,8 @@ static void join_errors(char *log, char *errors, size_t size)
 	char *line;
 
 	snprintf(errors, size,
-		 "it exited without a message" PROTO_TEXT_HINT "try 'redmutexd --user'");
+		 "it exited without a message" PROTO_TEXT_HINT "try '" RM_DAEMON_COMMAND
+		 " --user'");
 	while ((line = strsep(&log, "\n")) != NULL && n < size)
 		if (strncmp(line, word, strlen(word)) == 0)
 			n += (size_t)snprintf(errors + n, size - n, "%s%s", n > 0 ? "; " : "",

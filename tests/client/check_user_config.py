@@ -310,6 +310,12 @@ class Hints(User):
         (command,) = re.findall(r"more not shown\nhint: see '(.*)'", self.user("status")[0])
         self.assertIn("k20 # comment", self.run_command("/bin/sh", "-c", command)[1])
 
+    def test_silent_failure_advises_the_daemon_by_its_path(self) -> None:
+        self.install(REDMUTEX)
+        shutil.copy("/bin/false", "/tmp/rmx/bin/redmutexd")
+        message = self.run_command("/tmp/rmx/bin/redmutex", "--user", "ping", status=69)[1]
+        self.assertRegex(message, r"hint: try '/.*/redmutexd --user'")
+
 
 class Background(User):
     """redmutexd --background, without --user"""
