@@ -29,10 +29,10 @@ class Connection:
             os.seteuid(own_uid)
 
     @classmethod
-    def as_member(cls, path: str, uid: int, gid: int) -> "Connection":
-        """Connect as a user who is in that group only, which needs root."""
+    def as_member(cls, path: str, uid: int, gid: int, groups: Sequence[int] = ()) -> "Connection":
+        """Connect as a user with only that primary group and these supplementary groups, which needs root."""
         own_gid, own_groups = os.getegid(), os.getgroups()
-        os.setgroups([])
+        os.setgroups(groups)
         os.setegid(gid)
         try:
             return cls(path, uid)
