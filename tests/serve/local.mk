@@ -33,8 +33,10 @@ serve_tests = \
 	tests/serve/check_saved_fields \
 	tests/serve/check_key_conflicts \
 	tests/serve/check_limits \
+	tests/serve/check_lineage \
 	tests/serve/check_login \
 	tests/serve/check_greedy_user \
+	tests/serve/check_group_cache \
 	tests/serve/check_metrics \
 	tests/serve/check_modes \
 	tests/serve/check_clock \
@@ -75,7 +77,11 @@ tests_serve_failing_tests_CFLAGS = $(AM_CFLAGS) -g
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_saved_fields_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_clock_LDADD = $(LDADD) $(daemon_libs)
+tests_serve_check_lineage_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_origin_LDADD = $(daemon_libs) $(CHECK_LIBS)
+tests_serve_check_group_cache_SOURCES = tests/serve/check_group_cache.c daemon/process/clock.c daemon/process/random.c
+tests_serve_check_group_cache_LDADD = $(daemon_libs) $(CHECK_LIBS)
+tests_serve_check_group_cache_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=calloc,--wrap=free
 tests_serve_check_faults_SOURCES = tests/serve/check_faults.c tests/serve/proxy.c tests/store/fake_redis.c
 tests_serve_check_faults_LDADD = $(LDADD) $(daemon_libs)
 upgrades = tests/serve/upgrades.c tests/serve/upgrades.h
