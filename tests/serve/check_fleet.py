@@ -160,8 +160,10 @@ class HostTimeout(Fleet):
             ("host_timeout_seconds = 600\nexpiration_in_seconds = 100", "renew=yes", 100),
             ("host_timeout_seconds = 60\nhold_seconds = 600", "renew=yes", 600),
             ("host_timeout_seconds = 60\nrenew = yes", "owner=none stoppable=yes", 3600),
+            ("host_timeout_seconds = 60\nrenew = yes", "renew=no", 3600),
+            ("host_timeout_seconds = 60\nrenew = yes", "ttl=30000", 30),
         ):
-            with self.subTest(settings):
+            with self.subTest(settings, options=options):
                 self.assertAlmostEqual(self.key_ttl_s(options, settings), ttl_s, delta=10)
 
     @default_timeouts

@@ -78,6 +78,26 @@ class Tls(unittest.TestCase):
                 self.assert_refused(world.Daemon(sections(f"rediss://{login}{redis.address}", keys)), text)
         self.assertEqual(redis.ask("DBSIZE"), 0)
 
+    def test_url_overrides_each_setting_in_both_directions(self) -> None:
+        redis = TlsRedis(self.certificate, "--tls-auth-clients", "yes", "--tls-ca-cert-file", str(self.ca))
+        client, other = make_signed(self.ca, "client"), make_certificate(self.directory, "other")
+        valid = {"tls_ca": self.ca, "tls_cert": client, "tls_key": client}
+
+        def start(in_file: dict[str, object], in_url: dict[str, object]) -> world.Daemon:
+            keys = "\n".join(f"{key} = {value}" for key, value in {**valid, **in_file}.items())
+            query = "&".join(f"{key}={value}" for key, value in in_url.items())
+            return world.Daemon(sections(f"rediss://{redis.address}?{query}", keys))
+
+        for right, wrong, text in (
+            ({"tls_ca": self.ca}, {"tls_ca": other}, "issuer"),
+            ({"tls_cert": client, "tls_key": client}, {"tls_cert": other, "tls_key": other}, "unknown ca"),
+            ({"tls_server_name": "127.0.0.1"}, {"tls_server_name": "other.test"}, "hostname mismatch"),
+            ({"tls_ca": other, "tls_verify": "no"}, {"tls_ca": other, "tls_verify": "yes"}, "issuer"),
+        ):
+            with self.subTest(wrong):
+                self.assert_locks(start(in_file=wrong, in_url=right), redis)
+                self.assert_refused(start(in_file=right, in_url=wrong), text)
+
     def test_unusable_files_get_their_reason(self) -> None:
         intermediate = make_signed(self.ca, "intermediate")
         redis = TlsRedis(make_signed(intermediate, "leaf"))

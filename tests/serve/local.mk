@@ -42,6 +42,7 @@ serve_tests = \
 	tests/serve/check_clock \
 	tests/serve/check_origin \
 	tests/serve/check_foreign_locks \
+	tests/serve/check_overrides \
 	tests/serve/check_owners \
 	tests/serve/check_pidfd \
 	tests/serve/check_protocol \
