@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conf/conf_table.h"
 #include "proto/basics.h"
 #include "tests/conf/conf_fixture.h"
 #include "tests/support/suite.h"
@@ -234,6 +235,34 @@ START_TEST(invalid_files_are_refused_with_line_and_expectation)
 }
 END_TEST
 
+/* Each value is empty, a part of a valid word, or more than one. */
+START_TEST(choice_must_be_one_whole_word)
+{
+	static const char *const values[] = {"", "o", "ye", "es", "loc", "not", "no|off", "no yes"};
+
+	for (const struct conf_row *row = conf_rows; row < conf_rows + conf_n_rows; row++) {
+		const char *section = row->kind == CONF_MUTEX ? "defaults" : "redmutexd";
+		char text[128];
+
+		if (row->type != &conf_type_enum)
+			continue;
+		for (size_t i = 0; i < ARRAY_SIZE(values); i++) {
+			snprintf(text, sizeof(text), "[%s]\n%s = %s\n", section, row->key,
+				 values[i]);
+			ck_assert_msg(load_text(text) == NULL, "accepted: %s", text);
+			ck_assert_msg(strstr(faults, ": expected ") != NULL, "%s", faults);
+		}
+	}
+}
+END_TEST
+
+START_TEST(pattern_without_a_url_is_refused_beside_its_member)
+{
+	ck_assert_ptr_null(load_text("[mutex *]\n[mutex a]\nurl = x:\n"));
+	ck_assert_msg(strstr(faults, "r.ini:1: [mutex *]") != NULL, "%s", faults);
+}
+END_TEST
+
 START_TEST(auxiliary_keys_do_not_conflict_across_stores)
 {
 	conf_free(load_good("[mutex a]\nurl = redis://h\nkey = a\n"
@@ -357,6 +386,8 @@ int main(void)
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_loop_test(tcase, invalid_files_are_refused_with_line_and_expectation, 0,
 			    ARRAY_SIZE(faulty));
+	tcase_add_test(tcase, choice_must_be_one_whole_word);
+	tcase_add_test(tcase, pattern_without_a_url_is_refused_beside_its_member);
 	tcase_add_test(tcase, auxiliary_keys_do_not_conflict_across_stores);
 	tcase_add_test(tcase, names_that_inih_would_cut_are_refused);
 	tcase_add_test(tcase, a_line_has_up_to_4096_bytes);

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conf/conf_table.h"
 #include "proto/basics.h"
 #include "tests/conf/conf_fixture.h"
 #include "tests/support/suite.h"
@@ -39,6 +40,7 @@ static const struct {
 	{"[redmutexd]\nsocket = \"/x\" # mine\n[mutex a]\nurl = x:\n", "socket = /x"},
 	{"[redmutexd]\nmetrics_listen = '127.0.0.1:9121'\n[mutex a]\nurl = x:\n",
 	 "metrics_listen = 127.0.0.1:9121"},
+	{"[redmutexd]\nmetrics_listen = /x\n[mutex a]\nurl = x:\n", "metrics_listen = /x"},
 	{"[redmutexd]\nsocket_mode = 420\n[mutex a]\nurl = x:\n", "socket_mode = 0420"},
 	{"[redmutexd]\nsocket = run/x\n[mutex a]\nurl = x:\n", "socket = run/x"},
 	{"[mutex a]\nURL = x:\n", "url = x:"},
@@ -53,6 +55,8 @@ static const struct {
 	 "allow_users = 0, 1"},
 	{"[mutex a]\nurl = redis://h # one\n  redis://i # two\n", "url = redis://h redis://i"},
 	{"[mutex a]\nurl = redis://h \\\n  redis://i\n", "url = redis://h redis://i"},
+	/* Only a backslash by itself is dropped. The store has to see any other stray word. */
+	{"[mutex a]\nurl = x: y \\z\n", "url = x: y \\z"},
 	{"[mutex a]\nurl = REDIS://Host\n", "url = redis://Host"},
 	{"[mutex a]\nurl = x:\nallow_groups = \"domain users\", 'root'\n",
 	 "allow_groups = 70000, 0"},
@@ -61,6 +65,8 @@ static const struct {
 	 "1\n",
 	 "allow_users = 0, 1"},
 	{"[redmutexd]\nsocket =\xc2\xa0/x\n[mutex a]\nurl = x:\n", "socket = /x"},
+	{"[redmutexd]\nsocket = \u2000/x\u200b\n[mutex a]\nurl = x:\n", "socket = /x"},
+	{"[redmutexd]\nsocket = \u3000/x\u202f\ufeff\n[mutex a]\nurl = x:\n", "socket = /x"},
 	{"[mutex a]\xc2\xa0\nurl = x:\n", "url = x:"},
 	{"[mutex a]\n\turl = x:\n    renew = yes\n", "renew = yes"},
 	{"[mutex a]\nurl = x:\nname = \"Build and test\"\n", "name = Build and test"},
@@ -88,6 +94,50 @@ START_TEST(unambiguous_value_is_accepted_without_a_warning)
 	ck_assert_str_eq(warnings_of(conf), "");
 	free(text);
 	conf_free(conf);
+}
+END_TEST
+
+static void expect_override(const char *key, const char *inherited, const char *own)
+{
+	const char *const expected[] = {inherited, own};
+	struct conf *conf;
+	char text[256];
+
+	snprintf(text, sizeof(text),
+		 "[defaults]\n%s = %s\n[mutex a]\nurl = x:\n[mutex b]\nurl = y:\n%s = %s\n", key,
+		 inherited, key, own);
+	conf = load_good(text);
+	for (size_t i = 0; i < ARRAY_SIZE(expected); i++) {
+		char *value = conf_row_format(conf_row_find(CONF_MUTEX, key), &conf->mutexes[i]);
+
+		ck_assert_str_eq(value ? value : "0", expected[i]); /* "off" has no text */
+		free(value);
+	}
+	conf_free(conf);
+}
+
+/* A key of each type. A section's "no" or 0 must not be mistaken for a missing value. */
+static const struct {
+	const char *key, *one, *other;
+} overridden[] = {
+	{"renew", "no", "yes"},
+	{"fence", "no", "yes"},
+	{"tls_verify", "no", "yes"},
+	{"handoff", "store", "local"},
+	{"wait_replicas", "0", "1"},
+	{"hold_seconds", "0", "60"},
+	{"host_timeout_seconds", "0", "60"},
+	{"linger_ms", "0", "10"},
+	{"key", "a", "b"},
+	{"allow_users", "0", "1, 2"},
+	{"allow_groups", "0", "1, 2"},
+	{"allow_priority", "0", "1"},
+};
+
+START_TEST(section_overrides_the_defaults_in_both_directions)
+{
+	expect_override(overridden[_i].key, overridden[_i].one, overridden[_i].other);
+	expect_override(overridden[_i].key, overridden[_i].other, overridden[_i].one);
 }
 END_TEST
 
@@ -337,6 +387,18 @@ START_TEST(path_may_begin_with_the_home_or_a_variable)
 }
 END_TEST
 
+START_TEST(variable_with_one_brace_is_not_expanded)
+{
+	struct conf *conf;
+
+	setenv("HOME", dir, 1);
+	conf = load_good("[redmutexd]\nsocket = $(HOME}/s\nstate_file = ${HOME)/f\n");
+	ck_assert_str_eq(conf->socket_path, "$(HOME}/s");
+	ck_assert_str_eq(conf->state_file, "${HOME)/f");
+	conf_free(conf);
+}
+END_TEST
+
 START_TEST(password_file_is_relative_to_the_file_that_names_it)
 {
 	static const char text[] = "[redmutexd]\ninclude = d/*.ini\n[defaults]\n"
@@ -451,6 +513,8 @@ int main(void)
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_loop_test(tcase, unambiguous_value_is_accepted_without_a_warning, 0,
 			    ARRAY_SIZE(plain));
+	tcase_add_loop_test(tcase, section_overrides_the_defaults_in_both_directions, 0,
+			    ARRAY_SIZE(overridden));
 	tcase_add_loop_test(tcase, a_doubtful_value_is_read_as_before_with_a_warning, 0,
 			    ARRAY_SIZE(doubtful));
 	tcase_add_test(tcase, a_trailing_comma_is_kept_and_passes_strict);
@@ -462,6 +526,7 @@ int main(void)
 	tcase_add_test(tcase, files_missing_at_the_start_are_inherited);
 	tcase_add_test(tcase, section_without_a_file_is_dumped_without_a_location);
 	tcase_add_test(tcase, path_may_begin_with_the_home_or_a_variable);
+	tcase_add_test(tcase, variable_with_one_brace_is_not_expanded);
 	tcase_add_test(tcase, password_file_is_relative_to_the_file_that_names_it);
 	tcase_add_loop_test(tcase, content_of_a_password_file_is_checked, 0, ARRAY_SIZE(passwords));
 	tcase_add_loop_test(tcase, list_may_be_separated_by_commas, 0, ARRAY_SIZE(lists));

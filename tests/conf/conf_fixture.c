@@ -94,6 +94,12 @@ struct conf *load_text(const char *text)
 	return load_main();
 }
 
+struct conf *load_url(const char *url)
+{
+	faults[0] = '\0';
+	return conf_load_url(url, note_fault, faults);
+}
+
 struct conf *load_good(const char *text)
 {
 	struct conf *conf = load_text(text);

@@ -25,6 +25,7 @@ void write_text(const char *name, const char *text);
 struct conf *load_path(const char *path);
 struct conf *load_main(void);
 struct conf *load_text(const char *text);
+struct conf *load_url(const char *url);
 /* Asserts that there was no error. */
 struct conf *load_good(const char *text);
 void expect_faults(const char *text, const char *expected);

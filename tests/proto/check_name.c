@@ -49,6 +49,8 @@ START_TEST(names_and_tags_have_their_lengths)
 	ck_assert(!name_valid((struct span){"B\xc3\xbc", 2})); /* half a character */
 	ck_assert(!name_valid(S("\xc2\x9b")));		       /* a control character */
 	ck_assert(!name_valid(S("\xc0\xaf")));		       /* a long form of / */
+	ck_assert(!name_valid(S("\xe0\x80\xaf")));	       /* a longer one */
+	ck_assert(!name_valid(S("\xf0\x80\x80\xaf")));	       /* the longest one */
 	ck_assert(!name_valid(S("\xed\xa0\x80")));	       /* a surrogate */
 	ck_assert(!name_valid(S("\xf4\x90\x80\x80")));	       /* beyond Unicode */
 	ck_assert(!name_valid(S("a\0b")));
