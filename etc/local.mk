@@ -10,6 +10,17 @@ install-data-hook: install-manuals install-pythonpackage tell-pythonpath
 		$(INSTALL_DATA) $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini
 	@test -n "$(DESTDIR)" || test ! -e /etc/redmutexd.ini || test "$(sysconfdir)" = /etc || \
 		echo "warning: this redmutexd reads $(sysconfdir)/redmutexd.ini, not /etc/redmutexd.ini" >&2
+	@test -n "$(DESTDIR)" || test "`id -u`" != 0 || { $(print_remaining_steps); }
+
+# This goes to standard output, which scripts/install discards: it takes these steps itself.
+print_remaining_steps = \
+	printf '\nTo finish the installation, run:\n\n'; \
+	echo "    $${SUDO_USER:+sudo }/sbin/ldconfig"; \
+	if test -n "$(systemdsystemunitdir)" && test -d /run/systemd/system; then \
+		echo "    $${SUDO_USER:+sudo }systemd-sysusers"; \
+		echo "    $${SUDO_USER:+sudo }systemctl daemon-reload"; \
+	fi; \
+	echo
 
 remove-sample-links:
 	for sample in $(samples); do rm -f "$(DESTDIR)$(docdir)/examples/$$sample"; done
