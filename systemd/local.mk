@@ -32,11 +32,19 @@ install-data-local:
 	$(INSTALL_DATA) $(srcdir)/systemd/redmutexd.tmpfiles \
 		$(DESTDIR)$(prefix)/lib/tmpfiles.d/redmutexd.conf
 
+# A unit with Wants=redmutexd.socket can start the socket again for as long as systemd knows it. So stop the units
+# once more after their files are gone. That fails if neither is running.
+remove_units = \
+	systemctl disable --now redmutexd.socket redmutexd.service && \
+	rm -f "$(systemdsystemunitdir)/redmutexd.socket" "$(systemdsystemunitdir)/redmutexd.service" && \
+	systemctl daemon-reload && \
+	{ systemctl stop redmutexd.socket redmutexd.service 2>/dev/null || true; }
+
 # Stop the service before its program is removed, unless it belongs to a Debian package.
 uninstall-local:
 	@test -n "$(DESTDIR)" || test "$(systemdsystemunitdir)/redmutexd.service" != \
 		"`systemctl show --property=FragmentPath --value redmutexd.service 2>/dev/null`" || \
-		systemctl disable --now redmutexd.socket redmutexd.service
+		{ $(remove_units); }
 	rm -f $(DESTDIR)$(prefix)/lib/sysusers.d/redmutexd.conf
 	rm -f $(DESTDIR)$(prefix)/lib/tmpfiles.d/redmutexd.conf
 endif
