@@ -164,6 +164,9 @@ static void keep_store(struct server_store *store, const struct conf *old)
 {
 	const struct conf *conf = store->server->conf;
 
+	/* `local:` has no login, but its sections may inherit one from [defaults]. */
+	if (store->store->in_process)
+		return;
 	for (size_t i = 0; i < conf->n_mutexes; i++) {
 		if (store_settings_same_login(&conf->mutexes[i].store, &store->settings))
 			return;

@@ -138,20 +138,28 @@ START_TEST(locks_continue_with_the_new_login)
 }
 END_TEST
 
-START_TEST(a_password_can_move_into_a_file)
+/* Return: the path of a file with the new password. */
+static const char *write_password_file(void)
 {
-	char more[128], path[96], *lock;
+	static char path[96];
 	FILE *file;
 
-	section_with("?password=before_secret", "");
-	start();
-	lock = acquire(client, "a");
 	snprintf(path, sizeof(path), "%s/password", redis->dir);
 	file = fopen(path, "w");
 	ck_assert_ptr_nonnull(file);
 	fputs("after_secret\n", file);
 	fclose(file);
-	snprintf(more, sizeof(more), "password_file = %s\n", path);
+	return path;
+}
+
+START_TEST(a_password_can_move_into_a_file)
+{
+	char more[128], *lock;
+
+	section_with("?password=before_secret", "");
+	start();
+	lock = acquire(client, "a");
+	snprintf(more, sizeof(more), "password_file = %s\n", write_password_file());
 	add_user(redis, "default resetpass >after_secret");
 	reload(section_with("", more), 1);
 	cut_connections(redis);
@@ -300,6 +308,31 @@ START_TEST(sections_with_logins_of_their_own_keep_them_apart)
 }
 END_TEST
 
+/* ------------------------------------------------------------------ no server */
+
+static const char *const inherited_logins[] = {
+	"password_file",
+	"sentinel_password_file",
+	"username = locker\npassword_file",
+};
+
+START_TEST(local_lock_ignores_the_login_of_the_defaults)
+{
+	char with_login[256], *lock;
+
+	snprintf(with_login, sizeof(with_login), "[defaults]\n%s = %s\n[mutex a]\nurl = local:\n",
+		 inherited_logins[_i], write_password_file());
+	strcpy(sections, "[mutex a]\nurl = local:\n");
+	start();
+	lock = acquire(client, "a");
+	reload(with_login, 0);
+	expect_held("a", lock);
+	reload(sections, 0);
+	expect_held("a", lock);
+	free(lock);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("serve_login");
@@ -316,6 +349,8 @@ int main(void)
 	tcase_add_test(tcase, upgrade_keeps_the_old_password_if_the_new_one_fails);
 	tcase_add_test(tcase, each_server_of_several_has_its_own_new_password);
 	tcase_add_test(tcase, sections_with_logins_of_their_own_keep_them_apart);
+	tcase_add_loop_test(tcase, local_lock_ignores_the_login_of_the_defaults, 0,
+			    ARRAY_SIZE(inherited_logins));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }
