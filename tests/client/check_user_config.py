@@ -310,6 +310,12 @@ class Hints(User):
         (command,) = re.findall(r"more not shown\nhint: see '(.*)'", self.user("status")[0])
         self.assertIn("k20 # comment", self.run_command("/bin/sh", "-c", command)[1])
 
+    def test_status_advises_a_renamed_daemon_without_a_subcommand(self) -> None:
+        self.write_conf("".join(f"[mutex m{n}]\nurl = local:\nkey = k{n} # comment\n" for n in range(21)))
+        shutil.copy(world.DAEMON, "/tmp/redmutexd-1.0")
+        self.run_command("/tmp/redmutexd-1.0", "--user", "--background")
+        self.assertIn("see '/tmp/redmutexd-1.0 --user -t'", self.user("status")[0])
+
     def test_silent_failure_advises_the_daemon_by_its_path(self) -> None:
         self.install(REDMUTEX)
         shutil.copy("/bin/false", "/tmp/rmx/bin/redmutexd")

@@ -96,7 +96,7 @@ static void advise_conf_test(struct session *session, struct span tag, const cha
 		return;
 	}
 	slash = strrchr(user->program_path, '/');
-	is_single_binary = slash && strcmp(slash, "/redmutexd") != 0;
+	is_single_binary = slash && !strstr(slash, "redmutexd");
 	status_put_item(session, tag, "warning", "%s" PROTO_TEXT_HINT "see '%s%s --user -t'",
 			problem, user->program_path, is_single_binary ? " daemon" : "");
 }
