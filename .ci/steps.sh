@@ -306,6 +306,13 @@ build_program()
 	PATH=$ci/busybox:$PATH CFLAGS='-O2 -flto' "$src/scripts/program" "$ci/program"
 	"$ci/program" --version
 	"$ci/program" daemon --version
+
+	# Only the linker sees some callers of the static command's wrappers.
+	mkdir -p "$ci/static-command"
+	cd "$ci/static-command"
+	"$src/configure" -q --enable-static-command --disable-static CFLAGS='-O2 -flto'
+	make -s -j"$(jobs_here)" client/redmutex
+	client/redmutex --version
 }
 
 check_shell()
