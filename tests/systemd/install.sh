@@ -80,6 +80,7 @@ inside chown -R alice: "$tree"
 
 # ---------------------------------------------------------------------- the first installation
 succeeds "$quick_build scripts/install"
+grep -E 'ldconfig|systemd-sysusers' "$output" && fail "it advises steps that it has taken"
 [ "$(wc -l <"$output")" -le 24 ] || fail "the output does not fit on a screen: $(cat "$output")"
 for unit in redmutexd.service redmutexd.socket; do
 	is_state "$unit" inactive || fail "$unit was started"
@@ -184,6 +185,9 @@ left=$(inside find /usr/local -name '*redmutex*')
 [ "$left" = "$conf" ] || fail "after make uninstall, there are: $left"
 ok "uninstall: only the edited configuration is left"
 
+# shellcheck source=tests/systemd/make_install.sh
+. "$tests/systemd/make_install.sh"
+
 # ---------------------------------------------------------------------- as root, without systemd
 inside systemctl stop redis-server
 inside gpasswd --delete alice redmutex >/dev/null
@@ -191,6 +195,9 @@ inside userdel redmutex
 inside rm -r "$conf" /var/lib/redmutexd /bin/systemctl /bin/systemd-sysusers /usr/bin/sudo
 
 without_systemd <<<scripts/install
+has_printed '^    redmutexd --background$'
+has_printed "run: $(grep -o -m 1 'kill -HUP [^)]*)' "$tests/../README.md")"
+has_printed 'log file'
 commands=$(sed -n 's/^    //p' "$output")
 without_systemd <<<"$commands"
 has_printed '^it works$'
