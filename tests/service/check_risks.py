@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import signal
+import socket
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -71,13 +72,15 @@ class LoopbackMaster(RiskCase):
         self.redis.end()
         self.redis = world.Redis("--port", str(PORT), "--bind", master_host, "--protected-mode", "no")
         self.start_service(f"[mutex *]\nurl = {start_sentinel(host, master_host)}\n")
-        for _ in range(2):
-            self.command("-s", self.service.path, "run", "a", "true", url=None)
-            self.redis.ask("CLIENT", "KILL", "TYPE", "normal")  # the daemon then asks the sentinel again
+        self.command("-s", self.service.path, "run", "a", "true", url=None)
         return int(self.service.log_text().count(LOOPBACK))
 
     def test_remote_sentinel_is_followed_with_one_warning(self) -> None:
         self.assertEqual(self.count_warnings(REMOTE, "127.0.0.1"), 1)
+        with socket.create_connection((REMOTE, PORT + 1)) as sentinel:
+            sentinel.sendall(b"CLIENT KILL TYPE normal\r\n")
+            self.service.until_it_logs(f"sentinel {REMOTE}:{PORT + 1}: connection restored")
+        self.assertEqual(self.service.log_text().count(LOOPBACK), 1)
 
     def test_local_sentinel_gets_no_warning(self) -> None:
         self.assertEqual(self.count_warnings("127.0.0.1", "127.0.0.1"), 0)
