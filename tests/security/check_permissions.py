@@ -384,7 +384,7 @@ class WithoutGroups(Case):
 
 
 class SpecialCases(Case):
-    """Rules that need more than a row: the process, the configuration or the daemon changes."""
+    """Rules that do not fit into a row of the table."""
 
     def test_naming_its_own_pid_gives_a_client_no_other_pid(self) -> None:
         """The daemon remembers that a client may name its own pid."""
@@ -449,3 +449,17 @@ class SpecialCases(Case):
                 (entry,) = client.items
                 self.assertIn(f"uid={HOLDER.uid}", entry)
                 self.assertEqual("status=7" in entry, user == HOLDER)
+
+    def test_unknown_name_or_token_does_not_crash_the_daemon(self) -> None:
+        with Attempt(self, "open", STRANGER) as attempt:
+            self.assertRegex(attempt.client.ask("LOG unknown success=yes"), "^ERR unknown_mutex ")
+            self.assertEqual(attempt.client.ask("LIST unknown"), "OK 0")
+            attempt.client.ok("JOB status=0")
+            self.assertFalse(attempt.use_a_wrong_token())
+
+    def test_refused_pidfds_do_not_use_up_the_daemons_descriptors(self) -> None:
+        n_requests = 100
+        with Attempt(self, "open", STRANGER) as attempt:
+            for _ in range(n_requests):
+                self.assertFalse(attempt.name_the_holders_pidfd_as_a_job())
+            self.assertLess(len(os.listdir(f"/proc/{self.daemon.process.pid}/fd")), n_requests)

@@ -11,11 +11,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "core/sections.h"
 #include "process/clock.h"
 #include "process/random.h"
 #include "serve/session.h"
 #include "serve/session_end.h"
 #include "server.h"
+#include "store/open.h"
 #include "tests/support/harness.h"
 #include "tests/support/suite.h"
 
@@ -66,17 +68,33 @@ static void fail_to_load(void *arg, const char *file, int line, const char *text
 	ck_abort_msg("%s:%d: %s", file, line, text);
 }
 
+static struct server *server_with(const char *conf_text)
+{
+	const struct server_env env = {
+		.clock = boot_clock(),
+		.entropy = kernel_entropy(),
+		.open_store = store_open,
+	};
+
+	return server_new(&env, server_base_new(), conf_load_text(conf_text, fail_to_load));
+}
+
+static void server_end(struct server *server)
+{
+	struct event_base *base = server->base;
+
+	server_free(server);
+	event_base_free(base);
+}
+
 START_TEST(client_does_not_inherit_the_groups_of_the_previous_one)
 {
-	const struct server_env env = {.clock = boot_clock(), .entropy = kernel_entropy()};
-	struct event_base *base = server_base_new();
-	struct server *server = server_new(&env, base, conf_load_text("", fail_to_load));
+	struct server *server = server_with("");
 
 	ck_assert(counts_as_member(server, A_GROUP));
 	ck_assert(!counts_as_member(server, A_GROUP + 1));
 	ck_assert(counts_as_member(server, A_GROUP));
-	server_free(server);
-	event_base_free(base);
+	server_end(server);
 }
 END_TEST
 
@@ -91,6 +109,25 @@ START_TEST(client_whose_groups_cannot_be_read_has_only_its_primary_group)
 }
 END_TEST
 
+/* After an upgrade from a release before 0.5.0, the groups of a place's user are unknown. */
+static bool keeps_place_without_groups(const char *conf_text)
+{
+	struct server *server = server_with(conf_text);
+	const struct section *section = table_section_at(server->table, 0);
+	const bool is_kept = section->allows(section, A_USER);
+
+	account_credit(account_find(&server->accounts, A_USER), ACCOUNT_CLIENTS, 0); /* frees it */
+	server_end(server);
+	return is_kept;
+}
+
+START_TEST(unknown_groups_keep_a_place_only_where_groups_count)
+{
+	ck_assert(keeps_place_without_groups("[mutex a]\nurl = local:\nallow_groups = 0\n"));
+	ck_assert(!keeps_place_without_groups("[mutex a]\nurl = local:\nallow_users = 0\n"));
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("serve_group_cache");
@@ -98,6 +135,7 @@ int main(void)
 
 	tcase_add_test(tcase, client_does_not_inherit_the_groups_of_the_previous_one);
 	tcase_add_test(tcase, client_whose_groups_cannot_be_read_has_only_its_primary_group);
+	tcase_add_test(tcase, unknown_groups_keep_a_place_only_where_groups_count);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }
