@@ -42,8 +42,9 @@ class ServerDown(unittest.TestCase):
         """The rival takes the first slot just after the daemon has seen that both are free."""
         with contextlib.ExitStack() as stack:
             rivals = [stack.enter_context(Connection(server.path)) for server in self.servers]
-            for rival in rivals:
+            for server, rival in zip(self.servers, rivals):
                 rival.ask("PING")
+                server.ask("PING")  # until Redis polls again, it would serve the rival ahead of the daemon
             with world.paused(*(server.process.pid for server in self.servers)):
                 self.client.say(f"@try ACQUIRE {name}")
                 self.client.ask("@sent PING")
