@@ -82,7 +82,7 @@ tests_serve_check_lineage_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_origin_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_group_cache_SOURCES = tests/serve/check_group_cache.c daemon/process/clock.c daemon/process/random.c
 tests_serve_check_group_cache_LDADD = $(daemon_libs) $(CHECK_LIBS)
-tests_serve_check_group_cache_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=calloc,--wrap=free
+tests_serve_check_group_cache_LINK = $(LINK) -Wl,--wrap=calloc,--wrap=free
 tests_serve_check_faults_SOURCES = tests/serve/check_faults.c tests/serve/proxy.c tests/store/fake_redis.c
 tests_serve_check_faults_LDADD = $(LDADD) $(daemon_libs)
 upgrades = tests/serve/upgrades.c tests/serve/upgrades.h
