@@ -565,6 +565,26 @@ START_TEST(loading_server_is_refused_until_it_is_ready)
 }
 END_TEST
 
+START_TEST(in_an_outage_the_flush_refuses_only_commands_that_fail_fast)
+{
+	struct answer patient, fast;
+
+	fake.answer = loading;
+	for (int i = 0; i < 3; i++)
+		fixture_do(&fixture, STORE_ACQUIRE, &key, 'a');
+	answer_init(&patient, STORE_ACQUIRE, &key, 'a');
+	answer_init(&fast, STORE_ACQUIRE, &key, 'b');
+	fast.op.fails_fast = true;
+	fixture_submit(&fixture, &patient);
+	fixture_submit(&fixture, &fast);
+	ck_assert(store_flush(fixture.store));
+	ck_assert(fast.done);
+	ck_assert_int_eq(fast.op.status, STORE_REFUSED);
+	ck_assert(!patient.done);
+	fixture_await(&fixture, &patient);
+}
+END_TEST
+
 /* Otherwise the last requests would each wait for a backoff of 0.5 to 1 s. */
 START_TEST(a_request_brings_the_next_attempt_forward)
 {
@@ -1386,6 +1406,7 @@ int main(void)
 	tcase_add_test(answers, replica_is_left_for_a_new_connection);
 	tcase_add_test(answers, a_replica_is_not_used);
 	tcase_add_test(answers, loading_server_is_refused_until_it_is_ready);
+	tcase_add_test(answers, in_an_outage_the_flush_refuses_only_commands_that_fail_fast);
 	tcase_add_test(answers, a_request_brings_the_next_attempt_forward);
 	tcase_add_test(answers, requests_do_not_hasten_retries_in_a_long_outage);
 	tcase_add_test(answers, command_during_an_early_retry_causes_no_second_attempt);

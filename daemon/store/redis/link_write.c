@@ -178,5 +178,8 @@ bool link_flush(struct link *link)
 	if (link->state == LINK_DOWN && link->lasting)
 		return link_answer_all(link, &link->waiting, STORE_REFUSED, true,
 				       link->last_failure);
+	/* The deadline's timer could run after the replies of a quorum's other servers. */
+	if (!TAILQ_EMPTY(&link->waiting) && TAILQ_FIRST(&link->waiting)->fails_fast)
+		return link_refuse_late(link, link_now_us(link));
 	return false;
 }
