@@ -12,6 +12,7 @@ import world
 PRELOAD = "test_clock_preload.so"
 BUILT_PRELOAD = f"{world.BUILD}/tests/{PRELOAD}"
 SECOND_NS = 10**9
+STOPPING = -1  # TEST_CLOCK_STOPPING
 
 
 class Times(ctypes.Structure):
@@ -43,11 +44,17 @@ class SharedClock:
     def offset_s(self) -> int:
         return int(self.times.offset_ns // SECOND_NS)
 
+    def running_ns(self) -> int:
+        return int(time.clock_gettime_ns(time.CLOCK_BOOTTIME) + self.times.offset_ns)
+
     def now_ns(self) -> int:
-        return int(self.times.stopped_ns or time.clock_gettime_ns(time.CLOCK_BOOTTIME) + self.times.offset_ns)
+        return int(self.times.stopped_ns or self.running_ns())
 
     def stop(self) -> None:
-        self.times.stopped_ns = self.now_ns()
+        if self.times.stopped_ns:
+            return
+        self.times.stopped_ns = STOPPING
+        self.times.stopped_ns = self.running_ns()
 
     def advance(self, seconds: float) -> None:
         if self.times.stopped_ns:

@@ -71,8 +71,10 @@ void test_clock_stop(void)
 	ck_assert_msg(is_enabled, "main() has not called test_clock_enable()");
 	ck_assert_int_eq(access("tests/test_clock_preload.so", R_OK), 0);
 	test_clock_create();
-	if (shared->stopped_ns == 0)
-		shared->stopped_ns = real_ns() + shared->offset_ns;
+	if (shared->stopped_ns != 0)
+		return;
+	shared->stopped_ns = TEST_CLOCK_STOPPING;
+	shared->stopped_ns = real_ns() + shared->offset_ns;
 }
 
 void test_clock_advance_ms(struct daemon *daemon, int64_t ms)

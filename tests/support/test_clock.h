@@ -38,6 +38,12 @@ void test_clock_export(void);
 /* If this is set, the time of day follows too: it is that many nanoseconds ahead of the clock. */
 #define TEST_CLOCK_BOOTED_VARIABLE "REDMUTEXD_TEST_BOOTED_NS"
 
+/*
+ * stopped_ns has this value while the test reads the time at which it stops the clock. Daemons wait
+ * meanwhile. Otherwise one could read a later time first, and set a timer that is never due.
+ */
+#define TEST_CLOCK_STOPPING (-1)
+
 struct test_clock {
 	_Atomic int64_t stopped_ns; /* the daemons' CLOCK_BOOTTIME; 0: the clock is running */
 	_Atomic int64_t offset_ns;  /* while it runs: the daemons' time minus the real time */

@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
@@ -38,14 +39,27 @@ __attribute__((constructor)) static void map_clock(void)
 		booted_ns = strtoll(booted, NULL, 10);
 }
 
+static int64_t read_stopped_ns(void)
+{
+	int64_t stopped_ns;
+
+	while ((stopped_ns = shared->stopped_ns) == TEST_CLOCK_STOPPING)
+		sched_yield();
+	return stopped_ns;
+}
+
 static int64_t now_ns(void)
 {
-	const int64_t stopped_ns = shared->stopped_ns;
+	int64_t stopped_ns = read_stopped_ns();
 	struct timespec real;
 
 	if (stopped_ns != 0)
 		return stopped_ns;
 	syscall(SYS_clock_gettime, CLOCK_BOOTTIME, &real);
+	/* The test may have stopped the clock at an earlier time meanwhile. */
+	stopped_ns = read_stopped_ns();
+	if (stopped_ns != 0)
+		return stopped_ns;
 	return real.tv_sec * SECOND_NS + real.tv_nsec + shared->offset_ns;
 }
 
