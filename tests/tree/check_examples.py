@@ -159,7 +159,8 @@ def furnish():
     os.symlink(os.path.join(BUILD, "client", "redmutex"), os.path.join(tmp, "bin", "redmutex"))
     os.symlink(DAEMON, os.path.join(tmp, "bin", "redmutexd"))
     # What the examples run, and whose effects are not of interest here.
-    executable(os.path.join(tmp, "bin", "systemctl"), "exit 0\n")
+    for name in ("systemctl", "usermod"):
+        executable(os.path.join(tmp, "bin", name), "exit 0\n")
     executable(os.path.join(tmp, "bin", "report"), "echo report\n")
     executable(os.path.join(tmp, "work", "deploy.sh"), 'test -n "$REDMUTEX_FENCE"\n')
     executable(os.path.join(tmp, "work", "import.sh"), 'test -n "$REDMUTEX_SLOT"\n')
