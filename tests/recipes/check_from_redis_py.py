@@ -85,7 +85,7 @@ class RedisPy(OriginalCase):
             self.assertEqual([self.old("make().locked()"), self.new("make().locked()")], ["True", "True"])
             side(release)
             self.assertEqual(side(locked), "False")
-        self.assert_page_says("renews for the time of the last `extend()`")
+        self.assert_page_says("after `extend(N)`, `reacquire()` renews for N seconds")
 
     @rows("`owned()`", "`LockNotOwnedError`", "`except")
     def test_lost_lock_raises_at_the_end(self, owned: Row, lost: Row, handler: Row) -> None:
