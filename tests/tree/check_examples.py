@@ -9,6 +9,7 @@ The kind of an example is the word behind the three backticks of its block, or s
 cron, console, session, ini, make, c, py or acl. Other examples are for other products, or in NOT_RUN.
 """
 
+import contextlib
 import functools
 import grp
 import os
@@ -20,6 +21,7 @@ import subprocess
 import sys
 import time
 import unittest
+from typing import Iterator
 
 import installed
 import own_machine
@@ -89,6 +91,17 @@ def require_password(password_file):
             file.write(PASSWORD + "\n")
         os.chmod(path, 0o600)
     set_password(PASSWORD if password_file else "")
+
+
+@contextlib.contextmanager
+def password_of_url(text: str) -> Iterator[None]:
+    """The servers require a password meanwhile, if a URL in the text has a password_file."""
+    password_file = re.search(r"password_file=(\S+)", text)
+    if password_file:
+        require_password(password_file)
+    yield
+    if password_file:
+        require_password(None)
 
 
 def put_in_place(text):
@@ -190,8 +203,10 @@ def plain(line):
 
 def run_sh(example, _machine):
     script = os.path.join(tmp, "example.sh")
-    executable(script, put_in_place(example.text))
-    run_text(["bash", "-eu", script], "")
+    text = put_in_place(example.text)
+    executable(script, text)
+    with password_of_url(text):
+        run_text(["bash", "-eu", script], "")
 
 
 def zone_at_3() -> str:
@@ -211,16 +226,12 @@ def run_cron(example, _machine):
     env.update(PATH=os.environ["PATH"], TZ=zone_at_3())
     if "--url" in command:
         del env["REDMUTEX_SOCKET"]
-    password_file = re.search(r"password_file=(\S+)", put_in_place(example.text))
-    if password_file:
-        require_password(password_file)
-    jobs = [
-        subprocess.Popen(["/bin/sh", "-c", command], env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        for _ in range(10)
-    ]
-    ends = [(job.wait(WAIT_S), job.communicate()[0]) for job in jobs]
-    if password_file:
-        require_password(None)
+    with password_of_url(put_in_place(example.text)):
+        jobs = [
+            subprocess.Popen(["/bin/sh", "-c", command], env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            for _ in range(10)
+        ]
+        ends = [(job.wait(WAIT_S), job.communicate()[0]) for job in jobs]
     assert sorted(ends) == 9 * [(0, b"")] + [(0, b"report\n")], ends
 
 
