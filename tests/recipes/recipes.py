@@ -278,7 +278,10 @@ RECIPES = {
     "man_schedule": Recipe("service", "nightly", crontab(COMMAND_MAN), TEN_HOSTS_INI, has_time_limit=False),
     "man_interval": Recipe("service", "import", quote(COMMAND_MAN, r"^\*/10 \* \* \* \* +(.*)"), TEN_HOSTS_INI),
     "man_slot_env": Recipe(
-        "user", "web", quote(COMMAND_MAN, "^redmutex --user run --slot-env .*"), setup="redmutex --user slots web 2"
+        "user",
+        "web",
+        quote(COMMAND_MAN, "^redmutex --user run --slot-env .*"),
+        setup=quote(COMMAND_MAN, "^redmutex --user slots web .*"),
     ),
     "man_acquire": Recipe(
         "user",
