@@ -306,7 +306,7 @@ static void redis_log_warnings(struct redis *redis)
 	if (!redis->shake.has_log && redis->shake.has_snapshots)
 		store_log(&redis->store, LOG_LEVEL_INFO,
 			  "the server saves only snapshots, so recent locks may be lost in a "
-			  "crash; hint: set appendonly to yes");
+			  "crash; " HINT_APPENDONLY);
 	if (redis_is_unverified(redis))
 		store_log(&redis->store, LOG_LEVEL_WARNING, WARNING_UNVERIFIED);
 }

@@ -37,7 +37,7 @@ void warnings_of_server(const struct store *store, const struct handshake *shake
 		warning_report(
 			store, fn, arg, STORE_WARNING_EVICTION,
 			"maxmemory-policy %s can evict held locks and the marks of finished work; "
-			"hint: set it to noeviction",
+			"hint: set it to noeviction, or use another server if this one is a cache",
 			shake->maxmemory_policy);
 	else if (may_evict)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
@@ -46,7 +46,7 @@ void warnings_of_server(const struct store *store, const struct handshake *shake
 	if (!shake->has_log && !shake->has_snapshots)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "persistence is off, so held locks will be lost if the server "
-			       "restarts; hint: set appendonly to yes");
+			       "restarts; " HINT_APPENDONLY);
 	if (shake->version > 0 && shake->version < SERVER_VERSION(6, 0, 0))
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "the server is older than Redis 6.0, which is not supported");

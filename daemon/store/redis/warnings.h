@@ -14,6 +14,10 @@ void warning_report(const struct store *store, store_warning_fn *fn, void *arg,
 void warnings_of_server(const struct store *store, const struct handshake *shake,
 			store_warning_fn *fn, void *arg);
 
+/* The order matters: a server that first sees this setting in redis.conf starts empty. */
+#define HINT_APPENDONLY                                                                            \
+	"hint: set appendonly to yes, first with CONFIG SET and then in redis.conf; see "          \
+	"redmutexd(8)"
 /* The text for STORE_WARNING_NO_PUBSUB. */
 #define WARNING_NO_PUBSUB                                                                          \
 	"Pub/Sub is not allowed, so hosts are not served in turn, and a busy host can starve the " \
