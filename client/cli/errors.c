@@ -61,7 +61,8 @@ static struct text access_hint(const char *path)
 	if (stat(path, &st) < 0)
 		return text_of("check the permissions of the socket's directory");
 	if (st.st_gid == 0)
-		return text_of("set socket_group in redmutexd.ini, then restart redmutexd");
+		return text_of("set socket_group in redmutexd.ini, stop the programs that hold "
+			       "locks, then restart redmutexd");
 	if (user_gid_is_ambiguous(st.st_gid)) /* as with PrivateUsers= */
 		return text_of("join the socket's group outside this user namespace; in a unit, "
 			       "set SupplementaryGroups=redmutex");
@@ -75,8 +76,8 @@ static struct text access_hint(const char *path)
 		return text_of("run 'sudo usermod -aG %s $USER', then log in again", group.s);
 	/* Units of `systemd --user` have the groups of the user's first login. */
 	if (getenv("MANAGERPID") != NULL)
-		return text_of("your service manager started before you joined group %s; run 'sudo "
-			       "systemctl restart user@%u'",
+		return text_of("your service manager lacks group %s; run 'sudo systemctl restart "
+			       "user@%u', which stops your units",
 			       group.s, (unsigned)getuid());
 	return text_of("log in again for your membership in group %s to take effect", group.s);
 }
@@ -125,8 +126,8 @@ static const char *default_hint(bool user, int error, const char *text)
 		return "add a section for it to redmutexd.ini, or [mutex *] for any name";
 	if (has_url || (error != REDMUTEX_ECLOSED && error != REDMUTEX_ETIMEDOUT))
 		return NULL;
-	return user ? "to kill a hung daemon without losing locks, run: pkill -KILL -xu \"$USER\" "
-		      "redmutexd"
+	return user ? "to kill a hung daemon without losing locks, run: pkill -KILL -u \"$USER\" "
+		      "-f '^[^ ]*redmutexd --user'"
 		    : "see 'systemctl status redmutexd'";
 }
 

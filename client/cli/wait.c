@@ -467,7 +467,8 @@ static struct text explain_refusal(const struct lock_wait *wait)
 			 wait->name[0] == '-' ? "-- " : "",
 			 shell_word(names_escape(wait->name).s).s, take);
 	else
-		text_add(&text, "set 'slots = %jd' in the lock's section of redmutexd.ini", take);
+		text_add(&text, "set 'slots = %jd' in the section [mutex NAME] of redmutexd.ini",
+			 take);
 	return text;
 }
 

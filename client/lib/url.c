@@ -110,7 +110,7 @@ int rm_url_connect(struct redmutex *rm, bool block, int64_t wanted_us)
 		errno = EINVAL;
 		return rm_error_note(rm, REDMUTEX_EINVAL,
 				     "the URL is empty" PROTO_TEXT_HINT
-				     "check for an unset variable, or unset REDMUTEX_URL");
+				     "check for an unset variable");
 	}
 	if (strncasecmp(url->text, MEMORY_SCHEME, strlen(MEMORY_SCHEME)) == 0) {
 		errno = EINVAL;

@@ -356,8 +356,8 @@ static void refuse_local(struct conf_load *load)
 	if (url && url_means_local(url))
 		conf_error(load, load->now,
 			   "'local:' cannot be used, since each daemon would have its own locks; "
-			   "hint: "
-			   "for locks on one machine, use --user or REDMUTEX_SOCKET=user");
+			   "hint: for locks on one machine, use --user, or set "
+			   "REDMUTEX_SOCKET=user instead of the URL");
 }
 
 void conf_read_url(struct conf_load *load, const char *url)

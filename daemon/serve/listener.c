@@ -128,7 +128,7 @@ static bool is_refused(const struct server *server, const struct account *accoun
 	if (descriptors_scarce_for(fd, account)) {
 		snprintf(why, size,
 			 "RLIMIT_NOFILE: the daemon is running out of file descriptors; hint: "
-			 "raise LimitNOFILE= or lower max_clients");
+			 "raise its limit, with LimitNOFILE= or ulimit -n");
 		return true;
 	}
 	if (is_full(server, account)) {

@@ -77,7 +77,8 @@ static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 		snprintf(why, size,
 			 "cannot change the slots of a lock that is shared with other "
 			 "hosts" PROTO_TEXT_HINT
-			 "add a section with 'slots = N' to %s on every host",
+			 "add a section with 'slots = N' and the lock's url and key to %s "
+			 "on every host",
 			 section->file);
 	else
 		return true;

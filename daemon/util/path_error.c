@@ -80,8 +80,10 @@ const char *path_error(const char *path, int error, char *text, size_t size)
 			 strerror(error));
 	} else if (error == EACCES && stat(path, &status) == 0 && S_ISSOCK(status.st_mode)) {
 		name_group(status.st_gid, group, sizeof(group));
-		snprintf(text, size, "%s; add SupplementaryGroups=%s to the unit", strerror(error),
-			 group);
+		snprintf(text, size,
+			 "%s; add SupplementaryGroups=%s to the unit, and set 'unixsocketperm 770' "
+			 "in redis.conf",
+			 strerror(error), group);
 	}
 	return text;
 }

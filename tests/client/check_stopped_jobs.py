@@ -175,7 +175,7 @@ class Outage(Base):
         job = self.start("-t", "3s", "--renew", "m", *JOB)
         self.set_failing(True)
         self.assert_stopped(job, "unavailable")
-        self.assertRegex(self.stderr(), f"not be renewed.*{self.redis.url}: .*replicas.*\nhint: .*-t 4h --renew")
+        self.assertRegex(self.stderr(), f"not be renewed.*{self.redis.url}: .*replicas.*\nhint: .*-t 10m --renew")
 
     def test_outage_is_reported_on_a_terminal(self) -> None:
         job = self.start("--verbose", "m", *JOB)

@@ -164,6 +164,6 @@ struct text lease_watch_details(const struct lease_watch *watch)
 		return text_of(" (no reply from redmutexd)");
 	if (watch->failure[0] == '\0')
 		return (struct text){""};
-	return text_of(" (%s)" HINT "to survive longer outages, use a longer lease: -t 4h --renew",
+	return text_of(" (%s)" HINT "to survive longer outages, use a longer lease: -t 10m --renew",
 		       watch->failure);
 }

@@ -22,7 +22,8 @@ const LOGIN_MS = 4000; // a login takes longer only if the caller's wait or the 
 const SILENT_LOGIN_MS = 30_000; // as long as the daemon takes to warn of a later outage
 
 function warnOfLongLogin() {
-    warn(`still waiting for Redis after ${SILENT_LOGIN_MS / 1000}s\nhint: 'redmutex ping' shows the cause`);
+    warn(`still waiting for Redis after ${SILENT_LOGIN_MS / 1000}s\n` +
+        "hint: to see the cause, run 'redmutex ping' with the same URL");
 }
 
 class Connector {

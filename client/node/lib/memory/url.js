@@ -16,7 +16,7 @@ function connectToMemory(url) {
     const settings = new Settings(url);
     if (!shared.broker && (!isMainThread || process.send) && !isTestFile()) {
         warn(`memory:// locks are not shared: this ${isMainThread ? "child process" : "worker thread"} has its own\n` +
-            "hint: to share locks, use the URL of a Redis server, or REDMUTEX_SOCKET=user");
+            "hint: to share locks, use the URL of a Redis server, or REDMUTEX_SOCKET=user instead of a URL");
     }
     return (shared.broker ??= new Broker()).connect(settings);
 }

@@ -340,7 +340,8 @@ class ThreadConnection(Connection):
             self.callbacks[0]()
         except SystemExit:
             logger().exception(
-                "sys.exit() in a callback cannot stop the program\n" "hint: use os.kill(os.getpid(), signal.SIGTERM)"
+                "sys.exit() in a callback cannot stop the program\n"
+                "hint: use os.kill(os.getpid(), signal.SIGTERM); a container's pid 1 also needs a handler for SIGTERM"
             )
         except BaseException:
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))

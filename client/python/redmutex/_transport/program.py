@@ -86,7 +86,7 @@ def await_login(starter: socket.socket) -> None:
     try:
         starter.recv(1, socket.MSG_PEEK)
     except socket.timeout:
-        message = "still waiting for Redis after %gs\nhint: 'redmutex ping' shows the cause"
+        message = "still waiting for Redis after %gs\nhint: to see the cause, run 'redmutex ping' with the same URL"
         # Other callers wait for this thread, and a log handler may be one of them.
         start_bare_thread(lambda: logger().warning(message, SILENT_LOGIN))
     finally:
