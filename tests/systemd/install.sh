@@ -203,6 +203,10 @@ without_systemd <<<"$commands"
 has_printed '^it works$'
 ok "install without systemd: the commands that it prints lead to a lock"
 
+without_systemd <<<'redmutexd --background && redmutex run backup -- scripts/install'
+has_printed '^Upgraded'
+ok "install again without systemd: the daemon is upgraded, and keeps its job"
+
 without_systemd <<<"$follow_readme"
 has_printed_readme_leases
 ok "install without systemd: README works from top to bottom, and its locks reach Redis"
