@@ -58,10 +58,15 @@ static struct text user_of(const struct redmutex_info *info)
 /* Return: the pid to show for a job that /proc does not show, or 0 if there is none. */
 static int64_t reported_pid(const struct redmutex_info *info)
 {
+	const int64_t owner = process_of_owner(info->owner);
+	const bool names_program = info->comm[0] != '\0' && !comm_is_redmutex(info->comm);
+
 	/* `redmutex acquire` has exited by now: the owner counts, if the lock has one. */
 	if (info->comm[0] == '\0' && info->host[0] == '\0' &&
 	    strcmp(info->owner, "connection") != 0)
-		return process_of_owner(info->owner) > 0 ? process_of_owner(info->owner) : 0;
+		return owner > 0 ? owner : 0;
+	if (info->holder == REDMUTEX_HOLDER_ELSEWHERE && owner > 0 && !names_program)
+		return owner;
 	return info->pid > 0 && strcmp(info->comm, GUARD_NAME) != 0 ? info->pid : 0;
 }
 

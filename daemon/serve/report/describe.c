@@ -295,21 +295,24 @@ static bool is_in_range(enum member member, struct span value)
 
 	if (member == MEMBER_PID)
 		return number_parse(value, 1, INT32_MAX, &number);
+	if (member == MEMBER_OWNER)
+		return span_equals(span_take_until(&value, ':'), "pid") &&
+		       number_parse(value, 1, INT32_MAX, &number);
 	if (member == MEMBER_HELD || member == MEMBER_SILENT)
 		return number_parse(value, 0, PROTO_TTL_MAX_MS, &number);
 	return true;
 }
 
 /*
- * Copies host=, pid=, user=, comm=, note=, held= and silent= from the text in which another daemon
- * describes a client. Other members are dropped, since that text is not trusted.
+ * Copies host=, pid=, user=, owner=, comm=, note=, held= and silent= from the text in which another
+ * daemon describes a client. Other members are dropped, since that text is not trusted.
  */
 static void write_announced(struct reply_writer *w, struct span line)
 {
 	bool is_wanted[N_MEMBERS] = {
-		[MEMBER_HOST] = true, [MEMBER_PID] = true,  [MEMBER_USER] = true,
-		[MEMBER_NOTE] = true, [MEMBER_HELD] = true, [MEMBER_SILENT] = true,
-		[MEMBER_COMM] = true,
+		[MEMBER_HOST] = true, [MEMBER_PID] = true,   [MEMBER_USER] = true,
+		[MEMBER_NOTE] = true, [MEMBER_HELD] = true,  [MEMBER_SILENT] = true,
+		[MEMBER_COMM] = true, [MEMBER_OWNER] = true,
 	};
 	struct span word;
 	char value[PROTO_NOTE_MAX + 1];
@@ -536,7 +539,7 @@ void describe_guard(const struct process *guard, char word[DESCRIBE_GUARD_SIZE])
 }
 
 char *describe_announce(struct session *session, const struct mutex *mutex, const char *note,
-			bool is_renewed, pid_t guard)
+			bool is_renewed, const struct holder *owner, pid_t guard)
 {
 	struct reply_writer w;
 	char line[PROTO_REPLY_MAX], word[DESCRIBE_GUARD_SIZE];
@@ -547,6 +550,8 @@ char *describe_announce(struct session *session, const struct mutex *mutex, cons
 	if (session->peer.pid > 0)
 		reply_member_number(&w, MEMBER_PID, session->peer.pid);
 	reply_member(&w, MEMBER_USER, account_name(session->account));
+	if (owner)
+		write_owner(&w, owner);
 	if (guard > 0 && process_read(guard, &process)) {
 		describe_guard(&process, word);
 		reply_word(&w, word);

@@ -49,12 +49,13 @@ bool describe_has_hosts(const struct mutex *mutex);
 /*
  * describe_announce - describe the client, for INFO on other hosts
  * @note: decoded; NULL: none
+ * @owner: NULL: not to be named
  * @guard: of the client's job; 0: not to be named
  *
  * Return: percent-encoded options as in a reply, to be freed.
  */
 char *describe_announce(struct session *session, const struct mutex *mutex, const char *note,
-			bool is_renewed, pid_t guard);
+			bool is_renewed, const struct holder *owner, pid_t guard);
 
 enum { DESCRIBE_GUARD_SIZE = 128 };
 
