@@ -73,6 +73,7 @@ class ConnectionLock:
                 return
 
     def release(self) -> None:
+        self._deadline_s = now_s() + REPLY_TIMEOUT_S  # the work is over, and the reply tells if the lock was lost
         reply = self._ask(f"RELEASE {self._name} {self._token}")
         # After "unavailable", the daemon releases the lock as soon as Redis is back.
         if reply[0] != "OK" and reply[1] != "unavailable":
@@ -104,7 +105,11 @@ class ConnectionLock:
 def locked(name: str, wait_ms: int = 0) -> Iterator[ConnectionLock]:
     # Python's sockets are close-on-exec. After an exception, closing the socket releases the lock.
     with socket.socket(socket.AF_UNIX) as connection:
-        connection.connect(socket_path())
+        path = socket_path()
+        try:
+            connection.connect(path)
+        except OSError as error:
+            raise LockError(f"cannot reach redmutexd at {path}: {error}") from error
         lock = ConnectionLock(connection, name, wait_ms)
         yield lock
         lock.release()
