@@ -25,8 +25,12 @@ final class ProcessLock
     {
     }
 
-    /** Returns null if the lock is still busy after $waitMs. */
-    public static function acquire(string $name, int $waitMs = 0): ?self
+    /**
+     * Returns null if the lock is still busy after $waitMs.
+     *
+     * With $ttlMs, the lock ends after that time at the latest. Otherwise it lasts until release() or the process's exit.
+     */
+    public static function acquire(string $name, int $waitMs = 0, ?int $ttlMs = null): ?self
     {
         $encodedName = rawurlencode($name);
         $pid = getmypid();
@@ -34,7 +38,8 @@ final class ProcessLock
         $startMs = self::nowMs();
         $waitEndMs = $startMs + $waitMs;
         $deadlineMs = $waitEndMs + self::REPLY_TIMEOUT_MS;
-        $request = "ACQUIRE $encodedName owner=pid:$pid renew=yes id=$id";
+        $lease = $ttlMs === null ? 'renew=yes' : "ttl=$ttlMs renew=no";
+        $request = "ACQUIRE $encodedName owner=pid:$pid $lease id=$id";
         $since = '';
         do {
             $socket = self::connect($deadlineMs);
@@ -72,11 +77,14 @@ final class ProcessLock
         }
     }
 
-    /** Throws if the lock was lost, or if it cannot be released and so stays until this process exits. */
+    /** Throws if the lock was lost, or if it cannot be released and so may still be held. */
     public function release(): void
     {
-        unset(self::$held[getmypid()][$this->token]);
+        if (!isset(self::$held[getmypid()][$this->token])) {
+            return; // this is a second call, or a forked child
+        }
         [$reply, $attempts] = self::ask("RELEASE $this->encodedName $this->token");
+        unset(self::$held[getmypid()][$this->token]); // only now, so that a call without a reply can be repeated
         if (str_starts_with($reply, 'ERR unavailable ')) {
             return; // the daemon releases the lock as soon as Redis is back
         }
