@@ -175,7 +175,7 @@ class Scripts(FlockCase):
         _, work, second = self.kill_shell(NEW_PART)
         self.await_work(second)
         self.assertFalse(own_machine.has_exited(work))
-        self.assert_page_says("this lock ends with the subshell, even if a command continues")
+        self.assert_page_says("This lock ends when the subshell exits or is killed")
 
     def test_subshell_has_the_long_lease_and_survives_a_loss(self) -> None:
         self.write_script(NEW_PART)
