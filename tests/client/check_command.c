@@ -191,7 +191,14 @@ static const struct {
 
 START_TEST(each_outcome_has_its_exit_status)
 {
-	ck_assert_msg(sh(statuses[_i].text) == statuses[_i].status, "%s", statuses[_i].text);
+	const int status = sh(statuses[_i].text);
+
+	/* The rows share a daemon, so each later one would time out behind a lock that is left. */
+	if (sh("$R wait --quiet -w 5 m") != 0) {
+		sh("$R break m");
+		ck_abort_msg("m is still locked after: %s", statuses[_i].text);
+	}
+	ck_assert_msg(status == statuses[_i].status, "%s", statuses[_i].text);
 }
 END_TEST
 
