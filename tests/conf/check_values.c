@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include <check.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -266,6 +267,27 @@ START_TEST(a_trailing_comma_is_kept_and_passes_strict)
 }
 END_TEST
 
+START_TEST(a_users_name_stands_for_its_uid_not_its_gid)
+{
+	const struct passwd *user;
+	struct conf *conf;
+	char text[512];
+	uid_t uid;
+
+	while ((user = getpwent()) && user->pw_uid == user->pw_gid)
+		;
+	if (!user)
+		test_skip("each user's uid is also its gid");
+	uid = user->pw_uid;
+	snprintf(text, sizeof(text), "[mutex a]\nurl = x:\nallow_users = %s\n", user->pw_name);
+	endpwent();
+	conf = load_good(text);
+	ck_assert_uint_eq(conf->mutexes[0].access.users.n, 1);
+	ck_assert_uint_eq(conf->mutexes[0].access.users.list[0], uid);
+	conf_free(conf);
+}
+END_TEST
+
 START_TEST(names_that_are_not_known_yet_are_listed)
 {
 	struct conf *conf = load_good("[redmutexd]\nsocket_group = nosuch\n"
@@ -518,6 +540,7 @@ int main(void)
 	tcase_add_loop_test(tcase, a_doubtful_value_is_read_as_before_with_a_warning, 0,
 			    ARRAY_SIZE(doubtful));
 	tcase_add_test(tcase, a_trailing_comma_is_kept_and_passes_strict);
+	tcase_add_test(tcase, a_users_name_stands_for_its_uid_not_its_gid);
 	tcase_add_test(tcase, names_that_are_not_known_yet_are_listed);
 	tcase_add_test(tcase, unknown_groups_stay_when_the_socket_is_changed);
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
