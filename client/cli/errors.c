@@ -41,12 +41,11 @@ static void print_with_hint(const char *prefix, const char *text, const char *hi
 /* ---- connecting ---- */
 
 /* True if the database lists the user in the group. Processes that are older lack the group. */
-static bool is_member(const struct group *group)
+static bool is_member(const struct passwd *user, const struct group *group)
 {
-	const struct passwd *user = getpwuid(getuid());
-	bool found = user != NULL && user->pw_gid == group->gr_gid;
+	bool found = user->pw_gid == group->gr_gid;
 
-	for (char **name = group->gr_mem; user != NULL && !found && *name != NULL; name++)
+	for (char **name = group->gr_mem; !found && *name != NULL; name++)
 		found = strcmp(*name, user->pw_name) == 0;
 	return found;
 }
@@ -54,6 +53,7 @@ static bool is_member(const struct group *group)
 /* Return: how this process can get access to the socket. */
 static struct text access_hint(const char *path)
 {
+	const struct passwd *user = getpwuid(getuid());
 	const struct group *entry;
 	struct text group;
 	struct stat st;
@@ -72,8 +72,11 @@ static struct text access_hint(const char *path)
 			       "--group-add %1$ld",
 			       (long)st.st_gid);
 	group = shell_word(entry->gr_name);
-	if (!is_member(entry))
-		return text_of("run 'sudo usermod -aG %s $USER', then log in again", group.s);
+	if (user == NULL)
+		return text_of("add uid %u to group %s", (unsigned)getuid(), group.s);
+	if (!is_member(user, entry))
+		return text_of("run 'sudo usermod -aG %s %s', then log in again", group.s,
+			       shell_word(user->pw_name).s);
 	/* Units of `systemd --user` have the groups of the user's first login. */
 	if (getenv("MANAGERPID") != NULL)
 		return text_of("your service manager lacks group %s; run 'sudo systemctl restart "
