@@ -41,9 +41,8 @@ static void choose_owner(const struct invocation *inv, struct redmutex_acquire_o
 		usage_error(
 			inv,
 			"pid %d is redmutex itself, so the lock would be released immediately" HINT
-			"me=$BASHPID; token=$(%s acquire --pid $me %s)",
-			(int)getpid(), connection_command(&inv->conn).s,
-			shell_word(names_escape(inv->name).s).s);
+			"set me=$BASHPID on the line before, and use --pid $me",
+			(int)getpid());
 	if (detach && acquire->renew == REDMUTEX_RENEW_YES)
 		usage_error(inv, "--renew cannot be used with --detach" HINT
 				 "use --pid to renew the lock while a process runs");

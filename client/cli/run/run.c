@@ -57,17 +57,25 @@ static void add_words(struct text *line, char *const *begin, char *const *end)
 	}
 }
 
+/* Return: the call up to the lock name, without a "--" that ends the options. */
+static struct text call_with_options(const struct invocation *inv)
+{
+	const bool has_dashes = strcmp(inv->args[-1], "--") == 0;
+	struct text line = text_of("%s run", connection_command(&inv->conn).s);
+
+	add_words(&line, inv->all_args + 1, inv->args - has_dashes);
+	return line;
+}
+
 /* Refuses `run NAME -w 5 -- make`, and shows the same call with its options in front. */
 NORETURN static void refuse_late_options(const struct invocation *inv)
 {
 	char *const *late = inv->args + 1, *const *end = late, *const * command;
-	const bool has_dashes = strcmp(inv->args[-1], "--") == 0;
-	struct text line = text_of("%s run", connection_command(&inv->conn).s);
+	struct text line = call_with_options(inv);
 
 	while (*end != NULL && (*end)[0] == '-' && strcmp(*end, "--") != 0)
 		end += options_takes_next(&inv->options, *end) && end[1] != NULL ? 2 : 1;
 	command = *end != NULL && strcmp(*end, "--") == 0 ? end + 1 : end;
-	add_words(&line, inv->all_args + 1, inv->args - has_dashes);
 	add_words(&line, late, end);
 	add_words(&line, inv->args, late);
 	if (*command != NULL)
@@ -90,12 +98,13 @@ static bool lacks_name(const struct invocation *inv)
 	return is_common_verb && n_arguments < 2 && program_exists(name);
 }
 
-/* Return: the call with NAME before all arguments; valid until the next call. */
+/* Return: the call with NAME after its options; valid until the next call. */
 static const char *name_hint(const struct invocation *inv)
 {
 	static struct text line;
 
-	line = text_of("%s run NAME --", connection_command(&inv->conn).s);
+	line = call_with_options(inv);
+	text_add(&line, " NAME --");
 	add_words(&line, inv->args, NULL);
 	line = without_secrets(line.s);
 	return line.s;
