@@ -88,15 +88,29 @@ static const char *hint_without_service(void)
 	       "REDMUTEX_SOCKET=user or start the system service";
 }
 
+/* Return: the remedy for errno, or NULL if there is none. */
+static const char *connect_hint(const struct redmutex *rm)
+{
+	if (rm->url != NULL || rm->own_daemon)
+		return NULL;
+	if (errno == EACCES)
+		return "ask an administrator to add this user to the socket's group, usually "
+		       "redmutex";
+	if (errno == ENOENT && strcmp(rm->path, REDMUTEX_DEFAULT_SOCKET) == 0)
+		return hint_without_service();
+	return NULL;
+}
+
 int rm_connect_failed(struct redmutex *rm)
 {
 	const int error = errno == EACCES || errno == EPERM ? REDMUTEX_EDENIED : REDMUTEX_ECONNECT;
+	const char *hint = connect_hint(rm);
 
 	if (errno == EAGAIN)
 		return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
 				     "cannot connect to %s: its listen backlog is full", rm->path);
-	if (errno == ENOENT && strcmp(rm->path, REDMUTEX_DEFAULT_SOCKET) == 0)
+	if (hint != NULL)
 		return rm_error_note(rm, error, "cannot connect to %s: %m; hint: %s", rm->path,
-				     hint_without_service());
+				     hint);
 	return rm_error_note(rm, error, "cannot connect to %s: %m", rm->path);
 }

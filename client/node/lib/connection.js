@@ -107,7 +107,10 @@ class Connection {
                 throw new RedmutexError("connect", `redmutexd is not running at ${path}\nhint: ${hint}`, { cause });
             }
             const denied = code === "EACCES" || code === "EPERM";
-            const message = `cannot connect to ${path}: ${denied ? "permission denied" : code}`;
+            let message = `cannot connect to ${path}: ${denied ? "permission denied" : code}`;
+            if (code === "EACCES") {
+                message += "\nhint: ask an administrator to add this user to the socket's group, usually redmutex";
+            }
             throw new RedmutexError(denied ? "denied" : "connect", message, { cause });
         }
         return new Connection(socket.setEncoding("latin1").unref(), path);
