@@ -129,8 +129,8 @@ static const char *default_hint(bool user, int error, const char *text)
 		return "add a section for it to redmutexd.ini, or [mutex *] for any name";
 	if (has_url || (error != REDMUTEX_ECLOSED && error != REDMUTEX_ETIMEDOUT))
 		return NULL;
-	return user ? "to kill a hung daemon without losing locks, run: pkill -KILL -u \"$USER\" "
-		      "-f '^[^ ]*redmutexd --user'"
+	return user ? "to kill a hung daemon without losing locks, run: pkill "
+		      "-KILL " PKILL_USER_DAEMON
 		    : "see 'systemctl status redmutexd'";
 }
 

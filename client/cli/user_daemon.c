@@ -25,7 +25,7 @@ static struct text kill_command(const struct user_client *client)
 {
 	if (client->peer_pid > 0 && (client->pid == 0 || client->pid == client->peer_pid))
 		return text_of("kill %d", (int)client->peer_pid);
-	return text_of("pkill -xu \"$USER\" redmutexd");
+	return text_of("pkill " PKILL_USER_DAEMON);
 }
 
 int user_daemon_report(const struct user_client *client, enum proto_error error, const char *why)
@@ -33,7 +33,7 @@ int user_daemon_report(const struct user_client *client, enum proto_error error,
 	if (error != PROTO_E_UNKNOWN_COMMAND)
 		return report_error(true, NULL, -(int)error, why);
 	print_error("the user daemon (%s) is too old for this command" HINT
-		    "wait until it is idle, or stop it: %s",
+		    "wait until it is idle, or stop the programs that hold locks, then run: %s",
 		    client->version, kill_command(client).s);
 	return redmutex_exit_status(REDMUTEX_EUNKNOWN_COMMAND);
 }

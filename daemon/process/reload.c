@@ -121,7 +121,7 @@ static struct conf *load_config(struct program *program, conf_error_fn *report)
 	if (conf->n_mutexes == 0 && program->has_mutexes) {
 		report(program, conf_name(program), 0,
 		       "the new configuration has no [mutex] sections" PROTO_TEXT_HINT
-		       "if that is intended, restart the daemon");
+		       "if that is intended, restart the daemon when no lock is held");
 		conf_free(conf);
 		return NULL;
 	}

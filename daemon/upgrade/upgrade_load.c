@@ -188,7 +188,8 @@ static bool load_listener(struct load *load)
 	    (fd2 >= 0 && listener_adopt(server->listener, fd2) < 0))
 		return refuse(load, "cannot use the listening socket");
 	if (path && strcmp(path, server->conf->socket_path) != 0)
-		log_warning("socket has changed; restart the daemon to apply the change");
+		log_warning("socket has changed; restart the daemon to apply the change, at a time "
+			    "when no lock is held");
 	return true;
 }
 

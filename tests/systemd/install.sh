@@ -179,7 +179,7 @@ is_state redmutexd.service inactive || fail "a stopped service was started"
 ok "install over a stopped service: it stays stopped"
 
 inside systemctl start redmutexd.service
-succeeds "$(sed -n 's/^To uninstall, run: //p' "$output")"
+succeeds "$(sed -n 's/^To uninstall, .* run: //p' "$output")"
 is_state redmutexd.service inactive || fail "the service runs without its files"
 left=$(inside find /usr/local -name '*redmutex*')
 [ "$left" = "$conf" ] || fail "after make uninstall, there are: $left"

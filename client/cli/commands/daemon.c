@@ -16,7 +16,7 @@ static void require_user(const struct invocation *inv, const char *for_service)
 			    "the daemon of a URL starts and stops by itself",
 			    inv->subcommand->name);
 	if (!inv->conn.user)
-		usage_error(inv, "'%s' requires --user" HINT "for the system service, use: %s",
+		usage_error(inv, "'%s' requires --user" HINT "for the system service, %s",
 			    inv->subcommand->name, for_service);
 }
 
@@ -29,7 +29,7 @@ static int start_main(struct invocation *inv)
 	struct user_client client;
 
 	subcommand_parse(inv, NULL, 0);
-	require_user(inv, "systemctl start redmutexd");
+	require_user(inv, "run: systemctl start redmutexd");
 	connection_open_checked(&inv->conn);
 	if (user_daemon_find(&client))
 		error = user_client_ask(&client, "DAEMON stay", NULL, NULL, why, sizeof(why));
@@ -69,7 +69,7 @@ static int stop_main(struct invocation *inv)
 	char why[1024];
 
 	subcommand_parse(inv, NULL, 0);
-	require_user(inv, "systemctl stop redmutexd");
+	require_user(inv, "stop the programs that hold locks, then run: systemctl stop redmutexd");
 	if (!user_daemon_find(&client)) {
 		puts("redmutexd is not running.");
 		return EXIT_DONE;
