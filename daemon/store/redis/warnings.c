@@ -41,8 +41,9 @@ void warnings_of_server(const struct store *store, const struct handshake *shake
 			shake->maxmemory_policy);
 	else if (may_evict)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
-			       "the eviction policy is unknown; hint: make sure that it is "
-			       "noeviction, since others can evict locks and marks");
+			       "the eviction policy is unknown, so locks and marks may be evicted; "
+			       "hint: make sure that it is noeviction, or use another server if "
+			       "this one is a cache");
 	if (!shake->has_log && !shake->has_snapshots)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "persistence is off, so held locks will be lost if the server "
