@@ -240,9 +240,9 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 	if (!what)
 		return ctx;
 	message_format(why, size, "cannot use %s '%s': %s", what, path,
-		       tls->key_has_passphrase
-			       ? "the key has a passphrase; hint: remove it with 'openssl pkey'"
-			       : last_reason());
+		       tls->key_has_passphrase ? "the key has a passphrase; hint: use a copy from "
+						 "'openssl pkey -in KEY -out COPY'"
+					       : last_reason());
 	SSL_CTX_free(ctx);
 	ERR_clear_error();
 	return NULL;
