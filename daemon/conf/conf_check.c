@@ -388,8 +388,8 @@ static void check_split(struct conf_load *load, const struct conf_section *secti
 			continue;
 		conf_warn(load, section->at,
 			  "%s: key mismatch with %s (\"%s\" instead of \"%s\"); a host that lacks "
-			  "this section could hold the lock at the same time; set \"key = %s\" "
-			  "in this section on all hosts at once",
+			  "this section could hold the lock at the same time; stop the lock's "
+			  "jobs, then set \"key = %s\" in this section on all hosts",
 			  section->title, patterns[i]->title, mutex->key, patterns[i]->mutex.key,
 			  patterns[i]->mutex.key);
 		return;

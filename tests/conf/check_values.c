@@ -154,8 +154,8 @@ END_TEST
 	"ignoring the url after ';' or '#', which starts a comment; separate urls with spaces\n"
 #define NOBODY "; ignored until it is created\n"
 #define BOTH(key)                                                                                  \
-	"; a host that lacks this section could hold the lock at the same time; set \"key = " key  \
-	"\" in this section on all hosts at once\n"
+	"; a host that lacks this section could hold the lock at the same time; stop the lock's "  \
+	"jobs, then set \"key = " key "\" in this section on all hosts\n"
 
 /* What releases have accepted continues, read as they did. */
 static const struct {
