@@ -129,12 +129,13 @@ static void warn_of_dropped_slots(struct conf *conf, const struct conf_mutex *se
 {
 	char shown[4 * PROTO_NAME_MAX];
 
-	conf_advise(conf, section->file, section->line,
-		    xasprintf("'%s' is now in Redis, so it has 1 slot instead of the %u that you "
-			      "saved" PROTO_TEXT_HINT
-			      "set 'slots = %u' in a section for it on every host, or "
-			      "accept this with 'redmutex --user slots NAME 1'",
-			      text_visible(name, shown, sizeof(shown)), n_slots, n_slots));
+	conf_advise(
+		conf, section->file, section->line,
+		xasprintf("'%s' is now in Redis, so it has 1 slot instead of the %u that you "
+			  "saved" PROTO_TEXT_HINT
+			  "set 'slots = %u' in a section with its url and key on every host, or "
+			  "accept this with 'redmutex --user slots NAME 1'",
+			  text_visible(name, shown, sizeof(shown)), n_slots, n_slots));
 }
 
 void user_slots_apply(struct conf *conf)

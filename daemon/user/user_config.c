@@ -127,7 +127,8 @@ static void report_missing(conf_error_fn *report, void *arg)
 	user_link_find(user_state_files(), USER_LINK_REDIS, link);
 	text = xasprintf("configuration file not found, but the previous configuration used "
 			 "Redis" PROTO_TEXT_HINT
-			 "restore the file, or switch to local locks with: rm '%s'",
+			 "restore the file; if no other host shares its locks, you can switch to "
+			 "local locks with: rm '%s'",
 			 link);
 	report(arg, loaded.path, 0, text);
 	free(text);
