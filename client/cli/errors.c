@@ -109,12 +109,13 @@ int report_connect_error(bool user, const char *path, int error, int cause)
 		print_error("cannot connect to %s: permission denied" HINT "%s", path,
 			    access_hint(path).s);
 	else if (is_service && is_absent)
-		print_error("redmutexd is not running (%s %s)" HINT "%s",
-			    cause == ENOENT ? "no socket at" : "nothing is listening on", path,
-			    expects_service(path, cause)
-				    ? "see 'systemctl status redmutexd'"
-				    : "set REDMUTEX_URL to share locks through Redis; for locks on "
-				      "this machine only, use --user or start the system service");
+		print_error(
+			"redmutexd is not running (%s %s)" HINT "%s",
+			cause == ENOENT ? "no socket at" : "nothing is listening on", path,
+			expects_service(path, cause)
+				? "see 'systemctl status redmutexd'"
+				: "if this host has no system service to start, set REDMUTEX_URL "
+				  "to share locks through Redis, or use --user for local locks");
 	else
 		print_with_hint("", redmutex_error_text(NULL), NULL);
 	return redmutex_exit_status(error);

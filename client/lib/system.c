@@ -84,8 +84,8 @@ static const char *hint_without_service(void)
 		       "program "
 		       "ignores REDMUTEX_URL, since it is set-uid, set-gid or has file "
 		       "capabilities";
-	return "set REDMUTEX_URL to share locks through Redis; for locks on this machine only, set "
-	       "REDMUTEX_SOCKET=user or start the system service";
+	return "if this host has no system service to start, set REDMUTEX_URL to share locks "
+	       "through Redis, or REDMUTEX_SOCKET=user for local locks";
 }
 
 /* Return: the remedy for errno, or NULL if there is none. */
@@ -96,6 +96,8 @@ static const char *connect_hint(const struct redmutex *rm)
 	if (errno == EACCES)
 		return "ask an administrator to add this user to the socket's group, usually "
 		       "redmutex";
+	if (errno == ECONNREFUSED)
+		return "see 'systemctl status redmutexd'";
 	if (errno == ENOENT && strcmp(rm->path, REDMUTEX_DEFAULT_SOCKET) == 0)
 		return hint_without_service();
 	return NULL;

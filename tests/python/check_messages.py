@@ -128,5 +128,5 @@ class Mistakes(unittest.TestCase):
                 done.stderr,
                 r"\nredmutex.ConnectFailed: redmutexd is not running "
                 r"\(no socket at .*-missing\)\n"
-                r"hint: set REDMUTEX_URL .* REDMUTEX_SOCKET=user",
+                r"hint: if this host has no system service to start, set REDMUTEX_URL .* REDMUTEX_SOCKET=user",
             )

@@ -104,7 +104,7 @@ class FirstCall(UrlCase):
         hide = "for directory in /run /etc/systemd; do mount -t tmpfs none $directory 2>/dev/null; done"
         holder = self.holder(None, before=["unshare", "--mount", "sh", "-c", f'{hide}; exec "$@"', "-"])
         self.assertEqual(holder.ask("lock a 0"), "error 69")
-        self.assertIn("hint: set REDMUTEX_URL", holder.errors())
+        self.assertIn("hint: if this host has no system service to start, set REDMUTEX_URL", holder.errors())
 
     def test_redis_url_is_not_read(self) -> None:
         self.holder(None, REDMUTEX_SOCKET=world.Daemon(LOCAL).path, REDIS_URL=URL).lock("a")

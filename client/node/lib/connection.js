@@ -101,8 +101,8 @@ class Connection {
             if (code === "ENOENT" || code === "ECONNREFUSED") {
                 // A socket without a listener means that the service has failed, and per-user locks would be others.
                 const hint = code === "ENOENT"
-                    ? "set REDMUTEX_URL to share locks through Redis; for locks on this machine only, " +
-                        "set REDMUTEX_SOCKET=user or start the system service"
+                    ? "if this host has no system service to start, " +
+                        "set REDMUTEX_URL to share locks through Redis, or REDMUTEX_SOCKET=user for local locks"
                     : "see 'systemctl status redmutexd'";
                 throw new RedmutexError("connect", `redmutexd is not running at ${path}\nhint: ${hint}`, { cause });
             }

@@ -277,7 +277,7 @@ test("a request that is too long does not cost the connection", async () => {
 });
 
 test("a missing daemon is reported with its path", async () => {
-    const message = /\/nonexistent\/sock\nhint: set REDMUTEX_URL /;
+    const message = /\/nonexistent\/sock\nhint: if this host has no system service to start, set REDMUTEX_URL /;
     await assert.rejects(connect("/nonexistent/sock").exists("a"), { code: "connect", message });
 });
 

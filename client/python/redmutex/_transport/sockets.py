@@ -141,8 +141,8 @@ def connect_error(address: str, error: OSError) -> Error:
         return TimedOut(f"cannot connect to {address}: too many pending connections")
     if error.errno == errno.ENOENT:
         hint = (
-            "set REDMUTEX_URL to share locks through Redis; "
-            "for locks on this machine only, set REDMUTEX_SOCKET=user or start the system service"
+            "if this host has no system service to start, "
+            "set REDMUTEX_URL to share locks through Redis, or REDMUTEX_SOCKET=user for local locks"
         )
         return ConnectFailed(f"redmutexd is not running (no socket at {address})\nhint: {hint}")
     if error.errno == errno.ECONNREFUSED:  # the service has failed, and per-user locks would be other locks
