@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 /* Arguments for pkill(1) that match the user daemon. URL daemons have the same process name. */
-#define PKILL_USER_DAEMON "-u \"$USER\" -f '^[^ ]*redmutexd --user'"
+#define PKILL_USER_DAEMON "-u \"$USER\" -f '^[^ ]*redmutex(d| daemon) (.* )?--user'"
 
 /* error_reason - the text of an error without the lock's name, which the library puts first */
 const char *error_reason(const char *name, int error, const char *text);
