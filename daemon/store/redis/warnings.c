@@ -12,6 +12,8 @@
 #include "store/redis/handshake.h"
 #include "util/alloc.h"
 
+#define UNLESS_CACHE ", or if this is a cache, move the locks as safety.md describes"
+
 void warning_report(const struct store *store, store_warning_fn *fn, void *arg,
 		    enum store_warning kind, const char *format, ...)
 {
@@ -37,13 +39,12 @@ void warnings_of_server(const struct store *store, const struct handshake *shake
 		warning_report(
 			store, fn, arg, STORE_WARNING_EVICTION,
 			"maxmemory-policy %s can evict held locks and the marks of finished work; "
-			"hint: set it to noeviction, or use another server if this one is a cache",
+			"hint: set it to noeviction" UNLESS_CACHE,
 			shake->maxmemory_policy);
 	else if (may_evict)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "the eviction policy is unknown, so locks and marks may be evicted; "
-			       "hint: make sure that it is noeviction, or use another server if "
-			       "this one is a cache");
+			       "hint: make sure that it is noeviction" UNLESS_CACHE);
 	if (!shake->has_log && !shake->has_snapshots)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER,
 			       "persistence is off, so held locks will be lost if the server "
