@@ -207,7 +207,7 @@ static void peer_warn_of_loopback(const struct sentinel_peer *peer)
 	if (is_loopback(peer->answer.host) && !is_loopback(peer->address.host))
 		log_warning("sentinel %s:%d names the loopback address %s as the master, so hosts "
 			    "may not share their locks; hint: in 'sentinel monitor', use an "
-			    "address that all hosts can reach",
+			    "address that the master listens on and all hosts can reach",
 			    peer->address.host, peer->address.port, peer->answer.host);
 }
 
