@@ -58,10 +58,10 @@ static const char *hint_for_two_configs(const char *used)
 
 	user_files_init(&files);
 	if (user_link_read(&files, USER_LINK_OVERRIDE, override) && strcmp(override, used) == 0)
-		return "it was started with another HOME or XDG_CONFIG_HOME; run: redmutex --user "
-		       "stop";
-	return "only one configuration file per user is supported; remove one, or symlink it to "
-	       "the other";
+		return "it was started with another HOME or XDG_CONFIG_HOME; unless other hosts "
+		       "share its locks, run: redmutex --user stop";
+	return "only one configuration file per user is supported; keep the one that uses Redis, "
+	       "if any, and make the other a symlink to it";
 }
 
 /* @used: by the daemon; "": none. @seen: by this process */
