@@ -244,12 +244,14 @@ static void report_directory(enum user_directory which, int error)
 	struct stat st;
 
 	if (error == EEXIST && lstat(directory, &st) == 0) {
+		const bool is_own = S_ISDIR(st.st_mode) && st.st_uid == geteuid();
+
 		owner = getpwuid(st.st_uid);
 		log_error("%s must be a directory owned by you with mode 700, but is owned by %s "
-			  "(uid %u) and has mode %03o" PROTO_TEXT_HINT
-			  "remove it, as that user or as root",
+			  "(uid %u) and has mode %03o" PROTO_TEXT_HINT "%s",
 			  directory, owner ? owner->pw_name : "an unknown user",
-			  (unsigned)st.st_uid, (unsigned)(st.st_mode & 07777));
+			  (unsigned)st.st_uid, (unsigned)(st.st_mode & 07777),
+			  is_own ? "change its mode to 700" : "remove it, as that user or as root");
 	} else {
 		log_error("cannot write to %s: %s%s", directory, strerror(error),
 			  means_full(error) ? "" : USER_START_HINT);
