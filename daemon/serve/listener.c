@@ -439,7 +439,7 @@ int listener_bind(struct listener *listener, const struct conf *conf)
 	if (!is_forbidden_socket(conf->socket_path))
 		return lock_and_bind(listener, conf);
 	log_error("the socket %s belongs to another user" PROTO_TEXT_HINT
-		  "if no other daemon is running, remove the socket",
+		  "if no other daemon is running, remove the socket and its .lock file",
 		  conf->socket_path);
 	return -EADDRINUSE;
 }
