@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: MIT
+"""Follows the steps that change Redis, as the pages give them, on a server that is in use."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from url_case import UrlCase, key_of, own_machine, world
+
+from live_redis import Application, Server
+from pages import examples_of
+from versions import need_channel_rules, version_of
+
+PORT = 6379
+URL = f"redis://127.0.0.1:{PORT}"
+OTHER_HOST = f"{URL}/0"
+
+
+def passage(page: str, start: str, end: str) -> str:
+    text = Path(world.SRCDIR, page).read_text("utf-8")
+    begin = text.index(start)
+    return text[begin : text.index(end, begin + len(start))]
+
+
+def text_block(step: str) -> str:
+    [block] = re.findall(r"(?s)```text\n(.*?)```", step)
+    return str(block)
+
+
+def set_and_wait(server: Server, step: str) -> None:
+    """Run the step's commands, and wait no longer than it says."""
+    for setting in re.findall(r"(?i)config set ([\w-]+) (\w+)", step):
+        assert server.ask("CONFIG", "SET", *setting) == b"OK"
+    fields = re.findall(r"`(aof_\w+:\w+)`", step)
+    if not server.shows(*fields):
+        server.finish_snapshot()
+        world.until("the fields of the step", lambda: server.shows(*fields))
+
+
+def follow_safety_guide(master: Server, replica: Server) -> None:
+    step = passage("doc/safety.md", "1. **Make Redis keep its keys", "\n2. ")
+    for server in [master, replica] if "each replica" in step else [master]:
+        set_and_wait(server, step)
+        server.append(text_block(step).replace("config set ", ""))
+        if "restart Redis" in step:
+            server.restart()
+
+
+def setup_step() -> str:
+    return passage("doc/service.md", "### 1. Set up Redis", "### 2. ")
+
+
+def set_up_new_server(server: Server) -> None:
+    server.append(text_block(setup_step()))
+    server.restart()
+
+
+class ServerInUse(UrlCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.master = Server(PORT)
+        self.application = Application(self.master)
+        self.addCleanup(self.application.stop)
+        self.replica = Server(PORT + 1, f"replicaof 127.0.0.1 {PORT}")
+        self.servers = (self.replica, self.master)
+        world.until("the replica", lambda: self.replica.shows("master_link_status:up"))
+        self.job = self.holder(URL)
+        self.job.lock("deploy")
+
+    def assert_no_write_has_failed(self) -> None:
+        self.application.stop()
+        self.assertEqual(set(self.application.errors), set())
+
+    def assert_crash_loses_nothing(self) -> None:
+        self.assert_no_write_has_failed()
+        keys = [*self.application.keys, key_of("deploy")]
+        world.until("the replica's copy", lambda: self.replica.ask("EXISTS", *keys) == len(keys))
+        for server in self.servers:
+            server.crash()
+        for server in self.servers:  # the replica comes first, so that it has only its own files
+            server.start()
+            self.assertEqual(server.ask("EXISTS", *keys), len(keys), f"keys on port {server.port}")
+            self.assertEqual(server.ask("CONFIG", "GET", "appendfsync")[1], b"always")
+        self.command("run", "-n", "deploy", "--", "true", url=OTHER_HOST, status=1)
+        self.job.release()
+
+    def test_safety_guide_loses_nothing(self) -> None:
+        follow_safety_guide(self.master, self.replica)
+        self.assert_crash_loses_nothing()
+
+    def test_safety_guide_loses_nothing_during_a_snapshot(self) -> None:
+        for server in self.servers:
+            server.begin_snapshot()
+        follow_safety_guide(self.master, self.replica)
+        self.assert_crash_loses_nothing()
+
+    def test_manual_loses_nothing_during_a_snapshot(self) -> None:
+        # The daemon's hint about appendonly refers to this section.
+        step = passage("doc/man/redmutexd.8.md", "\n## REDIS\n", "\n#")
+        for server in self.servers:
+            server.begin_snapshot()
+            set_and_wait(server, step)
+            server.append("\n".join(re.findall(r"`([a-z-]+ [a-z]+)`", step)))
+        self.assert_crash_loses_nothing()
+
+    def test_service_guide_locks_nobody_out(self) -> None:
+        introduction = setup_step().partition("```")[0]
+        if re.search(r"(?s)skip this step.*\(safety\.md#with-one-redis-server\)", introduction):
+            follow_safety_guide(self.master, self.replica)
+        else:
+            set_up_new_server(self.master)
+        self.assert_crash_loses_nothing()
+
+    def test_acl_user_spares_the_application_and_survives_a_failover(self) -> None:
+        need_channel_rules()
+        page = "doc/man/redmutexd.8.md"
+        step = passage(page, "### Access rules", "\n#")
+        [rule] = [each.text.replace("orders:", key_of("")).split() for each in examples_of(page) if each.kind == "acl"]
+        for server in self.servers if "every server" in step else [self.master]:
+            server.ask(*rule)
+            server.append(" ".join(rule).replace("ACL SETUSER", "user"))
+        self.command("run", "other", "--", "true", url=f"redis://locker:secret@127.0.0.1:{PORT}")
+        self.assert_no_write_has_failed()
+        self.replica.restart()
+        world.until("the replica", lambda: self.replica.shows("master_link_status:up"))
+        self.replica.ask("REPLICAOF", "NO", "ONE")
+        promoted = f"redis://locker:secret@127.0.0.1:{self.replica.port}"
+        self.command("run", "-n", "deploy", "--", "true", url=promoted, status=1)
+
+
+class NewServer(UrlCase):
+    def test_service_guide_needs_the_password_and_keeps_locks(self) -> None:
+        if version_of(world.REDIS) < (6, 2):
+            self.skipTest("the guide's bind needs Redis 6.2")
+        own_machine.require()  # the server listens on all addresses
+        server = Server(PORT)
+        set_up_new_server(server)
+        self.assertIn("NOAUTH", self.command("ping", url=f"redis://127.0.0.2:{PORT}", status=69).stderr)
+        url = f"redis://:SECRET@127.0.0.2:{PORT}"
+        job = self.holder(url)
+        job.lock("deploy")
+        server.crash()
+        server.start()
+        self.command("run", "-n", "deploy", "--", "true", url=f"{url}/0", status=1)
+        job.release()
