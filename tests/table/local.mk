@@ -13,6 +13,7 @@ TESTS += \
 	tests/table/check_backlog.py \
 	tests/table/check_data.py \
 	tests/table/check_goodbye.py \
+	tests/table/check_hints.py \
 	tests/table/check_holding.py \
 	tests/table/check_limits.py \
 	tests/table/check_marks.py \
