@@ -135,6 +135,7 @@ extended_tests = \
 	tests/table/check_limits.py \
 	tests/table/check_marks.py \
 	tests/table/check_outage.py \
+	tests/table/check_remote_owner.py \
 	tests/table/check_sandboxes.py \
 	tests/table/check_scope.py \
 	tests/table/check_simple.py \
