@@ -203,9 +203,47 @@ without_systemd <<<"$commands"
 has_printed '^it works$'
 ok "install without systemd: the commands that it prints lead to a lock"
 
-without_systemd <<<'redmutexd --background && redmutex run backup -- scripts/install'
+is_upgraded="[ /proc/\$(pidof -s redmutexd)/exe -ef $daemon ]"
+[ -z "${REDMUTEX_1_0_4:-}" ] || install "$REDMUTEX_1_0_4/sbin/redmutexd" "$root$daemon"
+without_systemd <<END
+redmutexd --background
+redmutex run backup -- scripts/install
+$is_upgraded
+END
 has_printed '^Upgraded'
 ok "install again without systemd: the daemon is upgraded, and keeps its job"
+
+without_systemd <<END
+redmutexd --background
+token=\$(redmutex acquire --pid \$\$ backup)
+echo 'nonsense = 1' >>$conf
+scripts/install 2>/run/errors && exit 1
+cat /run/errors
+sed -i /^nonsense/d $conf
+sed -n 's/^hint: .* run: //p' /run/errors | bash -e
+timeout 20 bash -c 'until $is_upgraded; do sleep 0.1; done'
+redmutex release backup "\$token"
+END
+has_printed 'nonsense: unknown key'
+ok "install without systemd, with an error in the configuration: it names the error, and the hint keeps the lock"
+
+without_systemd <<END
+install -D $daemon /opt/other/redmutexd
+/opt/other/redmutexd --background
+redmutex run backup -- scripts/install
+END
+has_printed '^warning: .* /opt/other/redmutexd'
+ok "install without systemd, beside a daemon of another prefix: it warns, and the job continues"
+
+# The daemon reports pid 1, which is the shell here.
+without_systemd <<END
+trap 'echo the shell got the signal; exit 1' USR2
+unshare --pid --fork --mount-proc redmutexd &
+timeout 20 sh -c 'until redmutex ping; do sleep 0.1; done'
+redmutex run backup -- scripts/install
+END
+has_printed '^Installed in'
+ok "install without systemd, beside a daemon in another pid namespace: it signals no process"
 
 without_systemd <<<"$follow_readme"
 has_printed_readme_leases
