@@ -77,6 +77,37 @@ class WithService(ClientCase):
         self.assertEqual(client.ask(""), "")
         self.assertIn("LockError: the lock was lost: broken", client.errors())
 
+    def after_a_long_step(self) -> Holder:
+        """For the client, the lease has passed since its last check. The daemon has renewed it."""
+        program = (
+            "import connection_lock\n"
+            "with connection_lock.locked('backup'):\n"
+            "    later_s = connection_lock.now_s() + 3600\n"
+            "    connection_lock.now_s = lambda: later_s\n"
+            "    input('working\\n')\n"
+        )
+        client = self.start(sys.executable, "-Bc", program, url=LONG_LEASE, PYTHONPATH=EXAMPLES)
+        client.expect("working")
+        return client
+
+    def test_release_after_a_long_step_waits_for_its_reply(self) -> None:
+        client = self.after_a_long_step()
+        self.redis.ask("CLIENT", "PAUSE", 500)
+        client.send("")
+        client.exit()
+        self.assertFalse(self.is_held("backup"))
+
+    def test_release_after_a_long_step_reports_a_loss(self) -> None:
+        client = self.after_a_long_step()
+        self.command("break", "backup")
+        self.assertEqual(client.ask(""), "")
+        self.assertIn("LockError: the lock was lost: broken", client.errors())
+
+    def test_missing_daemon_is_named_with_its_socket(self) -> None:
+        client = self.start_client(URL, REDMUTEX_SOCKET="/nonexistent")
+        self.assert_stops(client)
+        self.assertIn("cannot reach redmutexd at /nonexistent: ", client.errors())
+
     def test_user_daemon_is_refused(self) -> None:
         client = self.start_client(URL, REDMUTEX_SOCKET="user")
         self.assert_stops(client)

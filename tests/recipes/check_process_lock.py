@@ -2,14 +2,15 @@
 """The PHP example avoids each trap that doc/own-client.md names. check_counting.py runs it through real faults."""
 
 import contextlib
+import re
 import shutil
 import unittest
 from pathlib import Path
 
 import world
-from holders import Holder
+from holders import WAIT_MS, Holder
 from pages import examples_of
-from shared_clock import SharedClock
+from shared_clock import PRELOAD, SharedClock
 
 from relay import SHUTTING_DOWN, Relay
 from restart_case import RestartCase, ask
@@ -22,6 +23,7 @@ set_exception_handler(fn ($error) => print($error::class . " {$error->getMessage
 """
 REQUIRE = "require 'ProcessLock.php';"
 TAKE = "$lock = ProcessLock::acquire('job');"
+[GUIDE_SCRIPT] = [each.text for each in examples_of("doc/own-client.md") if each.kind == "php"]
 
 
 def option(request: str, key: str) -> int:
@@ -82,6 +84,21 @@ class Calls(PhpCase):
             client = self.holding(f"$lock->{call}();")
             self.assertEqual(ask(self.host, "BREAK job"), "OK")
             self.assertRegex(client.ask(""), "^LockError ERR unlock_fail")
+
+    def test_second_release_does_nothing(self) -> None:
+        self.php(f"{TAKE} $lock->release(); $lock->release(); say(ProcessLock::exists('job'));").expect("false")
+
+    def test_release_without_a_reply_can_be_repeated(self) -> None:
+        clock = self.stopped_clock()
+        code = "try { $lock->release(); } catch (LockError) { pause(); $lock->release(); pause(); }"
+        client = self.holding(code, **clock.variables)
+        self.host.kill()
+        client.send("")
+        world.until("the error", lambda: clock.advance(1) or client.has_output())
+        client.expect("paused")
+        self.host.start()
+        self.assertEqual(client.ask(""), "paused")
+        self.assert_freed("job")
 
     def test_check_refuses_a_step_beyond_the_lease(self) -> None:
         self.php(f"{TAKE} $lock->check(stepMs: 3_600_000);").expect("LockError the lease would end")
@@ -197,9 +214,9 @@ class EndOfRequest(PhpCase):
     """
 
     def check_end(self, work: str) -> None:
-        [script] = [each.text for each in examples_of("doc/own-client.md") if each.kind == "php"]
         add_to_cart = f"function add_to_cart() {{ register_shutdown_function('pause'); $_SESSION['n'] = 1; {work} }}"
-        client = self.start_script(f"{self.SESSIONS} {add_to_cart} set_exception_handler(null); $userId = 7; {script}")
+        setup = f"{self.SESSIONS} {add_to_cart} set_exception_handler(null); $userId = 7;"
+        client = self.start_script(setup + GUIDE_SCRIPT)
         client.expect("saving")
         self.assert_kept("cart-7")
         self.assertEqual(client.ask(""), "paused")
@@ -220,5 +237,63 @@ class EndOfRequest(PhpCase):
     def test_forked_child_releases_nothing(self) -> None:
         if self.php("say(function_exists('pcntl_fork'));").reply() != "true":
             self.skipTest("this PHP cannot fork")
-        self.php(f"{TAKE} if (pcntl_fork() === 0) exit; pcntl_wait($status); pause();").expect("paused")
+        children = "if (pcntl_fork() === 0) exit; if (pcntl_fork() === 0) { $lock->release(); exit; }"
+        self.php(f"{TAKE} {children} while (pcntl_wait($status) > 0); pause();").expect("paused")
         self.assert_kept("job")
+
+
+class ForgottenLock(PhpCase):
+    """The worker lives on without releasing, as after a request that has run out of memory."""
+
+    def forget(self, script: str) -> SharedClock:
+        self.host.configure("[mutex *]\nurl = local:\nrenew = yes\n")
+        clock = self.control_clock()
+        if PRELOAD not in Path(f"/proc/{self.host.process.pid}/maps").read_text():  # the static file
+            self.skipTest("the daemon is not on the test clock")
+        clock.stop()
+        self.start_script(f"function add_to_cart() {{ pause(); }} $userId = 7; {script}").expect("paused")
+        return clock
+
+    def test_lock_of_the_guide_ends_after_a_minute(self) -> None:
+        clock = self.forget(GUIDE_SCRIPT)
+        clock.advance(55)
+        self.assertRegex(ask(self.host, "EXISTS cart-7"), "^OK true")
+        clock.advance(6)
+        world.until("the end of the lock", lambda: ask(self.host, "EXISTS cart-7") == "OK false")
+
+    def test_lock_without_a_ttl_stays(self) -> None:
+        self.forget(f"{REQUIRE} {TAKE} pause();").advance(7200)
+        self.assertRegex(ask(self.host, "EXISTS job"), "^OK true")
+
+
+class NameFromSession(PhpCase):
+    def count_saved_changes(self, read_session: str) -> int:
+        """Two requests read the session, and then wait for the lock. Like Redis's, this handler locks no session."""
+        setup = """
+        define('SESSION', session_save_path() . '/session');
+        $yes = fn () => true;
+        $read = fn () => file_get_contents(SESSION);
+        $write = fn ($id, $data) => (bool) file_put_contents(SESSION, $data);
+        session_set_save_handler($yes, $yes, $read, $write, $yes, $yes);
+        function add_to_cart() { $_SESSION['items']++; }
+        """
+        session = Path(self.host.directory, "session")
+        session.write_text("user|i:7;items|i:0;")
+        holder = self.take("cart-7")
+        patient = GUIDE_SCRIPT.replace("waitMs: 5000", f"waitMs: {WAIT_MS}")
+        requests = []
+        for n_waiters in (1, 2):
+            requests.append(self.start_script(f"{setup} {read_session}; $userId = $_SESSION['user']; {patient}"))
+            world.until("the waiter", lambda: option(ask(self.host, "INFO cart-7"), "waiters") == n_waiters)
+        holder.close()
+        for request in requests:
+            request.exit()
+        return int(session.read_text().split(":")[-1].rstrip(";"))
+
+    def test_call_of_the_guide_saves_every_change(self) -> None:
+        guide = Path(world.SRCDIR, "doc/own-client.md").read_text("utf-8")
+        [call] = re.findall(r"read it first with `(.*?)`", guide)
+        self.assertEqual(self.count_saved_changes(call), 2)
+
+    def test_session_that_stays_open_loses_a_change(self) -> None:
+        self.assertEqual(self.count_saved_changes("session_start()"), 1)
