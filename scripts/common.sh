@@ -135,6 +135,7 @@ python3-celery     py  celery
 python3-redis      py  redis
 python3-django-redis py django_redis
 python3-fastapi    py  fastapi
+python3-filelock   py  filelock
 python3-flask      py  flask
 python3-psycopg    py  psycopg
 postgresql         cmd pg_ctlcluster

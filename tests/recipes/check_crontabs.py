@@ -33,6 +33,7 @@ JOBS = {
     "comment": "echo ran >> log # don't remove",
     "failed-pipe": "false | wc -c >> log",
 }
+FLOCK_PROGRAMS = {"flock": "flock", "bare-name": "redmutex run", "full-path": "/usr/local/bin/redmutex run"}
 # A host has its own processes, temporary files and crontabs. Arguments: the crontab, and the command of its cron.
 BOOT = """
 for directory in /tmp /run /dev/shm /var/spool; do mount -t tmpfs none $directory; done
@@ -71,6 +72,8 @@ def crontab(cron: str, host: str) -> str:
     if host == "original":
         return "".join(line(f"{cron}-original-{name}", host, job) for name, job in JOBS.items())
     text = ""
+    for name, program in FLOCK_PROGRAMS.items():  # before a recipe sets PATH
+        text += line(f"{cron}-{name}", host, f"REDMUTEX_SOCKET=/mnt/nfs/{host}.sock {program} deploy true")
     for page in PAGES:
         settings, command = recipe(cron, page)
         text += settings
@@ -148,6 +151,11 @@ class Crontabs(unittest.TestCase):
         for cron in CRONS:
             self.assertEqual(results_of(f"{cron}-pipefail", "status"), ["1", "1"])
             self.assertEqual(files_of(f"{cron}-pipefail"), {"log": "0\n0\n"})
+
+    def test_replacement_for_flock_needs_its_full_path(self) -> None:
+        for cron in CRONS:
+            for name, status in ("flock", "0"), ("bare-name", "127"), ("full-path", "0"):
+                self.assertEqual(results_of(f"{cron}-{name}", "status"), [status, status], name)
 
     def test_busybox_ignores_the_variable_and_nothing_runs(self) -> None:
         self.assertEqual(results_of("busybox-variable", "status"), ["64", "64"])

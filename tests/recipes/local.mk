@@ -4,6 +4,7 @@ TESTS += \
 	tests/recipes/check_connection_lock.py \
 	tests/recipes/check_counting.py \
 	tests/recipes/check_fences.py \
+	tests/recipes/check_from_filelock.py \
 	tests/recipes/check_from_flock.py \
 	tests/recipes/check_from_postgresql.py \
 	tests/recipes/check_from_redis_py.py \
@@ -12,6 +13,7 @@ TESTS += \
 	tests/recipes/check_recipes.py \
 	tests/recipes/check_redmutex_section.py \
 	tests/recipes/check_shop.py \
-	tests/recipes/check_singletons.py
+	tests/recipes/check_singletons.py \
+	tests/recipes/check_web_handler.py
 
 EXTRA_DIST += tests/recipes/count.php
