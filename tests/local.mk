@@ -143,6 +143,7 @@ extended_tests = \
 	tests/table/check_start.py \
 	tests/table/check_warnings.py \
 	tests/torture/check_jobs.py \
+	tests/torture/check_reloads.py \
 	tests/torture/check_restarts.py \
 	tests/tree/% \
 	tests/url/check_fleet.py \

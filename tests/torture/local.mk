@@ -4,7 +4,11 @@ noinst_PROGRAMS += tests/torture/client
 tests_torture_client_SOURCES = tests/torture/client.c
 tests_torture_client_LDADD = $(client_libs)
 
-TESTS += tests/torture/check_jobs.py tests/torture/check_restarts.py tests/torture/check_torture.py
+TESTS += \
+	tests/torture/check_jobs.py \
+	tests/torture/check_reloads.py \
+	tests/torture/check_restarts.py \
+	tests/torture/check_torture.py
 EXTRA_DIST += \
 	tests/torture/jobs \
 	tests/torture/linearizable \
