@@ -133,13 +133,17 @@ class Service(SimpleCase):
         self.assert_lost(holder, "disconnected")
 
     def test_question_that_a_crash_left_unanswered_does_not_lose_the_lock(self) -> None:
-        holder = self.locked(SHORT_LEASE)
-        self.assert_held_for(0.5 * LEASE_S, "a")
-        self.service.signal(signal.SIGSTOP)
-        self.assertRegex(holder.ask("check"), "^ok")
-        self.replace_daemon(CRASH)
-        self.assert_held_for(LEASE_S, "a")
-        holder.release()
+        lease_s = 600
+        clock = SharedClock(self.redis.directory)  # only for the holder, to which the lease then looks renewed
+        holder = self.start(PROGRAM, url=f"{URL}?host_timeout_seconds={lease_s}", **clock.variables)
+        for next_call in ("release", "check"):
+            holder.lock("a")
+            clock.advance(0.5 * lease_s)
+            self.service.signal(signal.SIGSTOP)
+            self.assertRegex(holder.ask("check"), "^ok")
+            self.replace_daemon(CRASH)
+            clock.advance(lease_s)
+            self.assertRegex(holder.ask(next_call), "^ok")
 
     def test_setuid_after_the_lock_is_given_as_the_cause(self) -> None:
         self.require_root()
