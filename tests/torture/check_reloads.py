@@ -104,6 +104,8 @@ def change(sections: Sections, rng: random.Random) -> None:
         title = rng.choice(["defaults", "defaults", "mutex *", *OPTIONAL_SECTIONS])
     section = sections.setdefault(title, {})
     removes = key in section and rng.random() < 0.5
+    if removes and (title, key) == ("defaults", "key"):
+        return  # with the default key, one lock would rightly wait for the holder of another
     for each in next((pair for pair in PAIRS if key in pair), [key]):
         if removes:
             del section[each]
