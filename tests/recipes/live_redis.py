@@ -8,6 +8,7 @@ import socket
 import threading
 from pathlib import Path
 
+import own_machine
 import resp
 import world
 
@@ -47,7 +48,7 @@ class Server(world.Redis):
         self.signal(how)
         self.wait()
         world.signal_all(children, signal.SIGKILL)
-        world.until("the end of the children", lambda: all(world.state_of(pid) in "ZX" for pid in children))
+        world.until("the end of the children", lambda: all(map(own_machine.has_exited, children)))
 
     def restart(self) -> None:
         self.stop(signal.SIGTERM)
