@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from typing import Any
 
 from url_case import UrlCase, key_of, own_machine, world
 
@@ -17,42 +18,54 @@ URL = f"redis://127.0.0.1:{PORT}"
 OTHER_HOST = f"{URL}/0"
 
 
-def passage(page: str, start: str, end: str) -> str:
-    text = Path(world.SRCDIR, page).read_text("utf-8")
-    begin = text.index(start)
-    return text[begin : text.index(end, begin + len(start))]
+class Passage:
+    """A part of a page. If the page lacks words that a test relies on, the test fails and names them."""
+
+    def __init__(self, page: str, start: str, end: str) -> None:
+        self.place = page
+        self.text = Path(world.SRCDIR, page).read_text("utf-8")
+        [self.text] = self.find(f"(?s){re.escape(start)}.*?(?={re.escape(end)})", start)
+        self.place = f"{page}, after {start.strip()!r}"
+
+    def find(self, pattern: str, what: str) -> list[Any]:
+        found = re.findall(pattern, self.text)
+        if not found:
+            raise AssertionError(f"{self.place}: cannot find {what!r}; if the page was reworded, update this test")
+        return found
+
+    def must_say(self, words: str) -> None:
+        self.find(r"\s+".join(map(re.escape, words.split())), words)
+
+    def text_block(self) -> str:
+        [block] = self.find(r"(?s)```text\n(.*?)```", "```text")
+        return str(block)
 
 
-def text_block(step: str) -> str:
-    [block] = re.findall(r"(?s)```text\n(.*?)```", step)
-    return str(block)
-
-
-def set_and_wait(server: Server, step: str) -> None:
+def set_and_wait(server: Server, step: Passage) -> None:
     """Run the step's commands, and wait no longer than it says."""
-    for setting in re.findall(r"(?i)config set ([\w-]+) (\w+)", step):
+    for setting in step.find(r"config set ([\w-]+) (\w+)", "config set"):
         assert server.ask("CONFIG", "SET", *setting) == b"OK"
-    fields = re.findall(r"`(aof_\w+:\w+)`", step)
+    fields = step.find(r"`(aof_\w+:\w+)`", "aof_")
     if not server.shows(*fields):
         server.finish_snapshot()
         world.until("the fields of the step", lambda: server.shows(*fields))
 
 
 def follow_safety_guide(master: Server, replica: Server) -> None:
-    step = passage("doc/safety.md", "1. **Make Redis keep its keys", "\n2. ")
-    for server in [master, replica] if "each replica" in step else [master]:
+    step = Passage("doc/safety.md", "1. **Make Redis keep its keys", "\n2. ")
+    step.must_say("on each replica")
+    step.must_say("No restart is needed")
+    for server in master, replica:
         set_and_wait(server, step)
-        server.append(text_block(step).replace("config set ", ""))
-        if "restart Redis" in step:
-            server.restart()
+        server.append(step.text_block().replace("config set ", ""))
 
 
-def setup_step() -> str:
-    return passage("doc/service.md", "### 1. Set up Redis", "### 2. ")
+def setup_step() -> Passage:
+    return Passage("doc/service.md", "### 1. Set up Redis", "### 2. ")
 
 
 def set_up_new_server(server: Server) -> None:
-    server.append(text_block(setup_step()))
+    server.append(setup_step().text_block())
     server.restart()
 
 
@@ -95,29 +108,24 @@ class ServerInUse(UrlCase):
         follow_safety_guide(self.master, self.replica)
         self.assert_crash_loses_nothing()
 
-    def test_manual_loses_nothing_during_a_snapshot(self) -> None:
+    def test_manual_refers_to_the_safety_guide(self) -> None:
         # The daemon's hint about appendonly refers to this section.
-        step = passage("doc/man/redmutexd.8.md", "\n## REDIS\n", "\n#")
-        for server in self.servers:
-            server.begin_snapshot()
-            set_and_wait(server, step)
-            server.append("\n".join(re.findall(r"`([a-z-]+ [a-z]+)`", step)))
-        self.assert_crash_loses_nothing()
+        section = Passage("doc/man/redmutexd.8.md", "\n## REDIS\n", "\n#")
+        section.must_say("don't begin by editing redis.conf")
+        section.must_say("(../safety.md#with-one-redis-server)")
 
     def test_service_guide_locks_nobody_out(self) -> None:
-        introduction = setup_step().partition("```")[0]
-        if re.search(r"(?s)skip this step.*\(safety\.md#with-one-redis-server\)", introduction):
-            follow_safety_guide(self.master, self.replica)
-        else:
-            set_up_new_server(self.master)
+        setup_step().must_say("already use your Redis, skip this step")
+        setup_step().must_say("(safety.md#with-one-redis-server)")
+        follow_safety_guide(self.master, self.replica)
         self.assert_crash_loses_nothing()
 
     def test_acl_user_spares_the_application_and_survives_a_failover(self) -> None:
         need_channel_rules()
         page = "doc/man/redmutexd.8.md"
-        step = passage(page, "### Access rules", "\n#")
+        Passage(page, "### Access rules", "\n#").must_say("on every server")
         [rule] = [each.text.replace("orders:", key_of("")).split() for each in examples_of(page) if each.kind == "acl"]
-        for server in self.servers if "every server" in step else [self.master]:
+        for server in self.servers:
             server.ask(*rule)
             server.append(" ".join(rule).replace("ACL SETUSER", "user"))
         self.command("run", "other", "--", "true", url=f"redis://locker:secret@127.0.0.1:{PORT}")
