@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import re
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -152,3 +153,60 @@ class NewServer(UrlCase):
         server.start()
         self.command("run", "-n", "deploy", "--", "true", url=f"{url}/0", status=1)
         job.release()
+
+
+class OpenedServer(UrlCase):
+    """The test's other host is the address 127.0.0.2, on which the server does not listen at first."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        need_channel_rules()
+        self.steps = Passage("doc/troubleshooting.md", "### Opening Redis to other hosts", "\n## ")
+        self.server = Server(PORT, "appendonly yes\nappendfsync always")
+        self.server.ask("SET", "order", "paid")
+
+    def ping(self, host: str) -> str:
+        command = ["redis-cli", "-h", host, "-p", str(PORT), "ping"]
+        return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
+
+    def replace_nopass(self, file: Path) -> None:
+        self.steps.must_say("`>PASSWORD`")
+        file.write_text(re.sub(r"(?m)^(user default .*)nopass", r"\1>SECRET", file.read_text("utf-8")), "utf-8")
+
+    def follow_remaining_steps(self) -> None:
+        self.steps.find(r"(?s)`redis-cli ping`.*`NOAUTH`.*`bind`", "the check that comes before `bind`")
+        self.server.restart()
+        self.assertIn("NOAUTH", self.ping("127.0.0.1"))
+        self.assertIn("Connection refused", self.ping("127.0.0.2"))
+        self.server.append("bind 127.0.0.1 127.0.0.2")
+        self.server.restart()
+        self.assertIn("NOAUTH", self.ping("127.0.0.2"))
+        self.command("run", "deploy", "--", "true", url=f"redis://:SECRET@127.0.0.2:{PORT}")
+        read = ["redis-cli", "-p", str(PORT), "--no-auth-warning", "-a", "SECRET", "get", "order"]
+        self.assertEqual(subprocess.check_output(read, text=True), "paid\n")
+
+    def test_plain_server_needs_the_password(self) -> None:
+        self.steps.must_say("`requirepass PASSWORD`")
+        self.server.append("requirepass SECRET")
+        self.follow_remaining_steps()
+
+    def test_rewritten_configuration_needs_the_password(self) -> None:
+        self.server.ask("CONFIG", "REWRITE")
+        self.replace_nopass(self.server.conf)
+        self.follow_remaining_steps()
+
+    def test_server_with_an_aclfile_needs_the_password(self) -> None:
+        aclfile = Path(self.server.directory, "users.acl")
+        aclfile.touch()
+        self.server.append(f"aclfile {aclfile}")
+        self.server.restart()
+        self.steps.must_say("`acl save`")
+        self.server.ask("ACL", "SAVE")
+        self.replace_nopass(aclfile)
+        self.follow_remaining_steps()
+
+    def test_check_reveals_a_password_that_redis_ignores(self) -> None:
+        self.server.ask("CONFIG", "REWRITE")
+        self.server.append("requirepass SECRET")
+        self.server.restart()
+        self.assertEqual(self.ping("127.0.0.1"), "PONG\n")
