@@ -94,8 +94,8 @@ static const char *connect_hint(const struct redmutex *rm)
 	if (rm->url != NULL || rm->own_daemon)
 		return NULL;
 	if (errno == EACCES)
-		return "ask an administrator to add this user to the socket's group, usually "
-		       "redmutex";
+		return "add this user to the socket's group, usually redmutex; without systemd, "
+		       "first set socket_group in redmutexd.ini";
 	if (errno == ECONNREFUSED)
 		return "see 'systemctl status redmutexd'";
 	if (errno == ENOENT && strcmp(rm->path, REDMUTEX_DEFAULT_SOCKET) == 0)

@@ -42,6 +42,12 @@ class Connecting(UrlCase):
         self.drop_root()
         self.assertRegex(self.hint_for(service_for_a_group(), 77), "(usermod -aG|group, usually) redmutex")
 
+    def test_socket_of_root_needs_a_group_first(self) -> None:
+        self.drop_root()
+        service = world.Daemon(LOCAL, program=DAEMON)
+        os.chmod(service.directory, 0o755)
+        self.assertIn("set socket_group in redmutexd.ini", self.hint_for(service, 77))
+
     def test_crashed_service_is_the_only_cure(self) -> None:
         service = world.Daemon(LOCAL, program=DAEMON)
         service.kill()
