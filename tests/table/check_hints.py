@@ -72,6 +72,16 @@ class WithService(PastingCase):
         self.paste(hint.split("'")[1].removeprefix("sudo "))
         self.command(*ping, before=as_alice)
 
+    def test_only_units_outside_a_desktop_restart_their_manager(self) -> None:
+        self.require_root()
+        ping = ["-s", service_for_a_group().path, "ping"]
+        own_machine.replace_in_etc("group", "root:x:0:\nredmutex:x:900:alice\n")
+        from_old_login = ["setpriv", "--reuid=alice", f"--regid={own_machine.ALICE}", "--clear-groups"]
+        in_unit = self.command(*ping, before=from_old_login, status=77, MANAGERPID="1")
+        self.assertIn("systemctl restart user@", hint_in(in_unit.stderr))
+        on_desktop = self.command(*ping, before=from_old_login, status=77, MANAGERPID="1", XDG_CURRENT_DESKTOP="GNOME")
+        self.assertEqual(hint_in(on_desktop.stderr), "your desktop lacks group redmutex; log in again, or else reboot")
+
     def test_user_without_a_name_is_given_by_number(self) -> None:
         self.require_root()
         nameless = ["setpriv", "--reuid=4321", "--regid=4321", "--clear-groups"]
