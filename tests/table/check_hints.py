@@ -136,6 +136,19 @@ class WithUserDaemon(PastingCase):
     def test_pkill_costs_no_lock(self) -> None:
         self.assert_pkill_ends_only_the_user_daemon()
 
+    def test_pkill_as_root_spares_the_daemons_of_other_users(self) -> None:
+        self.require_root()
+        self.start_daemon()
+        [own] = own_machine.daemons()
+        as_alice = ["setpriv", "--reuid=alice", f"--regid={own_machine.ALICE}", "--init-groups"]
+        self.command("--user", "start", url=None, before=as_alice, HOME=f"{own_machine.HOMES}/alice")
+        [alices] = set(own_machine.daemons()) - {own}
+        with self.paused(own):
+            self.paste(hint_in(self.command("ping", status=69).stderr).partition("run: ")[2])
+            world.until("the end of the user daemon", lambda: own_machine.has_exited(own))
+        self.command("--user", "ping", url=None, before=as_alice, HOME=f"{own_machine.HOMES}/alice")
+        self.assertFalse(own_machine.has_exited(alices), "alice's daemon was killed too")
+
     def test_pkill_finds_a_daemon_that_was_started_by_hand(self) -> None:
         self.command("stop")
         self.assertEqual(self.paste("redmutexd --background --user").returncode, 0)
