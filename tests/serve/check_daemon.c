@@ -186,7 +186,9 @@ END_TEST
 START_TEST(the_socket_directory_is_created_or_reported)
 {
 	struct daemon *daemon = daemon_spawn("", sections);
+	struct stat status;
 	char out[4096];
+	mode_t mask;
 
 	kill(daemon->pid, SIGTERM);
 	waitpid(daemon->pid, NULL, 0);
@@ -198,7 +200,14 @@ START_TEST(the_socket_directory_is_created_or_reported)
 	free(daemon->socket_path);
 	ck_assert_int_gt(asprintf(&daemon->socket_path, "%s/new/sock", daemon->dir), 0);
 	daemon_write_conf(daemon, "", sections);
+	/* The members of socket_group must be able to enter the directory, whatever the umask. */
+	mask = umask(077);
 	daemon_start(daemon);
+	umask(mask);
+	snprintf(out, sizeof(out), "%s/new", daemon->dir);
+	ck_assert_int_eq(stat(out, &status), 0);
+	ck_assert_msg((status.st_mode & 0777) == 0755, "the directory has mode %o",
+		      status.st_mode & 0777);
 	ck_assert_int_eq(daemon_stop(daemon), 0);
 }
 END_TEST
