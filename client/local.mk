@@ -79,6 +79,11 @@ client_libredmutex_la_LINK = \
 	$(libtool_link) $(client_libredmutex_la_LDFLAGS)
 EXTRA_DIST += client/lib/libredmutex.sym client/lib/link.sh
 
+# An upgrade leaves the earlier library. If that stayed, ldconfig would prefer it to a package's.
+remove-old-libraries:
+	rm -f "$(DESTDIR)$(libdir)"/libredmutex.so.0.*
+.PHONY: remove-old-libraries
+
 client/redmutex.pc: $(top_srcdir)/client/lib/redmutex.pc.in config.status
 	$(AM_V_GEN)$(MKDIR_P) client && cd $(top_builddir) && ./config.status --file=$@:$<
 pkgconfig_DATA += client/redmutex.pc

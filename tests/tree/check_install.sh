@@ -50,6 +50,8 @@ else
 	echo "SKIP: go-md2man is not installed"
 fi
 
+# An upgrade leaves the library of the earlier release.
+touch "$(dirname "$(find "$stage" -name libredmutex.so.0)")/libredmutex.so.0.10.0"
 make -s uninstall DESTDIR="$stage" >/dev/null
 prefix=$stage$(sed -n 's/^prefix = //p' Makefile) # its own path may contain the project's name
 if find "$stage" -mindepth 1 \( ! -type d -o -name '*redmutex*' \) | awk -v prefix="$prefix/" \
