@@ -104,8 +104,9 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 			rm_loop_update(rm);
 			rm_receive(rm, true, due_us);
 			wait->gone = !rm_reader_leave(rm);
-			if (wait->gone)
-				return REDMUTEX_ECLOSED;
+			/* If a callback has closed the connection, a grant is worth nothing. */
+			if (wait->gone || (rm->closing && waits_for_mutex))
+				return rm_error(rm, REDMUTEX_ECLOSED);
 		} else if (rm->out_len > 0) {
 			/* The reading thread may have gone to sleep before there was output, so it
 			 * does not notice when the socket has room. */
