@@ -4,6 +4,7 @@
 
 #include "client/lib/reply.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/lib/connection.h"
@@ -251,6 +252,10 @@ static int final_reply(struct redmutex *rm, struct rm_call *call, const struct r
 		return 0;
 	if (result.error == REDMUTEX_ESHUTTING_DOWN && defer_to_next_daemon(rm, call))
 		return 0;
+	if (result.error == 0 && call->backlog_error != 0) {
+		result.error = call->backlog_error;
+		result.text = "the list is too long for a callback that makes blocking calls";
+	}
 	if (!read_result(rm, call, reply, &result, &lock, &info))
 		return -1;
 	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
@@ -284,6 +289,77 @@ static int note_scanning(struct redmutex *rm)
 	return 0;
 }
 
+/* Calls back. */
+static void report_item(struct redmutex *rm, const struct rm_call *call, const struct reply *reply)
+{
+	if (call->ask.reply_item != NULL)
+		call->ask.reply_item(rm, reply, call->ask.arg);
+	else
+		item(rm, call, reply);
+}
+
+/* Return: 0 or an error. */
+static int keep_item(struct rm_backlog *backlog, struct span line)
+{
+	struct rm_kept_line *kept;
+
+	if (backlog->size + line.len > RM_BACKLOG_MAX)
+		return REDMUTEX_ELIMIT;
+	kept = malloc(sizeof(*kept) + line.len);
+	if (kept == NULL)
+		return REDMUTEX_ENOMEM;
+	memcpy(kept->text, line.at, line.len);
+	kept->len = line.len;
+	backlog->size += line.len;
+	STAILQ_INSERT_TAIL(&backlog->items, kept, entry);
+	return 0;
+}
+
+/* The call leaves rm->sent, so that it succeeds even if the connection is lost from now on. */
+static void keep_ok(struct redmutex *rm, struct rm_call *call, struct span line)
+{
+	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+	memcpy(call->backlog->ok, line.at, line.len);
+	call->backlog->ok_len = line.len;
+}
+
+/*
+ * Reports an item. If the callback makes a blocking call, that call reads the following items.
+ * They are kept until the callback has returned, since nested callbacks for a long list would
+ * overflow the stack. Calls back. Return: as rm_line().
+ */
+static int report_items(struct redmutex *rm, struct rm_call *call, struct reply *reply)
+{
+	struct rm_backlog backlog;
+	struct rm_kept_line *kept;
+
+	backlog.call = call;
+	backlog.size = backlog.ok_len = 0;
+	STAILQ_INIT(&backlog.items);
+	call->backlog = &backlog;
+	report_item(rm, call, reply);
+	while ((kept = STAILQ_FIRST(&backlog.items)) != NULL) {
+		STAILQ_REMOVE_HEAD(&backlog.items, entry);
+		backlog.size -= kept->len;
+		if (backlog.call != NULL && !rm->closing &&
+		    reply_parse((struct span){kept->text, kept->len}, reply))
+			report_item(rm, call, reply);
+		free(kept);
+	}
+	if (backlog.call == NULL)
+		return 0;
+	call->backlog = NULL;
+	if (backlog.ok_len == 0)
+		return 0;
+	TAILQ_INSERT_TAIL(rm_sent_list(rm, call->id), call, entry);
+	if (rm->closing) {
+		rm_calls_lost(rm, REDMUTEX_ECLOSED, "");
+		return 0;
+	}
+	reply_parse((struct span){backlog.ok, backlog.ok_len}, reply);
+	return final_reply(rm, call, reply);
+}
+
 int rm_line(struct redmutex *rm, struct span line)
 {
 	struct reply reply;
@@ -312,11 +388,16 @@ int rm_line(struct redmutex *rm, struct span line)
 	call = number_parse(reply.tag, 1, INT64_MAX, &id) ? rm_call_find(rm, (uint64_t)id) : NULL;
 	if (call == NULL || call->unsent)
 		return -1;
+	if (reply.kind == REPLY_OK && call->backlog != NULL) {
+		keep_ok(rm, call, line);
+		return 0;
+	}
 	if (reply.kind != REPLY_ITEM)
 		return final_reply(rm, call, &reply);
-	if (call->ask.reply_item != NULL)
-		call->ask.reply_item(rm, &reply, call->ask.arg);
-	else
-		item(rm, call, &reply);
+	if (call->backlog_error != 0)
+		return 0;
+	if (call->backlog == NULL)
+		return report_items(rm, call, &reply);
+	call->backlog_error = keep_item(call->backlog, line);
 	return 0;
 }
