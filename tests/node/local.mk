@@ -2,6 +2,7 @@
 node_tests = \
 	client/node/test/broker.test.mjs \
 	client/node/test/conformance.test.mjs \
+	client/node/test/impolite.test.mjs \
 	client/node/test/leases.test.mjs \
 	client/node/test/locks.test.mjs \
 	client/node/test/memory.test.mjs \

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: MIT
+// Programs that keep their event loop busy, leave errors uncaught, or reuse their arguments.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { text } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
+import {
+    COMMAND, TOKEN, blockEventLoop, collectWarnings, connect, node, noteProgress, scriptedDaemon, start, startDaemon,
+    test, until, waiters, withClock,
+} from "./harness.mjs";
+
+const EXPIRING = `EVENT EXPIRING a ${TOKEN} 5000\n`;
+
+async function setUp() {
+    const daemon = await startDaemon();
+    return { daemon, client: connect(daemon.socket, { reconnect: 60_000 }), other: connect(daemon.socket) };
+}
+
+/** Takes a lock from a scripted daemon, which then warns that the lease is about to end. */
+async function expiringLock(onExpiring) {
+    const daemon = await scriptedDaemon();
+    const warnings = collectWarnings();
+    const acquired = daemon.client.acquire("a", { ttl: 600_000, onExpiring });
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    const lock = await acquired;
+    await daemon.send(EXPIRING);
+    return { daemon, lock, warnings };
+}
+
+async function release(daemon, lock) {
+    const released = lock.release();
+    (await daemon.expect(/^RELEASE/))("OK");
+    await released;
+}
+
+test("an extension that fails in onExpiring is a warning", async () => {
+    const { daemon, lock, warnings } = await expiringLock((held) => held.extend());
+    (await daemon.expect(/^EXTEND/))("ERR unavailable Redis is down");
+    await until(() => warnings.length);
+    assert.deepEqual(warnings, ["lock 'a': onExpiring has failed: Redis is down"]);
+    await release(daemon, lock);
+});
+
+test("a loss that only onExpiring has seen is reported", async () => {
+    const { daemon, warnings } = await expiringLock(async (held) => {
+        await daemon.send(`EVENT LOST a ${TOKEN} broken\n`);
+        await until(() => held.signal.aborted);
+        await held.extend();
+    });
+    await until(() => warnings.length);
+    assert.deepEqual(warnings, ["lock 'a': onExpiring has failed: lock 'a' was lost (broken)"]);
+});
+
+test("a release that overtakes the extension of onExpiring is silent", async () => {
+    const { daemon, lock, warnings } = await expiringLock((held) => held.extend());
+    const answerExtend = await daemon.expect(/^EXTEND/);
+    const released = lock.release();
+    const answerRelease = await daemon.expect(/^RELEASE/);
+    answerExtend("ERR unlock_fail not held");
+    answerRelease("OK");
+    await released;
+    await setImmediate();
+    assert.deepEqual(warnings, []);
+});
+
+test("a bug in onExpiring stays an unhandled rejection", async () => {
+    const daemon = await scriptedDaemon();
+    const script = `await redmutex.lock("a", { onExpiring: () => JSON.parse("{") }, () => new Promise(() => {}));`;
+    const program = start(node(script), { REDMUTEX_SOCKET: daemon.socket }, "pipe");
+    const errors = text(program.stderr);
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    await daemon.send(EXPIRING);
+    assert.equal(await program.exited, 1);
+    assert.match(await errors, /SyntaxError/);
+});
+
+test("synchronous steps keep a renewed lock while another request is open", () => withClock(async (sleepFor) => {
+    const daemon = await scriptedDaemon();
+    const acquired = daemon.client.acquire("a");
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    const lock = await acquired;
+    daemon.client.acquire("b").catch(() => undefined);
+    await daemon.expect(/^ACQUIRE/);
+
+    const answered = daemon.expect(/^INFO/).then((answer) => answer("OK ttl=600000"));
+    await setImmediate();
+    sleepFor(700_000);
+    for (let step = 0; step < 5; step++) {
+        blockEventLoop(1200); // longer than the time that the daemon gets to confirm the lease
+        await setImmediate();
+    }
+    assert.equal(lock.signal.reason, undefined);
+    await answered;
+    await release(daemon, lock);
+}));
+
+test("extend() reaches the daemon before the program yields", async () => {
+    const { daemon, client, other } = await setUp();
+    const lock = await client.acquire("a", { ttl: 100_000 });
+    const waiting = client.lock("a", () => undefined);
+    await waiters(other, "a", 1);
+    const extended = lock.extend(900_000);
+    const leaseLeft = () => JSON.parse(execFileSync(COMMAND, ["-s", daemon.socket, "info", "--json", "a"])).ttl_ms;
+    for (const end = performance.now() + 30_000; leaseLeft() <= 100_000;) {
+        assert.ok(performance.now() < end, "the lease was not extended");
+    }
+    await extended;
+    await lock.release();
+    await waiting;
+});
+
+test("a callback runs once if extend() discards its grant after a crash", async () => {
+    const { daemon, client, other } = await setUp();
+    const holder = await other.acquire("a");
+    const lock = await client.acquire("b");
+    let nRuns = 0;
+    const waiting = client.lock("a", () => nRuns++);
+    await waiters(other, "a", 1);
+    execFileSync("sh", ["-ec", `
+        "$0" release a "$1"
+        "$0" ping
+        kill -KILL $2
+        until grep -q '^State:.Z' /proc/$2/status; do sleep 0.01; done`, COMMAND, holder.token, daemon.process.pid,
+    ], { env: { ...process.env, ...daemon.env } });
+    const extended = lock.extend(); // writes to the dead connection, in which the grant is still unread
+    await daemon.start();
+    await Promise.all([extended, waiting]);
+    assert.equal(nRuns, 1);
+    assert.equal(await client.exists("a"), false);
+    await lock.release();
+});
+
+test("lockAll() releases its locks although the caller empties its array", async () => {
+    const { client, other } = await setUp();
+    const names = ["b", "a"];
+    const locked = client.lockAll(names, ({ locks }) => locks.map(({ name }) => name));
+    names.length = 0;
+    assert.deepEqual(await locked, ["b", "a"]);
+    assert.deepEqual([await other.exists("a"), await other.exists("b")], [false, false]);
+});
+
+test("tries let no waiters past the limit, and the order holds", async () => {
+    const { client, other } = await setUp();
+    const holder = await other.acquire("a");
+    const [ids, served] = [[...Array(2000).keys()], []];
+    const done = Promise.allSettled(ids.map((id) => client.lock("a", () => served.push(id)).then(noteProgress)));
+    await waiters(other, "a", 768);
+    for (let i = 0; i < 10; i++) {
+        await assert.rejects(client.acquire("a", { wait: 0 }), { code: "already_locked" });
+    }
+    assert.equal((await client.info("a")).waiters, 768);
+    await holder.release();
+    await done;
+    assert.deepEqual(served, ids);
+});
+
+test("waiters are served while other names exceed the limit", async () => {
+    const { client, other } = await setUp();
+    const names = Array.from({ length: 800 }, (_, i) => `name-${i}`);
+    await Promise.all(names.map((name) => other.acquire(name)));
+    names.forEach((name) => client.acquire(name).catch(() => undefined));
+    const served = [];
+    await Promise.all([1, 2, 3].map((id) => client.lock("a", () => served.push(id))));
+    assert.deepEqual(served, [1, 2, 3]);
+});
