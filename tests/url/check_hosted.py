@@ -49,6 +49,22 @@ class Failover(UrlCase):
             self.assertEqual(self.command("run", "-n", *options, "a", "--", *exists, url=url).stdout, "1\n")
         world.until("the end of all old links", lambda: b"redmutexd" not in self.redis.ask("CLIENT", "LIST"))
 
+    def test_waiter_of_an_idle_daemon_queues_at_the_new_master(self) -> None:
+        url = f"redis://primary.test:{PORT}?slots=2"
+        waiter = self.holder(url, client="c")
+        self.assertEqual(waiter.ask("ping"), "ok")
+        holders = [self.holder(f"redis://127.0.0.2:{PORT}?slots=2", client="c") for _ in range(2)]
+        for holder in holders:
+            holder.lock("a")
+        self.new_master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        self.redis.ask("REPLICAOF", "127.0.0.2", PORT)
+        until_says(self.redis, b"master_link_status:up", "INFO")
+        self.hosts["primary.test"] = ["127.0.0.2"]
+        waiter.send(f"lock a {WAIT_MS}")
+        world.until("the waiter's host", lambda: self.new_master.ask("EXISTS", f"{{{key_of('a')}}}:host-queue"))
+        holders[0].release()
+        waiter.expect("ok")
+
     @default_timeouts
     def test_holder_with_one_connection_survives_a_hung_old_master(self) -> None:
         self.redis.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)

@@ -27,8 +27,14 @@ local function enter_queue(queue)
   end
 
   local now_us = queue.now_us()
+  if now_us == 0 then return false end
   -- An entry that the daemon may not remove would stop the queue.
-  if now_us == 0 or type(redis.pcall('ZREM', key, '')) ~= 'number' then return false end
+  local removal = redis.pcall('ZREM', key, '')
+  if type(removal) ~= 'number' then
+    -- On a replica, end the script with that error, so that the daemon looks for the master.
+    if string.find(removal.err, 'READONLY', 1, true) then redis.call('ZREM', key, '') end
+    return false
+  end
   queue.is_queued = type(redis.pcall('ZADD', key, 'NX', score(now_us - queue.waited_us), id,
     score(now_us + GAP_EVERY_US), GAP_ENTRY)) == 'number'
   redis.pcall('PEXPIRE', key, tostring(QUEUE_TTL_MS))
