@@ -171,6 +171,17 @@ static void run_program(const char *options, const char *conf_path, int expected
 	ck_assert_int_eq(WEXITSTATUS(status), expected);
 }
 
+START_TEST(variables_for_libevent_do_not_stop_the_daemon)
+{
+	struct daemon *daemon;
+
+	setenv("EVENT_NOEPOLL", "1", 1);
+	daemon = daemon_spawn("", sections);
+	unsetenv("EVENT_NOEPOLL");
+	ck_assert_int_eq(daemon_stop(daemon), 0);
+}
+END_TEST
+
 START_TEST(missing_configuration_gets_a_hint_and_a_sample)
 {
 	char out[4096];
@@ -398,6 +409,7 @@ int main(void)
 #endif
 	tcase_add_test(tcase, busy_polling_also_serves_clients);
 	tcase_add_test(tcase, check_reports_every_error_and_starts_nothing);
+	tcase_add_test(tcase, variables_for_libevent_do_not_stop_the_daemon);
 	tcase_add_test(tcase, missing_configuration_gets_a_hint_and_a_sample);
 	tcase_add_test(tcase, world_readable_password_gets_a_warning_and_stays_hidden);
 	tcase_add_test(tcase, a_second_daemon_leaves_the_first_its_socket);
