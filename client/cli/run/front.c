@@ -87,7 +87,9 @@ static void obey_stop(struct front *front, int signo)
 	while (poll(&answer, 1, RUN_ANSWER_MS) > 0 && !read_reports(front))
 		continue;
 	signals_stop();
-	raise(SIGCONT); /* is relayed to resume the guard, even if no stop happened */
+	/* This SIGCONT is relayed to resume the guard, even if no stop happened. One from raise(3)
+	 * would overtake a pending SIGTERM, and the guard could then start the command. */
+	kill(getpid(), SIGCONT);
 }
 
 static void relay_signals(struct front *front)
