@@ -77,6 +77,7 @@ extended_tests = \
 	tests/client/check_restart.py \
 	tests/client/check_situations.py \
 	tests/client/check_stopped_jobs.py \
+	tests/client/check_suspended.py \
 	tests/client/check_user.py \
 	tests/client/check_user_releases.py \
 	tests/client/check_user_sandboxes.py \

@@ -91,6 +91,7 @@ client_scripts = \
 	tests/client/check_state_loss.py \
 	tests/client/check_nested.py \
 	tests/client/check_stopped_jobs.py \
+	tests/client/check_suspended.py \
 	tests/client/check_symbols.sh \
 	tests/client/check_user.py \
 	tests/client/check_user_config.py \
