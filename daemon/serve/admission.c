@@ -51,6 +51,19 @@ static const char *why_excluded(const struct table *table, struct span name)
 		PROTO_TEXT_OTHER_NAME;
 }
 
+/*
+ * A holder whose user has lost access may still release its lock. Otherwise the daemon would renew
+ * that lock for as long as the program runs, and the users who do have access would never get it.
+ */
+static bool releases_own_lock(const struct session *session, const struct request *request,
+			      const struct mutex *mutex)
+{
+	const struct lock *lock =
+		mutex && request->verb == VERB_RELEASE ? verb_named_lock(mutex, request) : NULL;
+
+	return lock && lock->credentials.uid == session->peer.uid;
+}
+
 struct mutex *verb_mutex(struct session *session, const struct request *request)
 {
 	struct table *table = session->server->table;
@@ -67,7 +80,7 @@ struct mutex *verb_mutex(struct session *session, const struct request *request)
 			      why_excluded(table, request->name));
 		return NULL;
 	}
-	if (!server_allows(section, session)) {
+	if (!server_allows(section, session) && !releases_own_lock(session, request, mutex)) {
 		verb_refuse(session, request, PROTO_E_DENIED, not_named);
 		return NULL;
 	}

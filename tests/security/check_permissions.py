@@ -433,6 +433,27 @@ class SpecialCases(Case):
             self.assertEqual(attempt.client.ask("LOG"), "OK 0")
             self.assertEqual(attempt.holder.ask("LOG"), "OK 1")
 
+    def test_user_who_has_lost_access_may_only_release_its_own_lock(self) -> None:
+        self.daemon = self.start_daemon("local:")
+        with contextlib.ExitStack() as stack:
+            attempts = {user: stack.enter_context(Attempt(self, "open", user)) for user in sorted(EVERYBODY - {ROOT})}
+            tokens = {user: attempt.hold_and_leave() for user, attempt in attempts.items()}
+            self.daemon.configure("[mutex open-*]\nurl = local:\nkey = {name}\nallow_users = 0", "socket_mode = 0666")
+            self.daemon.signal(signal.SIGHUP)
+            self.daemon.until_it_logs("reloaded")
+            for user, attempt in attempts.items():
+                name, token = attempt.name, tokens[user]
+                requests = [f"{verb} {name}" for verb in "ACQUIRE WAIT EXISTS INFO QUEUE SLOTS BREAK".split()]
+                requests += [f"{verb} {name} {token}" for verb in ("EXTEND", "INFO", "RESUME")]
+                requests += [f"ACQUIRE {name} nest=yes parent={token}", f"DEQUEUE {name} place=1"]
+                requests += [f"RELEASE {name} {wrong}" for wrong in (token[:-1], tokens[STRANGER]) if wrong != token]
+                requests += [f"RELEASE open-unused {token}"]
+                with self.subTest(user.name):
+                    for request in requests:
+                        self.assertRegex(attempt.client.ask(request), "^ERR denied ", request)
+                    self.assertEqual(attempt.may("RELEASE", token), user == HOLDER)
+                    self.assertRegex(attempt.client.ask(f"RELEASE {name} {token}"), "^ERR denied ")
+
     def test_only_the_holders_user_reports_a_status_after_a_crash(self) -> None:
         self.daemon = self.start_daemon("local:")
         for user in HOLDER, STRANGER:

@@ -7,6 +7,7 @@ TESTS += \
 	tests/security/check_config_owner.py \
 	tests/security/check_descriptors.py \
 	tests/security/check_identity.py \
+	tests/security/check_lost_access.py \
 	tests/security/check_mistyped_urls.py \
 	tests/security/check_permissions.py \
 	tests/security/check_started_daemons.py

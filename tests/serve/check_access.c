@@ -88,6 +88,36 @@ START_TEST(reload_refuses_waiters_that_have_lost_their_permission)
 }
 END_TEST
 
+START_TEST(a_holder_that_has_lost_its_permission_may_only_release)
+{
+	struct daemon *daemon;
+	struct client *user, *other, *root;
+	char *token;
+
+	test_skip_unless_root();
+	daemon = daemon_spawn("socket_mode = 0666", "[mutex a]\nkey = a\n");
+	user = client_connect_as(daemon, A_USER, A_USER, A_USER);
+	other = client_connect_as(daemon, ANOTHER_USER, ANOTHER_USER, ANOTHER_USER);
+	root = client_connect(daemon);
+	token = acquire(user, "a");
+	daemon_reload(daemon, "socket_mode = 0666", "[mutex a]\nkey = a\nallow_users = root\n",
+		      "reloaded");
+	say(other, "RELEASE a %s", token);
+	expect(other, "ERR denied *");
+	say(user, "EXTEND a %s", token);
+	expect(user, "ERR denied *");
+	say(user, "RELEASE a %s\nACQUIRE a", token);
+	expect(user, "OK");
+	expect(user, "ERR denied *");
+	free(acquire(root, "a"));
+	free(token);
+	client_close(user);
+	client_close(other);
+	client_close(root);
+	ck_assert_int_eq(daemon_stop(daemon), 0);
+}
+END_TEST
+
 START_TEST(the_admin_group_may_break)
 {
 	struct daemon *daemon;
@@ -142,6 +172,7 @@ int main(void)
 	suite_become_root();
 	tcase_add_test(tcase, only_allowed_users_and_groups_may_use_a_mutex);
 	tcase_add_test(tcase, reload_refuses_waiters_that_have_lost_their_permission);
+	tcase_add_test(tcase, a_holder_that_has_lost_its_permission_may_only_release);
 	tcase_add_test(tcase, the_admin_group_may_break);
 	tcase_add_test(tcase, a_malformed_token_never_reaches_the_store);
 	suite_add_tcase(suite, tcase);
