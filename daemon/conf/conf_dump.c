@@ -13,6 +13,14 @@
 /* After a downgrade, release 0.2.0 reads the dump. It cuts lines after 199 bytes, LF included. */
 enum { LINE_MAX_LEN = 198 };
 
+/* The length of a list's first item. A name may contain spaces, so it ends with its comma. */
+static int item_len(const struct conf_row *row, const char *list)
+{
+	const int len = (int)strcspn(list, row->type == &conf_type_url ? " " : ",");
+
+	return len + (list[len] == ',');
+}
+
 static void dump_value(const struct conf_row *row, const char *text, FILE *out)
 {
 	const bool is_long = strlen(row->key) + strlen(" = ") + strlen(text) > LINE_MAX_LEN;
@@ -20,7 +28,7 @@ static void dump_value(const struct conf_row *row, const char *text, FILE *out)
 	if (is_long && row->type->writing == CONF_LIST) {
 		fprintf(out, "%s =\n", row->key);
 		for (const char *at = text; *at; at += strspn(at, " ")) {
-			int len = (int)strcspn(at, " ");
+			const int len = item_len(row, at);
 
 			fprintf(out, "\t%.*s\n", len, at);
 			at += len;

@@ -440,6 +440,30 @@ START_TEST(dump_loads_to_the_same_configuration)
 }
 END_TEST
 
+/* A dump has the names of unknown users and groups, and gives each item of a long list a line. */
+START_TEST(dump_keeps_the_names_of_a_long_list_whole)
+{
+	static const char *const keys[] = {"allow_users", "allow_groups"};
+	char list[1024] = "not root", text[2048], *dumped;
+	const struct conf_ids *ids;
+	struct conf *conf;
+
+	for (int i = 0; i < 20; i++)
+		sprintf(list + strlen(list), ", team %d  of root", i);
+	snprintf(text, sizeof(text), "[mutex a]\nurl = x:\n%s = 7, %s\n", keys[_i], list);
+	conf = load_good(text);
+	dumped = dump(conf);
+	conf_free(conf);
+	conf = load_good(dumped);
+	ids = _i == 0 ? &conf->mutexes[0].access.users : &conf->mutexes[0].access.groups;
+	ck_assert_uint_eq(ids->n, 1);
+	ck_assert_uint_eq(ids->list[0], 7);
+	ck_assert_str_eq(ids->unknown, list);
+	conf_free(conf);
+	free(dumped);
+}
+END_TEST
+
 START_TEST(dump_shows_the_default_key)
 {
 	struct conf *conf = load_good("[defaults]\nurl = local:\n[mutex a]\nrenew = yes\n"
@@ -772,6 +796,7 @@ static Suite *conf_suite(void)
 	tcase = tcase_create("dump");
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, dump_loads_to_the_same_configuration);
+	tcase_add_loop_test(tcase, dump_keeps_the_names_of_a_long_list_whole, 0, 2);
 	tcase_add_test(tcase, dump_shows_the_default_key);
 	tcase_add_test(tcase, a_dump_shows_no_password);
 	tcase_add_loop_test(tcase, the_text_for_reloading_accepts_no_further_risk, 0,
