@@ -66,6 +66,7 @@ TESTS += tests/serve/check_full_disk.py
 TESTS += tests/serve/check_debug_log.py
 TESTS += tests/serve/check_socket_creation.py
 TESTS += tests/serve/check_root_files.py
+TESTS += tests/serve/check_reload_effects.py
 
 # Whatever CFLAGS says, these need -g to report their lines.
 TESTS += tests/serve/check_failures.py

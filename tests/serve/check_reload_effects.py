@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: MIT
+"""A socket, a warning or a gauge follows the configuration that causes it."""
+
+from __future__ import annotations
+
+import http.client
+import shutil
+import signal
+import socket
+import unittest
+
+import own_machine  # noqa: F401
+import world
+from connection import Connection
+
+LOCAL = "[mutex a]\nurl = local:\n"
+PORT = 19121
+
+
+def serves_metrics(host: str) -> bool:
+    page = http.client.HTTPConnection(host, PORT, timeout=world.WAIT_S)
+    try:
+        page.request("GET", "/metrics")
+        return b"redmutexd_held" in page.getresponse().read()
+    except ConnectionError:
+        return False
+    finally:
+        page.close()
+
+
+class Case(unittest.TestCase):
+    def start(self, sections: str, settings: str = "") -> None:
+        self.addCleanup(world.clean_up)
+        self.daemon = world.Daemon(sections, settings, start=False)
+        self.program = self.daemon.program = shutil.copy(world.DAEMON, self.daemon.directory)
+        self.daemon.start()
+        self.client = Connection(self.daemon.path)
+        self.addCleanup(self.client.close)
+
+    def metric(self, name: str) -> int:
+        self.client.ok("STATS")
+        return int(dict(item.split()[:2] for item in self.client.items)[f"redmutexd_{name}"])
+
+    def warns_of(self, text: str) -> bool:
+        self.client.ok("DAEMON status")
+        return any(item.startswith("warning ") and text in item.replace("%20", " ") for item in self.client.items)
+
+    def reload(self, sections: str, settings: str = "") -> None:
+        n_reloads = self.metric("reloads_total")
+        self.daemon.configure(sections, settings)
+        self.daemon.signal(signal.SIGHUP)
+        world.until("the reload", lambda: self.metric("reloads_total") > n_reloads)
+
+
+class MetricsAddress(Case):
+    def test_socket_moves_to_the_wildcard_address_and_back(self) -> None:
+        self.start(LOCAL, f"metrics_listen = 127.0.0.1:{PORT}")
+        for host in "0.0.0.0", "127.0.0.1":
+            self.reload(LOCAL, f"metrics_listen = {host}:{PORT}")
+            self.assertFalse(self.warns_of("cannot serve metrics"))
+            self.assertTrue(serves_metrics("127.0.0.1"))
+            self.assertEqual(serves_metrics("127.0.0.2"), host == "0.0.0.0")
+
+    def test_old_address_answers_while_the_new_one_is_taken(self) -> None:
+        self.start(LOCAL, f"metrics_listen = 127.0.0.1:{PORT}")
+        with socket.create_server(("127.0.0.2", PORT)):
+            for _ in range(2):
+                self.reload(LOCAL, f"metrics_listen = 0.0.0.0:{PORT}")
+                self.assertTrue(self.warns_of("cannot serve metrics"))
+                world.until("an answer", lambda: serves_metrics("127.0.0.1"))
+        world.until("the move", lambda: not self.warns_of("cannot serve metrics"))
+        self.assertTrue(serves_metrics("127.0.0.2"))
