@@ -35,6 +35,7 @@ struct program {
 	/* Maintained by reload.c */
 	struct unknown_users unknown_users;
 	bool has_mutexes;      /* the configuration in use has a [mutex] section */
+	bool has_kept_conf;    /* the upgrade could not load the file, and kept the previous one */
 	char conf_error[1024]; /* with --user: the first error of the last reload; "": none */
 };
 

@@ -8,13 +8,19 @@ import shutil
 import signal
 import socket
 import unittest
+from pathlib import Path
 
-import own_machine  # noqa: F401
+import own_machine
 import world
 from connection import Connection
 
 LOCAL = "[mutex a]\nurl = local:\n"
 PORT = 19121
+# A new program that passes the check before an upgrade, and only then finds an error in the file.
+BREAKS_THE_FILE = """#!/bin/sh
+case "$*" in *handover-check*) ;; *) echo nonsense >>{ini} ;; esac
+exec {daemon} "$@"
+"""
 
 
 def serves_metrics(host: str) -> bool:
@@ -70,3 +76,37 @@ class MetricsAddress(Case):
                 world.until("an answer", lambda: serves_metrics("127.0.0.1"))
         world.until("the move", lambda: not self.warns_of("cannot serve metrics"))
         self.assertTrue(serves_metrics("127.0.0.2"))
+
+
+class FailedReload(Case):
+    def break_the_file(self) -> None:
+        self.daemon.configure("nonsense")
+        self.daemon.signal(signal.SIGHUP)
+        world.until("the failure", lambda: self.metric("reload_failed"))
+
+    def upgrade(self) -> None:
+        self.daemon.signal(signal.SIGUSR2)
+        world.until("the upgrade", lambda: self.metric("upgrades_total"))
+
+    def test_upgrade_with_a_repaired_file_ends_the_failure(self) -> None:
+        self.start(LOCAL)
+        self.break_the_file()
+        self.daemon.configure(LOCAL)
+        self.upgrade()
+        self.assertEqual(self.metric("reload_failed"), 0)
+        self.assertFalse(self.warns_of("reload failed"))
+
+    def test_upgrade_that_cannot_load_the_file_is_a_failure(self) -> None:
+        self.start(LOCAL)
+        Path(self.program).unlink()
+        Path(self.program).write_text(BREAKS_THE_FILE.format(ini=self.daemon.ini, daemon=world.DAEMON), "utf-8")
+        Path(self.program).chmod(0o755)
+        self.upgrade()
+        self.assertEqual(self.metric("reload_failed"), 1)
+
+    def test_new_group_does_not_end_the_failure(self) -> None:
+        self.start(f"{LOCAL}allow_groups = latecomers\n")
+        self.break_the_file()
+        own_machine.replace_in_etc("group", Path("/etc/group").read_text("utf-8") + "latecomers:x:46001:\n")
+        self.daemon.until_it_logs("reloaded")
+        self.assertEqual(self.metric("reload_failed"), 1)
