@@ -110,3 +110,18 @@ class FailedReload(Case):
         own_machine.replace_in_etc("group", Path("/etc/group").read_text("utf-8") + "latecomers:x:46001:\n")
         self.daemon.until_it_logs("reloaded")
         self.assertEqual(self.metric("reload_failed"), 1)
+
+
+@unittest.skipUnless(world.REDIS, "redis-server is not installed")
+class SharedHistory(Case):
+    def test_warning_ends_when_the_history_is_turned_off(self) -> None:
+        redis = world.Redis("--rename-command", "ZADD", "")
+        section = f"[mutex a]\nurl = {redis.url}\nkey = a\n"
+        self.start(f"{section}shared_history = yes\n")
+        token = self.client.ok("ACQUIRE a wait=forever job=yes").split()[1]
+        self.client.ok(f"RELEASE a {token}")
+        world.until("the warning", lambda: self.warns_of("history"))
+        self.reload(f"{section}shared_history = yes\n")
+        self.assertTrue(self.warns_of("history"))
+        self.reload(section)
+        self.assertFalse(self.warns_of("history"))
