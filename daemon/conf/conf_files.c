@@ -21,6 +21,9 @@
 	"; create it with the lines \"[mutex *]\" and \"url = redis://localhost:6379\", or use "   \
 	"-c FILE (see the sample in " SAMPLE_CONF " and redmutexd.ini(5))"
 
+/* Expanding them would add sections to a file that loads without them, and so change its keys. */
+#define NOT_EXPANDED "; '~' and variables are not expanded here, so write the full path"
+
 static struct conf_location include_location(const struct conf_load *load)
 {
 	return conf_given_find(load->top, "include")->at;
@@ -189,6 +192,7 @@ static char *find_comma(char *text)
 static void include_patterns(struct conf_load *load, char *pattern)
 {
 	const struct conf_location at = include_location(load);
+	const char *note = *pattern == '~' || *pattern == '$' ? NOT_EXPANDED : "";
 	char *path, *comma = find_comma(pattern);
 	glob_t found;
 	int result;
@@ -219,9 +223,9 @@ static void include_patterns(struct conf_load *load, char *pattern)
 		include_patterns(load, pattern);
 		include_patterns(load, comma + 1);
 	} else if (strpbrk(pattern, "*?[{")) {
-		conf_warn(load, at, "include: no file matches %s", pattern);
+		conf_warn(load, at, "include: no file matches %s%s", pattern, note);
 	} else {
-		conf_error(load, at, "include: no such file: %s", pattern);
+		conf_error(load, at, "include: no such file: %s%s", pattern, note);
 	}
 	globfree(&found);
 	free(path);

@@ -338,6 +338,21 @@ START_TEST(included_files_add_mutexes_in_order)
 }
 END_TEST
 
+#ifdef __GLIBC__
+START_TEST(alternatives_in_braces_are_read_in_their_own_order)
+{
+	struct conf *conf;
+
+	write_text("1.b", "[mutex last]\nurl = x:\n");
+	write_text("2.a", "[mutex first]\nurl = y:\n");
+	conf = load_good("[redmutexd]\ninclude = *.{a,b}\n");
+	ck_assert_str_eq(conf->mutexes[0].name, "first");
+	ck_assert_str_eq(conf->mutexes[1].name, "last");
+	conf_free(conf);
+}
+END_TEST
+#endif
+
 START_TEST(quotes_keep_a_pattern_with_spaces_together)
 {
 	static const char *const lists[] = {
@@ -788,6 +803,9 @@ static Suite *conf_suite(void)
 	tcase = tcase_create("include");
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, included_files_add_mutexes_in_order);
+#ifdef __GLIBC__
+	tcase_add_test(tcase, alternatives_in_braces_are_read_in_their_own_order);
+#endif
 	tcase_add_loop_test(tcase, quotes_keep_a_pattern_with_spaces_together, 0, 3);
 	tcase_add_test(tcase, errors_in_included_files_name_the_file);
 	tcase_add_test(tcase, wildcards_in_the_directory_are_literal);
