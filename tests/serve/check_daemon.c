@@ -79,6 +79,23 @@ START_TEST(inherited_socket_is_used_and_not_removed)
 }
 END_TEST
 
+START_TEST(hint_for_an_inherited_socket_names_the_restart)
+{
+	struct daemon *daemon = daemon_spawn_activated("socket_mode = 0606", sections);
+	struct client *client1 = client_connect(daemon);
+
+	say(client1, "PING");
+	expect(client1, "OK");
+	daemon_expect_log(daemon, "systemctl restart redmutexd.socket");
+	client_close(client1);
+	kill(daemon->pid, SIGTERM);
+	waitpid(daemon->pid, NULL, 0);
+	ck_assert_int_eq(unlink(daemon->socket_path), 0);
+	daemon_start(daemon);
+	ck_assert_int_eq(daemon_stop(daemon), 0);
+}
+END_TEST
+
 START_TEST(only_a_stop_leaves_a_marker_beside_an_inherited_socket)
 {
 	const int signal_number = _i ? SIGTERM : SIGUSR1;
@@ -405,6 +422,7 @@ int main(void)
 	tcase_add_test(tcase, the_socket_directory_is_created_or_reported);
 #ifdef HAVE_LIBSYSTEMD
 	tcase_add_test(tcase, inherited_socket_is_used_and_not_removed);
+	tcase_add_test(tcase, hint_for_an_inherited_socket_names_the_restart);
 	tcase_add_loop_test(tcase, only_a_stop_leaves_a_marker_beside_an_inherited_socket, 0, 2);
 #endif
 	tcase_add_test(tcase, busy_polling_also_serves_clients);
