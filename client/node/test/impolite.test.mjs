@@ -65,7 +65,7 @@ test("a release that overtakes the extension of onExpiring is silent", async () 
 
 test("a bug in onExpiring stays an unhandled rejection", async () => {
     const daemon = await scriptedDaemon();
-    const script = `await redmutex.lock("a", { onExpiring: () => JSON.parse("{") }, () => new Promise(() => {}));`;
+    const script = 'await redmutex.lock("a", { onExpiring: () => JSON.parse("{") }, () => new Promise(() => {}));';
     const program = start(node(script), { REDMUTEX_SOCKET: daemon.socket }, "pipe");
     const errors = text(program.stderr);
     (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
