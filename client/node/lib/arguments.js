@@ -2,6 +2,7 @@
 // Checks the arguments of the public calls.
 "use strict";
 
+const { OUTCOME } = require("./once.js");
 const { RedmutexError, encodeName } = require("./protocol.js");
 
 /** @import { LockOptions } from "../index.js" */
@@ -51,6 +52,20 @@ function checkOptions(options, rules) {
     }
 }
 
+/**
+ * The caller may change its object during the wait. A spread would miss the inherited options.
+ * @param {import("./once.js").OnceOptions} options
+ * @returns {LockOptions & Record<keyof import("./once.js").OnceOptions, unknown>}
+ */
+function copyLockOptions(options) {
+    const { wait, signal, shared, take, priority, ttl, renew, hold, once } = options;
+    const { detached, newest, nested, note, onExpiring, [OUTCOME]: outcome } = options;
+    return {
+        wait, signal, shared, take, priority, ttl, renew, hold, once,
+        detached, newest, nested, note, onExpiring, [OUTCOME]: outcome,
+    };
+}
+
 /** @param {unknown} names */
 function checkNames(names) {
     if (!Array.isArray(names) || names.length === 0) {
@@ -81,4 +96,4 @@ function optionsAndCallback(call, first, second) {
     return [first, second];
 }
 
-module.exports = { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, optionsAndCallback };
+module.exports = { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, copyLockOptions, optionsAndCallback };
