@@ -27,6 +27,10 @@ async function expiringLock(onExpiring) {
     return { daemon, lock, warnings };
 }
 
+function blockUntilExit({ pid }) {
+    execFileSync("sh", ["-c", `until grep -q '^State:.Z' /proc/${pid}/status; do sleep 0.01; done`]);
+}
+
 async function release(daemon, lock) {
     const released = lock.release();
     (await daemon.expect(/^RELEASE/))("OK");
@@ -116,12 +120,10 @@ test("a callback runs once if extend() discards its grant after a crash", async 
     let nRuns = 0;
     const waiting = client.lock("a", () => nRuns++);
     await waiters(other, "a", 1);
-    execFileSync("sh", ["-ec", `
-        "$0" release a "$1"
-        "$0" ping
-        kill -KILL $2
-        until grep -q '^State:.Z' /proc/$2/status; do sleep 0.01; done`, COMMAND, holder.token, daemon.process.pid,
-    ], { env: { ...process.env, ...daemon.env } });
+    execFileSync(COMMAND, ["-s", daemon.socket, "release", "a", holder.token]);
+    execFileSync(COMMAND, ["-s", daemon.socket, "ping"]);
+    daemon.process.kill("SIGKILL");
+    blockUntilExit(daemon.process);
     const extended = lock.extend(); // writes to the dead connection, in which the grant is still unread
     await daemon.start();
     await Promise.all([extended, waiting]);
@@ -138,6 +140,45 @@ test("lockAll() releases its locks although the caller empties its array", async
     assert.deepEqual(await locked, ["b", "a"]);
     assert.deepEqual([await other.exists("a"), await other.exists("b")], [false, false]);
 });
+
+test("acquire() ignores later changes to its options", async () => {
+    const { client, other } = await setUp();
+    const options = { detached: true, ttl: 600_000 };
+    const acquired = client.acquire("a", options);
+    options.detached = false;
+    await acquired;
+    await client.close();
+    assert.equal(await other.exists("a"), true);
+});
+
+test("acquire() honours inherited options", async () => {
+    const { client, other } = await setUp();
+    await other.acquire("a");
+    await assert.rejects(client.acquire("a", Object.create({ wait: 0 })), { code: "already_locked" });
+});
+
+test("the end of a callback that has released early frees no other lock", async () => {
+    const { client, other } = await setUp();
+    const next = await client.lock("a", async (held) => {
+        await held.release();
+        return client.acquire("a");
+    });
+    assert.equal(await other.exists("a"), true);
+    await next.release();
+});
+
+for (const [style, wait] of [["yields", until], ["never yields", () => undefined]]) {
+    test(`a callback that listens for a loss, ${style} and outlasts the daemon is rejected`, async () => {
+        const daemon = await startDaemon();
+        const locked = connect(daemon.socket, { reconnect: 0 }).lock("a", ({ signal }) => {
+            signal.addEventListener("abort", () => undefined);
+            daemon.process.kill("SIGTERM");
+            blockUntilExit(daemon.process);
+            return wait(() => signal.aborted);
+        });
+        await assert.rejects(locked, { code: "lost" });
+    });
+}
 
 test("tries let no waiters past the limit, and the order holds", async () => {
     const { client, other } = await setUp();
