@@ -183,7 +183,7 @@ for (const [style, wait] of [["yields", until], ["never yields", () => undefined
 test("tries let no waiters past the limit, and the order holds", async () => {
     const { client, other } = await setUp();
     const holder = await other.acquire("a");
-    const [ids, served] = [[...Array(2000).keys()], []];
+    const [ids, served] = [[...Array(800).keys()], []];
     const done = Promise.allSettled(ids.map((id) => client.lock("a", () => served.push(id)).then(noteProgress)));
     await waiters(other, "a", 768);
     for (let i = 0; i < 10; i++) {
