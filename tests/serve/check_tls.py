@@ -2,6 +2,7 @@
 """The daemon with real servers that speak TLS. tests/machines/single.sh runs this with the static binary, too."""
 
 import os
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -115,6 +116,59 @@ class Tls(unittest.TestCase):
         ):
             with self.subTest(parameters):
                 self.assert_refused(world.Daemon(sections(f"rediss://{redis.address}?{parameters}")), text)
+
+    def reconnect(self, redis: TlsRedis) -> None:
+        redis.kill()
+        redis.start()
+
+    def await_lock(self, daemon: world.Daemon) -> None:
+        """After a refusal, the daemon pauses before it connects again."""
+        world.until("a lock", lambda: command(daemon, "run", "-n", "a", "--", "true").returncode == 0)
+
+    def test_a_key_is_used_once_it_is_readable(self) -> None:
+        new_ca = make_certificate(self.directory, "new-ca")
+        client, renewed = make_signed(self.ca, "client"), make_signed(new_ca, "renewed")
+        trusted = Path(shutil.copy(self.ca, self.directory / "trusted"))
+        redis = TlsRedis(self.certificate, "--tls-auth-clients", "yes", "--tls-ca-cert-file", str(trusted))
+        without_privileges = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.getuid() == 0 else []
+        if without_privileges:
+            world.need_sandbox(without_privileges)
+        url = f"rediss://{redis.address}?tls_ca={self.ca}&tls_cert={client}"
+        daemon = world.Daemon(sections(url), before=without_privileges)
+        self.assert_locks(daemon, redis)
+
+        renewed.chmod(0)
+        renewed.replace(client)
+        shutil.copy(new_ca, trusted)
+        self.reconnect(redis)
+        daemon.until_it_logs("Permission denied; keeping the previous files")
+        client.chmod(0o600)
+        self.await_lock(daemon)
+
+    def test_an_authority_that_is_added_to_the_bundle_is_trusted(self) -> None:
+        redis = TlsRedis(self.certificate)
+        bundle = make_certificate(self.directory, "other")
+        daemon = world.Daemon(sections(f"rediss://{redis.address}"), before=["env", f"SSL_CERT_FILE={bundle}"])
+        self.assert_refused(daemon, "unknown issuer")
+        bundle.write_text(bundle.read_text() + self.ca.read_text())
+        self.await_lock(daemon)
+
+    def test_a_bundle_that_is_emptied_or_deleted_stops_no_lock(self) -> None:
+        redis = TlsRedis(self.certificate)
+        bundle = Path(shutil.copy(self.ca, self.directory / "bundle"))
+        url = f"rediss://{redis.address}"
+        daemons = [
+            world.Daemon(sections(url), before=["env", f"SSL_CERT_FILE={bundle}"]),
+            world.Daemon(sections(url, f"tls_ca = {bundle}")),
+        ]
+        for daemon in daemons:
+            self.assert_locks(daemon, redis)
+        for damage in (lambda: os.truncate(bundle, 100), lambda: os.truncate(bundle, 0), bundle.unlink):
+            damage()
+            self.reconnect(redis)
+            for daemon in daemons:
+                result = command(daemon, "run", "-w", "50", "a", "--", "true")
+                self.assertEqual(result.returncode, 0, result.stderr)
 
     def test_the_minimum_version_of_openssl_cnf_is_kept(self) -> None:
         redis = TlsRedis(self.certificate, "--tls-protocols", "TLSv1.2")

@@ -29,7 +29,7 @@ struct stamp {
 	dev_t dev;
 	ino_t ino;
 	off_t size;
-	struct timespec mtime;
+	struct timespec ctime; /* unlike mtime, it shows that chown(1) has made a file readable */
 };
 
 struct tls {
@@ -45,6 +45,8 @@ struct tls {
 	struct stamp stamps[N_FILES];
 	/* The system's bundle in `ctx`, which is loaded on demand if there is no `ca`. */
 	enum { BUNDLE_UNUSED, BUNDLE_LOADED, BUNDLE_MISSING } bundle;
+	const char *bundle_path; /* if it is loaded */
+	struct stamp bundle_stamp;
 };
 
 struct tls_session {
@@ -80,21 +82,25 @@ void tls_settings_free(struct tls *tls)
 
 /* ------------------------------------------------------------------ files */
 
+static void look_at_file(const char *path, struct stamp *stamp)
+{
+	struct stat st;
+
+	memset(stamp, 0, sizeof(*stamp));
+	if (!path || stat(path, &st) < 0)
+		return;
+	stamp->dev = st.st_dev;
+	stamp->ino = st.st_ino;
+	stamp->size = st.st_size;
+	stamp->ctime = st.st_ctim;
+}
+
 static void tls_look_at_files(const struct tls *tls, struct stamp stamps[N_FILES])
 {
 	const char *const paths[N_FILES] = {tls->ca, tls->cert, tls->key};
 
-	memset(stamps, 0, N_FILES * sizeof(*stamps));
-	for (unsigned i = 0; i < N_FILES; i++) {
-		struct stat st;
-
-		if (!paths[i] || stat(paths[i], &st) < 0)
-			continue;
-		stamps[i].dev = st.st_dev;
-		stamps[i].ino = st.st_ino;
-		stamps[i].size = st.st_size;
-		stamps[i].mtime = st.st_mtim;
-	}
+	for (unsigned i = 0; i < N_FILES; i++)
+		look_at_file(paths[i], &stamps[i]);
 }
 
 static const char *last_reason(void)
@@ -132,10 +138,12 @@ static const char *bundle_of_environment(void)
 	return path && *path ? path : NULL;
 }
 
-static bool load_file(X509_STORE *store, const char *path)
+static bool load_file(struct tls *tls, X509_STORE *store, const char *path)
 {
 	X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
 
+	tls->bundle_path = path;
+	look_at_file(path, &tls->bundle_stamp);
 	return lookup && X509_LOOKUP_load_file(lookup, path, X509_FILETYPE_PEM) == 1;
 }
 
@@ -143,7 +151,7 @@ static bool load_file(X509_STORE *store, const char *path)
  * Adds the system's bundle of certificates to the store. OpenSSL knows only its place in the
  * distribution that it was built for, but a static binary runs on all of them.
  */
-static bool load_bundle(X509_STORE *store)
+static bool load_bundle(struct tls *tls, X509_STORE *store)
 {
 	const char *const bundles[] = {
 		X509_get_default_cert_file(),
@@ -155,12 +163,22 @@ static bool load_bundle(X509_STORE *store)
 	};
 
 	if (bundle_of_environment())
-		return load_file(store, bundle_of_environment());
+		return load_file(tls, store, bundle_of_environment());
 	for (size_t i = 0; i < ARRAY_SIZE(bundles); i++) {
-		if (load_file(store, bundles[i]))
+		if (load_file(tls, store, bundles[i]))
 			return true;
 	}
 	return false;
+}
+
+static bool is_bundle_up_to_date(const struct tls *tls)
+{
+	struct stamp stamp;
+
+	if (tls->bundle != BUNDLE_LOADED)
+		return false;
+	look_at_file(tls->bundle_path, &stamp);
+	return memcmp(&stamp, &tls->bundle_stamp, sizeof(stamp)) == 0;
 }
 
 /* Does the chain of the verification @check lead to a certificate that is trusted already? */
@@ -180,15 +198,16 @@ static bool is_anchored(X509_STORE_CTX *check)
 /*
  * Verifies a certificate against those of the system. Parsing a bundle takes tens of milliseconds,
  * so it is loaded only if the directory of certificates, which is read on demand, is not enough.
+ * A changed bundle only adds certificates, so that a half-written or deleted file stops no lock.
  */
 static int verify_with_system_cb(X509_STORE_CTX *check, void *arg)
 {
 	struct tls *tls = arg;
 
 	ERR_set_mark();
-	if (tls->bundle != BUNDLE_LOADED && !is_anchored(check))
-		tls->bundle = load_bundle(X509_STORE_CTX_get0_store(check)) ? BUNDLE_LOADED
-									    : BUNDLE_MISSING;
+	if (!is_bundle_up_to_date(tls) && !is_anchored(check))
+		tls->bundle = load_bundle(tls, X509_STORE_CTX_get0_store(check)) ? BUNDLE_LOADED
+										 : BUNDLE_MISSING;
 	ERR_pop_to_mark();
 	return X509_verify_cert(check);
 }
