@@ -96,5 +96,4 @@ void redis_become_cluster(struct redis *redis)
 	for (unsigned i = 0; i < redis->setup.n_links; i++)
 		link_deinit(&redis->links[i]);
 	redis->setup.n_links = 0;
-	store->stats.disconnects = store->stats.connects;
 }
