@@ -30,6 +30,16 @@ groups:
           summary: "{{ $labels.instance }} cannot reach {{ $value }} of the servers of {{ $labels.store }}"
           description: "A quorum needs a majority, and a cluster needs the master of each key. `redmutex status` names the servers."
 
+      # The label of a quorum has several URLs. A quorum can spare a server, but a cluster needs each master.
+      - alert: RedmutexdClusterMasterDown
+        expr: redmutexd_store_members_down{store!~".*://.*,.*://.*"} > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a master of {{ $labels.store }}"
+          description: "No replica has taken over, so that master's locks are unavailable. `redmutex status` names it."
+
       - alert: RedmutexdStoreUnavailable
         expr: increase(redmutexd_refused_total{reason="unavailable"}[5m]) > 0
         for: 2m
@@ -38,6 +48,21 @@ groups:
         annotations:
           summary: "Locks are being refused on {{ $labels.instance }} because a store is unavailable"
           description: "`redmutex status` shows the store and its error."
+
+      # The daemon retries renewals and waiting requests instead of refusing them, so the rule above misses those.
+      # With a long command_timeout_ms, retries are rare. So any failure counts while a request is kept waiting.
+      - alert: RedmutexdStoreErrors
+        expr: >-
+          rate(redmutexd_store_errors_total[2m]) + rate(redmutexd_store_timeouts_total[2m]) > 0.1
+          or
+          rate(redmutexd_store_errors_total[2m]) + rate(redmutexd_store_timeouts_total[2m]) > 0
+          and on (instance) redmutexd_longest_wait_seconds > 60
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Commands from {{ $labels.instance }} to {{ $labels.store }} keep failing"
+          description: "The store may be full, or lack replicas or a majority. `redmutex status` shows the error."
 
       - alert: RedmutexdLocksLost
         expr: increase(redmutexd_lost_total{reason=~"replaced|unavailable"}[10m]) > 0
