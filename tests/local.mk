@@ -97,6 +97,7 @@ extended_tests = \
 	tests/python/check_user_daemon.py \
 	tests/python/check_user_search.py \
 	tests/recipes/% \
+	tests/serve/check_alerts.py \
 	tests/serve/check_churn.py \
 	tests/serve/check_cooldown_limits \
 	tests/serve/check_fleet.py \
