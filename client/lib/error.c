@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/error_texts.h"
 #include "proto/name.h"
 
 /* A new code goes to the end of proto/errors.def and gets the next number: numbers are the ABI. */
@@ -76,6 +77,19 @@ int rm_error_note(const struct redmutex *rm, int error, const char *format, ...)
 int rm_error(const struct redmutex *rm, int error)
 {
 	return rm_error_note(rm, error, "%s", redmutex_strerror(error));
+}
+
+const char *rm_closed_text(const struct redmutex *rm)
+{
+	if (!rm_is_closed(rm) || rm->closing || rm->is_private)
+		return redmutex_strerror(REDMUTEX_ECLOSED);
+	return "the connection to the daemon was lost" PROTO_TEXT_HINT
+	       "call redmutex_reconnect(), or set reconnect_ms in the connect options";
+}
+
+int rm_error_closed(const struct redmutex *rm)
+{
+	return rm_error_note(rm, REDMUTEX_ECLOSED, "%s", rm_closed_text(rm));
 }
 
 int rm_error_about(const char *name, int error)

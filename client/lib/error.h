@@ -14,4 +14,9 @@ int rm_error(const struct redmutex *rm, int error);
 /* Puts the mutex's name in front of this thread's error text. Return: error. */
 int rm_error_about(const char *name, int error);
 
+/* The text for REDMUTEX_ECLOSED. If the connection is lost for good, the text names the cure. */
+const char *rm_closed_text(const struct redmutex *rm);
+/* Notes that text as the error of the current call. Return: REDMUTEX_ECLOSED. */
+int rm_error_closed(const struct redmutex *rm);
+
 #endif

@@ -598,7 +598,9 @@ START_TEST(each_error_has_a_text_that_names_the_mutex)
 			 redmutex_error_text(rm));
 	daemon_kill(daemon_);
 	ck_assert_int_eq(redmutex_acquire(rm, "order-7", NULL, &lock), REDMUTEX_ECLOSED);
-	ck_assert_str_eq(redmutex_error_text(rm), "order-7: the connection to the daemon was lost");
+	ck_assert_str_eq(redmutex_error_text(rm),
+			 "order-7: the connection to the daemon was lost; hint: call "
+			 "redmutex_reconnect(), or set reconnect_ms in the connect options");
 	client_close(holder);
 	daemon_start(daemon_);
 }
