@@ -75,7 +75,7 @@ void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable);
 void rm_lease_lose(struct redmutex *rm, struct rm_lease *lease, const char *reason);
 
 /*
- * Marks the locks that wait for the next daemon.
+ * Marks each lock as absent if it waits for the next daemon, and otherwise as stale.
  * @by_daemon: the daemon has closed the connection; otherwise it releases the locks now
  */
 void rm_leases_disconnected(struct redmutex *rm, bool by_daemon);
