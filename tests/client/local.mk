@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT
 client_tests = \
+	tests/client/check_callbacks \
 	tests/client/check_command \
 	tests/client/check_newer_calls \
 	tests/client/check_hang \
 	tests/client/check_kill \
 	tests/client/check_lease \
 	tests/client/check_library \
+	tests/client/check_reconnect \
 	tests/client/check_run \
 	tests/client/check_run_signals \
 	tests/client/check_service \
@@ -22,6 +24,10 @@ tests_client_check_command_LDADD = $(client_world_libs) -lutil
 tests_client_check_kill_LDADD = $(client_world_libs)
 tests_client_check_run_LDADD = $(client_world_libs)
 tests_client_check_run_signals_LDADD = $(client_world_libs)
+tests_client_check_callbacks_LDADD = client/libredmutex.la $(client_world_libs)
+tests_client_check_callbacks_LINK = $(libtool_link)
+tests_client_check_reconnect_LDADD = client/libredmutex.la $(client_world_libs)
+tests_client_check_reconnect_LINK = $(libtool_link)
 tests_client_check_lease_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_lease_LINK = $(libtool_link)
 tests_client_check_library_LDADD = client/libredmutex.la $(client_world_libs)
