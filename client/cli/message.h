@@ -48,7 +48,7 @@ void *check_allocation(void *memory);
 /* finish - flush standard output and exit; with EXIT_OUTPUT if the output could not be written */
 NORETURN void finish(int status);
 
-/* set_failure_status - make finish() replace every status above 1 by @status */
+/* set_failure_status - make finish() replace every status above 1 by @status; 0: stop that */
 void set_failure_status(int status);
 
 #endif
