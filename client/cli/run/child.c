@@ -18,15 +18,16 @@
 enum {
 	WITNESS_STACK_SIZE = 65536,
 	FRONT_CHECK_MS = 10, /* how often the witness checks on the front */
+	AT_ONCE = 0x80,	     /* in a question to the witness: don't wait for the signal */
 };
 
 /* ---- the witness ---- */
 
 /* True if this process got the signal, too. SIGCONT and the stop signals cancel each
  * other while they are pending, so any of these counts as that signal. */
-static bool has_got(int signo)
+static bool has_got(int signo, bool waits)
 {
-	const struct timespec patience = {.tv_nsec = RUN_GROUP_MS * 1000000L};
+	const struct timespec patience = {.tv_nsec = waits ? RUN_GROUP_MS * 1000000L : 0};
 	sigset_t set = signals_stop_set();
 
 	sigaddset(&set, SIGCONT);
@@ -46,7 +47,7 @@ static int be_witness(void *arg)
 
 	close(run->witness_fds[0]);
 	while (read(run->witness_fds[1], &signo, 1) == 1) {
-		signo = has_got(signo);
+		signo = has_got(signo & ~AT_ONCE, (signo & AT_ONCE) == 0);
 		send(run->witness_fds[1], &signo, 1, MSG_NOSIGNAL);
 	}
 	/* The guard was killed. The front cleans up; if it dies too, kill the command here. */
@@ -74,6 +75,11 @@ bool witness_saw(const struct run *run, int signo)
 	return run->witness > 0 && send(run->witness_fds[0], &byte, 1, MSG_NOSIGNAL) == 1 &&
 	       poll(&fd, 1, RUN_ANSWER_MS) > 0 &&
 	       recv(run->witness_fds[0], &byte, 1, MSG_DONTWAIT) == 1 && byte != 0;
+}
+
+void witness_forget(const struct run *run, int signo)
+{
+	witness_saw(run, signo | AT_ONCE);
 }
 
 void witness_stop(struct run *run)

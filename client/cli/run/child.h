@@ -18,6 +18,9 @@ int child_become(const struct run *run);
 /* witness_saw - true if the signal was sent to the whole process group, not only to the front */
 bool witness_saw(const struct run *run, int signo);
 
+/* witness_forget - discard the signal, if the witness has it. A later one could be taken for it. */
+void witness_forget(const struct run *run, int signo);
+
 /* witness_stop - kill and reap the witness, if it runs */
 void witness_stop(struct run *run);
 
