@@ -26,7 +26,8 @@ struct lock_wait {
 	void (*on_queued)(const struct redmutex_info *info, void *arg);
 	void *arg;
 
-	bool has_job;		  /* the history keeps the lock even if its command cannot start */
+	bool has_job; /* the history keeps the lock even if its command cannot start */
+	bool is_lost; /* the guard of `run` knows that the lock is lost, or about to be */
 	struct exchange exchange; /* has the lock, or the error or signal that ended the wait */
 
 	struct waiting_line line;
