@@ -75,6 +75,7 @@ extended_tests = \
 	tests/client/check_list_cost.py \
 	tests/client/check_old_% \
 	tests/client/check_restart.py \
+	tests/client/check_run_ends.py \
 	tests/client/check_situations.py \
 	tests/client/check_stopped_jobs.py \
 	tests/client/check_suspended.py \

@@ -94,6 +94,7 @@ client_scripts = \
 	tests/client/check_queue.py \
 	tests/client/check_status.py \
 	tests/client/check_restart.py \
+	tests/client/check_run_ends.py \
 	tests/client/check_state_loss.py \
 	tests/client/check_nested.py \
 	tests/client/check_stopped_jobs.py \
