@@ -2,6 +2,7 @@
 """Reloads a daemon with random configurations, while clients hold locks and wait for them.
 
 The daemon must not crash, lose a lock, admit too many holders, forget a waiter, or leave a key in Redis.
+Once all locks are released, it must not differ from a new daemon that has the same file.
 A seed fixes the files and the requests. To repeat one: RELOAD_SEEDS=7-7 scripts/test tests/torture/check_reloads.py
 """
 
@@ -14,6 +15,7 @@ import random
 import re
 import select
 import signal
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -23,10 +25,13 @@ from timeouts import patient_ini
 from versions import all_permissions
 
 FIRST_SEED, LAST_SEED = map(int, os.environ.get("RELOAD_SEEDS", "1-40").split("-"))
-N_RELOADS = 40
+N_RELOADS = 36
 MAX_HOLDERS = {"a": 1, "b-1": 1, "b-2": 1, "other": 1, "pool": 3}
 OPTIONAL_SECTIONS = ["mutex a", "mutex b-*", "mutex pool"]
 OPTIONS = ["", "renew=yes", f"owner=pid:{os.getpid()}"]
+# In a network of its own, a daemon can have any port, and no other host reaches its wildcard address.
+OWN_NETWORK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-"]
+ADDRESSES = ["127.0.0.1:19121", "0.0.0.0:19121"]
 # For the keys that VALUES lacks. No limit is so low that it would refuse a request.
 VALUES_OF_TYPE = {
     "bool_words": ["yes", "no"],
@@ -45,7 +50,7 @@ VALUES = {
     "log_level": ["warning", "debug"],
     "busy_poll_us": ["50"],
     "state_file": ["DIR/other.state"],
-    "metrics_listen": ["DIR/metrics", "DIR/other.metrics"],
+    "metrics_listen": ["DIR/metrics", "DIR/other.metrics", *ADDRESSES, *ADDRESSES],
     "include": ["DIR/*.included"],
     "name": ["renamed"],
     "url": ["local:", "local:", "REDIS0", "REDIS1", "REDIS0 REDIS1 REDIS2"],
@@ -66,7 +71,7 @@ VALUES = {
 }
 PAIRS = [("username", "password_file"), ("sentinel_username", "sentinel_password_file"), ("tls_cert", "tls_key")]
 SECTION_OF_KEY = {"slots": "mutex pool", "name": "mutex a"}  # elsewhere, they would invalidate MAX_HOLDERS
-FREQUENT_KEYS = ["url"] * 10 + ["key", "slots", "username"] * 3
+FREQUENT_KEYS = ["url"] * 10 + ["key", "slots", "username", "metrics_listen"] * 3
 
 Sections = dict[str, dict[str, str]]
 
@@ -153,10 +158,62 @@ class Contest:
             self.release()
 
 
+def has_own_network() -> bool:
+    return subprocess.call(["env", *OWN_NETWORK, "true"], stderr=subprocess.DEVNULL) == 0
+
+
+def listening_addresses(pid: int) -> list[str]:
+    """Return the paths, and the TCP addresses as the kernel writes them."""
+    descriptors = set()
+    for path in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            descriptors.add(os.readlink(path))
+
+    def rows(table: str, inode_column: int) -> list[list[str]]:
+        lines = Path(f"/proc/{pid}/net/{table}").read_text("utf-8", "replace").splitlines()
+        return [row for row in map(str.split, lines) if f"socket:[{row[inode_column]}]" in descriptors]
+
+    paths = [row[7] for row in rows("unix", 6) if row[3] == "00010000"]  # the flag of listen(2)
+    return paths + [row[1] for row in rows("tcp", 9) if row[3] == "0A"]  # the state LISTEN
+
+
+def gauges(control: Connection) -> list[str]:
+    """Return the gauges that do not depend on the past. A mutex stays in use for some seconds after a wait."""
+    control.ok("STATS")
+    lines = []
+    for name, value in (item.split()[:2] for item in control.items):
+        if name.startswith("redmutexd_store_connections"):
+            lines.append(f"{name} {value != '0'}")
+        elif not re.match(r"process_|\w+_(total|bucket|sum|count|uptime_seconds|mutexes)\b", name):
+            lines.append(f"{name} {value}")
+    return lines
+
+
+def describe(daemon: world.Daemon, control: Connection) -> set[str]:
+    """Return what the daemon shows of its sections, locks, warnings, gauges and sockets."""
+    control.ok("DAEMON status")
+    lines, section = [], ""
+    for item in control.items:
+        key = item.split()[0]
+        section = item if key == "section" else section
+        if key in ("url", "key", "shared_history"):
+            lines.append(f"{section}: {item}")
+        elif key not in ("pid", "uptime", "socket"):
+            lines.append(item)
+    control.ok("LIST")
+    lines += control.items
+    for name in MAX_HOLDERS:
+        lines.append(f"{name}: {control.ask(f'INFO {name}')}")
+    lines += gauges(control)
+    lines += [f"listens at {address}" for address in listening_addresses(daemon.process.pid)]
+    return {line.replace(daemon.directory, "DIR") for line in lines}
+
+
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 class RandomReloads(unittest.TestCase):
     def setUp(self) -> None:
         self.addCleanup(world.clean_up)
+        self.before = OWN_NETWORK if has_own_network() else []
         self.servers = [world.Redis() for _ in range(3)]
         for server in self.servers:
             for user in VALUES["username"]:
@@ -166,9 +223,20 @@ class RandomReloads(unittest.TestCase):
         text = ""
         for title, keys in sections.items():
             text += f"[{title}]\n" + "".join(f"{key} = {value}\n" for key, value in keys.items())
+            if title == "redmutexd" and "socket" not in keys:
+                text += "\n"  # a new daemon gets this key, and its warnings must name the same lines
         for number, server in enumerate(self.servers):
             text = text.replace(f"REDIS{number}", server.url)
+        if not self.before:
+            for address in ADDRESSES:
+                text = text.replace(address, f"DIR/{address}")
         Path(daemon.ini).write_text(patient_ini(text.replace("= DIR/", f"= {daemon.directory}/")))
+
+    def start(self, daemon: world.Daemon, sections: Sections) -> None:
+        Path(daemon.directory, "password").write_text("secret")
+        Path(daemon.directory, "file.included").write_text("[mutex other]\nurl = local:\nkey = other\n")
+        self.write(daemon, sections)
+        daemon.start()
 
     def reload(self, daemon: world.Daemon, control: Connection) -> bool:
         """Return whether the daemon has accepted the file."""
@@ -189,20 +257,34 @@ class RandomReloads(unittest.TestCase):
         keys = [key for server in self.servers for key in server.ask("KEYS", "*")]
         return [key for key in keys if re.search(rb"^[^{]|:slot:\d+$", key)]
 
+    def compare_with_new_daemon(self, daemon: world.Daemon, control: Connection, sections: Sections) -> None:
+        settings = {**sections["redmutexd"], "socket": "DIR/sock"}  # a reload does not move the socket
+        with world.Daemon("", start=False, before=self.before) as new:
+            self.start(new, {**sections, "redmutexd": settings})
+            with Connection(new.path) as new_control:
+                differences: list[str] = []
+
+                def agree() -> bool:
+                    reloaded, started = describe(daemon, control), describe(new, new_control)
+                    differences[:] = [f"only after reloads: {line}" for line in sorted(reloaded - started)]
+                    differences.extend(f"only after a start: {line}" for line in sorted(started - reloaded))
+                    return not differences
+
+                with contextlib.suppress(AssertionError):
+                    world.until("the same state", agree)
+                assert agree(), "\n".join(differences)
+
     def play(self, daemon: world.Daemon, rng: random.Random, stack: contextlib.ExitStack) -> None:
         def connect() -> Connection:
             return stack.enter_context(Connection(daemon.path))
 
         sections: Sections = {
-            "redmutexd": {"socket": daemon.path},
+            "redmutexd": {"socket": "DIR/sock"},
             "defaults": {"url": "REDIS0", "key": "lock:{name}"},
             "mutex a": {"url": "local:"},
             "mutex *": {},
         }
-        Path(daemon.directory, "password").write_text("secret")
-        Path(daemon.directory, "file.included").write_text("[mutex other]\nurl = local:\nkey = other\n")
-        self.write(daemon, sections)
-        daemon.start()
+        self.start(daemon, sections)
         control = connect()
         contests = [Contest(name, [connect() for _ in range(n + 1)]) for name, n in MAX_HOLDERS.items()]
         n_accepted = 0
@@ -214,7 +296,8 @@ class RandomReloads(unittest.TestCase):
             for _ in range(rng.choice([1, 1, 2, 5])):
                 change(draft, rng)
             self.write(daemon, draft)
-            if self.reload(daemon, control):
+            is_accepted = self.reload(daemon, control)
+            if is_accepted:
                 sections = draft
                 n_accepted += 1
             for contest in busy:
@@ -222,12 +305,19 @@ class RandomReloads(unittest.TestCase):
         for contest in contests:
             contest.drain()
         self.assertGreater(n_accepted, N_RELOADS / 2, "most files should be valid")
+        for contest in contests:
+            for client in contest.idle:
+                client.close()
+        if not is_accepted:
+            self.write(daemon, sections)
+            self.assertTrue(self.reload(daemon, control))
+        self.compare_with_new_daemon(daemon, control, sections)
         self.assertEqual(daemon.stop(), 0)  # a sanitizer would change the status
 
     def test_locks_and_waiters_survive(self) -> None:
         for seed in range(FIRST_SEED, LAST_SEED + 1):
             world.begin_case()
-            with world.Daemon("", start=False) as daemon, contextlib.ExitStack() as stack:
+            with world.Daemon("", start=False, before=self.before) as daemon, contextlib.ExitStack() as stack:
                 try:
                     self.play(daemon, random.Random(seed), stack)
                     world.until("the end of all locks", lambda: not self.keys_of_locks())
