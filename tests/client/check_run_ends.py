@@ -126,6 +126,16 @@ class Local(Base):
         job.communicate()
         until("the release", lambda: not self.is_busy("b"))
 
+    def test_background_work_releases_each_lock_before_its_own_lease_ends(self) -> None:
+        self.leave_work(
+            "-t", "60s", "a,b", "sh", "-c", f'{REDMUTEX} extend -t 1h b "${{REDMUTEX_LOCK#*,}}"; "$@"', "sh"
+        )
+        self.clock.advance(self.ask("info", "a")["ttl_ms"] / 1000 - 2)
+        self.pass_time(1.95)
+        until("the release", lambda: not self.is_busy("a"))
+        self.assertTrue(self.is_busy("b"))
+        self.assertEqual(self.call("check", "--max-age", "1h", "a").returncode, 0, "the job counts as a success")
+
     def test_the_guard_of_background_work_ends_with_its_last_lock(self) -> None:
         self.leave_work("a,b")
         for name in "ab":
