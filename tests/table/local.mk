@@ -2,6 +2,8 @@
 noinst_PROGRAMS += tests/table/holder
 tests_table_holder_LDADD = $(client_libs)
 EXTRA_tests_table_holder_DEPENDENCIES = tests/test_clock_preload.so
+noinst_PROGRAMS += tests/table/impolite
+tests_table_impolite_LDADD = $(client_libs)
 noinst_PROGRAMS += tests/table/simple_holder
 tests_table_simple_holder_LDADD = $(client_libs)
 noinst_PROGRAMS += tests/table/worker
@@ -15,6 +17,7 @@ TESTS += \
 	tests/table/check_goodbye.py \
 	tests/table/check_hints.py \
 	tests/table/check_holding.py \
+	tests/table/check_impolite.py \
 	tests/table/check_limits.py \
 	tests/table/check_marks.py \
 	tests/table/check_outage.py \
