@@ -336,6 +336,7 @@ static int report_items(struct redmutex *rm, struct rm_call *call, struct reply 
 	backlog.call = call;
 	backlog.size = backlog.ok_len = 0;
 	STAILQ_INIT(&backlog.items);
+	/* cppcheck-suppress autoVariables ; cleared below, unless the call is freed */
 	call->backlog = &backlog;
 	report_item(rm, call, reply);
 	while ((kept = STAILQ_FIRST(&backlog.items)) != NULL) {
