@@ -491,6 +491,7 @@ static void world_deinit(struct world *world)
 	strings_deinit(&world->vanished);
 	strings_deinit(&world->lost);
 	strings_deinit(&world->expired);
+	strings_deinit(&world->written_late);
 	strings_deinit(&world->left);
 	strings_deinit(&world->unreplicated);
 	strings_deinit(&world->succeeded);
