@@ -49,6 +49,8 @@ void placeholder_answered(struct lock_request *request, enum outcome outcome);
  * Return: true if it did.
  */
 bool placeholder_skip(struct lock_request *first);
+/* Ends the place and its reservation at the next tick. */
+void placeholder_expire(struct placeholder *placeholder);
 
 /* The next two functions take a lock whose `placeholder` is set. */
 /* An administrator has broken the reservation, so the place ends with it. */

@@ -521,6 +521,22 @@ START_TEST(breaking_a_reservation_ends_its_place)
 }
 END_TEST
 
+/* The place is queued, or reserving. */
+START_TEST(a_place_ends_when_its_returning_waiter_is_superseded)
+{
+	begin_with_a_kept_place();
+	ASK(4, 1, .options.newest = 2);
+	if (_i)
+		release_lock(call_of(0));
+	ASK(1, 1, .options = {.keep_ms = KEEP_MS, .ticket = 7, .newest = 1});
+	expect_done(1, OUTCOME_SUPERSEDED);
+	pass_s(1);
+	ck_assert_int_eq(world_charged[CHARGE_PLACE], 0);
+	served_are(_i ? "234" : "0234");
+	upgrade_end();
+}
+END_TEST
+
 static bool allows_user_2(const struct section *section, uid_t uid)
 {
 	(void)section;
@@ -621,6 +637,7 @@ int main(void)
 	tcase_add_test(tc, the_next_place_reserves_after_a_waiter_has_returned);
 	tcase_add_test(tc, a_stop_releases_a_reservation);
 	tcase_add_loop_test(tc, breaking_a_reservation_ends_its_place, 0, 2);
+	tcase_add_loop_test(tc, a_place_ends_when_its_returning_waiter_is_superseded, 0, 2);
 	tcase_add_loop_test(tc, a_place_ends_with_its_users_permission, 0, 3);
 	tcase_add_loop_test(tc, a_place_outlasts_its_turn_while_nobody_waits, 0, 2);
 	tcase_add_test(tc, kept_place_counts_as_a_lock_and_a_waiter);
