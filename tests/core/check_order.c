@@ -492,6 +492,22 @@ START_TEST(the_next_place_reserves_after_a_waiter_has_returned)
 }
 END_TEST
 
+/* A reservation counts as use, so a pause for programs that poll is due after a second. */
+START_TEST(a_short_wait_keeps_its_reservation)
+{
+	begin_with_a_kept_place();
+	world_store.in_process = false;
+	release_lock(call_of(0));
+	pass_s(2);
+	ASK(1, 1, .wait_us = MS_US, .options = {.keep_ms = KEEP_MS, .ticket = 7});
+	ck_assert(holds(1));
+	/* The pause is only put off. */
+	release_lock(call_of(1));
+	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	upgrade_end();
+}
+END_TEST
+
 START_TEST(a_stop_releases_a_reservation)
 {
 	begin_with_a_kept_place();
@@ -635,6 +651,7 @@ int main(void)
 	tcase_add_loop_test(tc, abandoned_places_idle_the_mutex_once, 0, 3);
 	tcase_add_loop_test(tc, dormant_places_keep_their_order, 0, 2);
 	tcase_add_test(tc, the_next_place_reserves_after_a_waiter_has_returned);
+	tcase_add_test(tc, a_short_wait_keeps_its_reservation);
 	tcase_add_test(tc, a_stop_releases_a_reservation);
 	tcase_add_loop_test(tc, breaking_a_reservation_ends_its_place, 0, 2);
 	tcase_add_loop_test(tc, a_place_ends_when_its_returning_waiter_is_superseded, 0, 2);

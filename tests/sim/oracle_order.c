@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "core/placeholder.h"
+
 /* A daemon with a fast clock may give up a kept place this much too early. */
 #define KEEP_SLACK_US (20 * MS)
 
@@ -43,6 +45,27 @@ static void note_oldest_own(struct sim_request *request)
 			request->oldest_own_no = other->oldest_own_no;
 }
 
+static bool has_reservation(const struct sim_request *request)
+{
+	const struct placeholder *place =
+		placeholder_find(daemon_mutex(request->daemon, request->mutex), uid_of(request),
+				 request->request.options.ticket);
+
+	return place && place->lock && lock_left_us(place->lock) > 0;
+}
+
+/* A client that returns to its reservation gets the lock, however short its wait is. */
+static void check_reservation(const struct sim_request *request)
+{
+	struct world *world = request->daemon->world;
+
+	if (request->was_reserved && request->request.outcome == OUTCOME_ALREADY_LOCKED &&
+	    world->traits.faultless)
+		world_fail(world, "d%d: %s was reserved for user %d, who was refused",
+			   request->daemon->index, mutex_word(request->mutex),
+			   (int)uid_of(request));
+}
+
 void oracle_order_requested(struct sim_request *request)
 {
 	struct sim_user *user = user_of(request);
@@ -59,6 +82,7 @@ void oracle_order_requested(struct sim_request *request)
 		mutex_n_waiters(daemon_mutex(request->daemon, request->mutex)) > 0;
 	if (!request->request.options.keep_ms)
 		return;
+	request->was_reserved = has_reservation(request);
 	if (is_kept(user, request->daemon))
 		request->line_no = user->kept_line_no;
 	else if (user->kept_line_no)
@@ -73,6 +97,7 @@ void oracle_order_answered(const struct sim_request *request)
 	struct sim_user *user = user_of(request);
 
 	TRACE(world, "d%d: that answer is for user %d", request->daemon->index, uid_of(request));
+	check_reservation(request);
 	if (base->outcome == OUTCOME_OK)
 		user->served_no = ++world->n_order_events;
 	if (base->outcome == OUTCOME_OK && !base->options.shared) {
