@@ -326,6 +326,95 @@ START_TEST(wait_asks_the_store_during_a_handoff)
 }
 END_TEST
 
+/* The store answers the LOOK of a WAIT. @taken: bit i: slot i + 1 has a value */
+static void look_finds(uint64_t taken, enum store_status status)
+{
+	world_expect(STORE_LOOK)->look.taken = taken;
+	world_reply(STORE_LOOK, status);
+}
+
+/* Another host has the second slot. In the second round, the released slot lingers. */
+START_TEST(wait_ends_when_its_own_daemon_frees_a_slot)
+{
+	world_settings.n_slots = 2;
+	world_settings.linger_ms = _i ? 500 : 0;
+	world_begin();
+	world_hold_slot(&acquire_a, &a, 1, 7);
+	wait_for(&waiting, CLOCK_NEVER);
+	look_finds(3, STORE_HELD);
+	world_watch_ready();
+	look_finds(3, STORE_HELD);
+	world_release(&release, acquire_a.token);
+	if (_i) {
+		look_finds(3, STORE_HELD);
+	} else {
+		world_reply(STORE_RELEASE, STORE_OK);
+		look_finds(2, STORE_GONE);
+	}
+	OUTCOME(waiting, OUTCOME_OK);
+	world_end();
+}
+END_TEST
+
+START_TEST(wait_takes_a_lingering_key_for_free)
+{
+	world_settings.linger_ms = 500;
+	world_begin();
+	world_hold(&acquire_a, &a);
+	world_watch_ready();
+	wait_for(&waiting, CLOCK_NEVER);
+	world_release(&release, acquire_a.token);
+	OUTCOME(waiting, OUTCOME_OK);
+	wait_for(&second_waiting, 0);
+	OUTCOME(second_waiting, OUTCOME_OK);
+	ck_assert_uint_eq(world_n_open(), 0);
+	world_end();
+}
+END_TEST
+
+/* Other hosts may share the lock, so only the store knows. The WAIT comes first, or last. */
+START_TEST(wait_releases_a_lingering_shared_claim_before_it_looks)
+{
+	world_settings.linger_ms = 500;
+	world_begin();
+	world_share(&acquire_a, &a, 0, 0);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	world_watch_ready();
+	if (_i == 0)
+		wait_for(&waiting, CLOCK_NEVER);
+	world_release(&release, acquire_a.token);
+	if (_i == 1)
+		wait_for(&waiting, 0);
+	world_reply(STORE_RELEASE, STORE_OK);
+	world_reply(STORE_LOOK, STORE_GONE);
+	OUTCOME(waiting, OUTCOME_OK);
+	world_end();
+}
+END_TEST
+
+/* Promise 7. */
+START_TEST(frequent_waits_leave_the_pause_for_programs_that_poll)
+{
+	world_settings.linger_ms = 500;
+	world_begin();
+	world_hold(&acquire_a, &a);
+	world_watch_ready();
+	for (int ms = 100; ms < 1000; ms += 100) {
+		world_pass_ms(100);
+		world_release(&release, acquire_a.token);
+		wait_for(&waiting, 0);
+		OUTCOME(waiting, OUTCOME_OK);
+		world_acquire(&acquire_a, &a, 0);
+		OUTCOME(acquire_a, OUTCOME_OK);
+	}
+	world_pass_ms(100);
+	world_release_ok(acquire_a.token);
+	world_acquire(&acquire_b, &b, CLOCK_NEVER);
+	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	world_end();
+}
+END_TEST
+
 /* ------------------------------------------------------------------ the newest */
 
 static void acquire_newest(struct call *call, struct client *client, int64_t newest)
@@ -448,6 +537,10 @@ static Suite *suite(void)
 	tcase_add_test(tc, timed_out_wait_reports_already_locked);
 	tcase_add_test(tc, wait_reports_a_store_that_does_not_answer);
 	tcase_add_test(tc, wait_asks_the_store_during_a_handoff);
+	tcase_add_loop_test(tc, wait_ends_when_its_own_daemon_frees_a_slot, 0, 2);
+	tcase_add_test(tc, wait_takes_a_lingering_key_for_free);
+	tcase_add_loop_test(tc, wait_releases_a_lingering_shared_claim_before_it_looks, 0, 2);
+	tcase_add_test(tc, frequent_waits_leave_the_pause_for_programs_that_poll);
 
 	tc = tcase_create("newest");
 	suite_add_tcase(suite, tc);

@@ -74,6 +74,8 @@ void oracle_loss_reported(const struct sim_lock *held);
 void oracle_check_grace(const struct sim_request *request);
 /* Checks the choice between "locked" and "unavailable" in the answer to an ACQUIRE. */
 void oracle_check_outage(const struct sim_request *request);
+/* Since when the slot lingers for linger_ms, by its daemon's clock; CLOCK_NEVER: it does not. */
+int64_t oracle_lingering_since_us(struct daemon *daemon, const struct slot *slot);
 void oracle_check_waiters(struct daemon *daemon);
 void oracle_check_budget(struct daemon *daemon);
 /* The next daemon must find the present leases of an exclusive lock and its claim. */
