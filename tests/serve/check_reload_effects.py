@@ -57,6 +57,11 @@ class Case(unittest.TestCase):
         self.daemon.signal(signal.SIGHUP)
         world.until("the reload", lambda: self.metric("reloads_total") > n_reloads)
 
+    def upgrade(self) -> None:
+        n_upgrades = self.metric("upgrades_total")
+        self.daemon.signal(signal.SIGUSR2)
+        world.until("the upgrade", lambda: self.metric("upgrades_total") > n_upgrades)
+
 
 class MetricsAddress(Case):
     def test_socket_moves_to_the_wildcard_address_and_back(self) -> None:
@@ -83,10 +88,6 @@ class FailedReload(Case):
         self.daemon.configure("nonsense")
         self.daemon.signal(signal.SIGHUP)
         world.until("the failure", lambda: self.metric("reload_failed"))
-
-    def upgrade(self) -> None:
-        self.daemon.signal(signal.SIGUSR2)
-        world.until("the upgrade", lambda: self.metric("upgrades_total"))
 
     def test_upgrade_with_a_repaired_file_ends_the_failure(self) -> None:
         self.start(LOCAL)
@@ -125,3 +126,19 @@ class SharedHistory(Case):
         self.assertTrue(self.warns_of("history"))
         self.reload(section)
         self.assertFalse(self.warns_of("history"))
+
+
+@unittest.skipUnless(world.REDIS, "redis-server is not installed")
+class StoreConnections(Case):
+    def test_upgrades_count_no_disconnects(self) -> None:
+        redis = world.Redis()
+        label = f'{{store="{redis.url}"}}'
+        self.start(f"[mutex a]\nurl = {redis.url}\n")
+        for _ in range(2):
+            world.until("a connection", lambda: self.metric(f"store_connections{label}"))
+            n_connects = self.metric(f"store_connects_total{label}")
+            self.upgrade()
+            self.assertEqual(self.metric(f"store_disconnects_total{label}"), 0)
+            self.assertGreaterEqual(self.metric(f"store_connects_total{label}"), n_connects)
+        redis.kill()
+        world.until("the outage", lambda: self.metric(f"store_connections{label}") == 0)
