@@ -83,7 +83,7 @@ class ImpoliteCase(BadDayCase):
         self.open_gate = open(opener, "wb").close
         self.addCleanup(self.open_gate)
 
-    def impolite(self, name: str, pace: str, habit: str, queues: bool = True) -> Holder:
+    def launch(self, name: str, pace: str, habit: str) -> Holder:
         variables = self.client_environment(LEASE, MALLOC_PERTURB_="165", **CLIENT_VARIABLES)  # spoils freed memory
         argv = [*IMPOLITE[self.client], name, pace, habit, str(self.gate)]
         holder = Holder(argv, variables, pass_fds=[self.gate], start_new_session=True)
@@ -91,11 +91,18 @@ class ImpoliteCase(BadDayCase):
         self.programs[name] = holder
         if pace == "idle":
             self.idle.append(holder)
+        return holder
+
+    def await_work(self, holder: Holder, queues: bool = True) -> None:
         holder.expect("working")
         if queues:
             n_waiters = self.info("taken", "waiters")
             self.assertEqual(holder.ask("queue"), "ok")
             world.until("the second request", lambda: self.info("taken", "waiters") > n_waiters)
+
+    def impolite(self, name: str, pace: str, habit: str, queues: bool = True) -> Holder:
+        holder = self.launch(name, pace, habit)
+        self.await_work(holder, queues)
         return holder
 
     def find_socket(self) -> str:
@@ -270,8 +277,9 @@ class Faults(ImpoliteCase):
 class Busy(Faults):
     def setUp(self) -> None:
         super().setUp()
-        self.impolite("alone", "busy", "none", queues=False)
+        alone = self.launch("alone", "busy", "none")
         self.impolite("queued", "busy", "none")
+        self.await_work(alone, queues=False)
 
 
 @for_clients(list(IMPOLITE))
@@ -280,9 +288,11 @@ class Callbacks(Faults):
 
     def setUp(self) -> None:
         super().setUp()
-        holders = [self.impolite(habit, "idle", habit) for habit in ("block", "call", "fail")]
+        holders = [self.launch(habit, "idle", habit) for habit in ("block", "call", "fail")]
         if self.client != "c_thread":  # a connection must not be closed while another thread uses it
-            self.impolite("close", "idle", "close")
+            self.launch("close", "idle", "close")
+        for holder in self.programs.values():
+            self.await_work(holder)
         with self.stopped_clock():
             self.take_side_locks(*holders)
             self.begin_expiry_callbacks(*holders)
