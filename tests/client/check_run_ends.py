@@ -63,7 +63,13 @@ class Base(unittest.TestCase):
         pids.write_text("")
         job = self.spawn(*words)
         self.work, self.guard = map(int, until("the job", pids.read_text).split())
+        self.addCleanup(self.end_guard)
         return job
+
+    def end_guard(self) -> None:
+        """The guard of background work would outlive the test, waiting for its daemon on a clock that stands still."""
+        if state_of(self.guard) not in "ZX":
+            world.signal_all(world.family_of(self.guard), signal.SIGKILL)
 
     def stderr(self) -> str:
         return (self.directory / "stderr").read_text()
@@ -128,7 +134,7 @@ class Local(Base):
 
     def test_background_work_releases_each_lock_before_its_own_lease_ends(self) -> None:
         self.leave_work(
-            "-t", "60s", "a,b", "sh", "-c", f'{REDMUTEX} extend -t 1h b "${{REDMUTEX_LOCK#*,}}"; "$@"', "sh"
+            "-t", "60s", "a,b", "sh", "-c", f'{REDMUTEX} extend -t 1h b "${{REDMUTEX_LOCK#*,}}"; exec "$@"', "sh"
         )
         self.clock.advance(self.ask("info", "a")["ttl_ms"] / 1000 - 2)
         self.pass_time(1.95)
