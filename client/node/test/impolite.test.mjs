@@ -204,3 +204,18 @@ test("waiters are served while other names exceed the limit", async () => {
     await Promise.all([1, 2, 3].map((id) => client.lock("a", () => served.push(id))));
     assert.deepEqual(served, [1, 2, 3]);
 });
+
+test("an abort passes on another lock's refusal unchanged", async () => {
+    const { client, other } = await setUp();
+    await client.lock("done", { once: 600_000 }, () => undefined);
+    await other.acquire("busy");
+    for (const [name, options] of [["done", { once: 600_000 }], ["busy", { wait: 0 }]]) {
+        const controller = new AbortController();
+        const sibling = client.acquire("busy", { signal: controller.signal }).catch((error) => error);
+        const refusal = await client.lock(name, options, assert.fail).catch((error) => error);
+        const { message, lockName } = refusal;
+        controller.abort(refusal);
+        assert.equal(await sibling, refusal);
+        assert.deepEqual([refusal.message, refusal.lockName], [message, lockName]);
+    }
+});
