@@ -219,3 +219,17 @@ test("an abort passes on another lock's refusal unchanged", async () => {
         assert.deepEqual([refusal.message, refusal.lockName], [message, lockName]);
     }
 });
+
+test("an extension that is too short for any daemon leaves the lease as it is", () => withClock(async (sleep) => {
+    const daemon = await scriptedDaemon();
+    const acquired = daemon.client.acquire("a");
+    (await daemon.expect(/^ACQUIRE /))(`OK ${TOKEN} ttl=600000`);
+    const lock = await acquired;
+    const refused = assert.rejects(lock.extend(0), { code: "syntax" });
+    (await daemon.expect(/^EXTEND /))("ERR syntax ttl= takes milliseconds from 10");
+    sleep(1000);
+    await refused;
+    const released = lock.release();
+    (await daemon.expect(/^RELEASE /))("ERR unlock_fail the lock is not held");
+    await assert.rejects(released, { code: "lost", reason: "unknown" }); // not "expired"
+}));
