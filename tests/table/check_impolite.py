@@ -258,6 +258,8 @@ class Faults(ImpoliteCase):
     @can_restart
     def test_lock_outlasts_a_restart(self) -> None:
         self.replace_daemon(RESTART)
+        if self.client == "python":  # it resumes its lock in a background thread, which runs during a step
+            self.idle = list(self.programs.values())
         if (self.client, self.daemon_kind) == ("node", "sidecar"):  # its lock belongs to the connection
             self.assert_checks("lost")
             self.assert_blocks_end("lost")
