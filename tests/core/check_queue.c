@@ -280,6 +280,21 @@ START_TEST(wait_continues_while_another_host_has_the_lock)
 }
 END_TEST
 
+START_TEST(wait_looks_again_if_a_message_overtakes_its_look)
+{
+	world_begin();
+	wait_for(&waiting, CLOCK_NEVER);
+	world_reply(STORE_LOOK, STORE_HELD);
+	world_watch_ready();
+	world_expect(STORE_LOOK);
+	world_message(STORE_MESSAGE_FREE);
+	world_reply(STORE_LOOK, STORE_HELD);
+	world_reply(STORE_LOOK, STORE_GONE);
+	OUTCOME(waiting, OUTCOME_OK);
+	world_end();
+}
+END_TEST
+
 START_TEST(timed_out_wait_reports_already_locked)
 {
 	world_begin();
@@ -534,6 +549,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_wait_that_outlasts_an_outage_finds_the_mutex_locked);
 	tcase_add_test(tc, one_command_ends_all_waits_when_the_holder_releases);
 	tcase_add_test(tc, wait_continues_while_another_host_has_the_lock);
+	tcase_add_test(tc, wait_looks_again_if_a_message_overtakes_its_look);
 	tcase_add_test(tc, timed_out_wait_reports_already_locked);
 	tcase_add_test(tc, wait_reports_a_store_that_does_not_answer);
 	tcase_add_test(tc, wait_asks_the_store_during_a_handoff);
