@@ -10,6 +10,7 @@
 
 /* A daemon with a fast clock may give up a kept place this much too early. */
 #define KEEP_SLACK_US (20 * MS)
+#define ROUND_TRIP_MAX_US (10 * MS) /* in a world without faults */
 
 static uid_t uid_of(const struct sim_request *request)
 {
@@ -54,11 +55,14 @@ static bool has_reservation(const struct sim_request *request)
 	return place && place->lock && lock_left_us(place->lock) > 0;
 }
 
-/* A client that returns to its reservation gets the lock, however short its wait is. */
+/* A client that returns to its reservation gets the lock, even if its wait is short. */
 static void check_reservation(const struct sim_request *request)
 {
 	struct world *world = request->daemon->world;
 
+	/* With slots, a wait that ends during the handoff gets the answer about the other slots. */
+	if (oracle_n_slots(world, request->mutex) > 1 && request->wait_us < ROUND_TRIP_MAX_US)
+		return;
 	if (request->was_reserved && request->request.outcome == OUTCOME_ALREADY_LOCKED &&
 	    world->traits.faultless)
 		world_fail(world, "d%d: %s was reserved for user %d, who was refused",
