@@ -25,7 +25,6 @@ ENDED_WITH_LOOP = (
     "lock %r was released because its event loop has ended\n"
     "hint: to hold a lock after asyncio.run() or async_to_sync() returns, use redmutex instead of redmutex.aio"
 )
-RESTART_PAUSE = 0.05  # lets a program that cancels tasks until none is left finish doing so
 
 running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
 
@@ -35,7 +34,6 @@ class LoopConnection(Connection):
 
     blocks_thread = False
     loop: asyncio.AbstractEventLoop
-    background: Optional[asyncio.Task[None]] = None
 
     def __init__(self, process: ProcessState) -> None:
         super().__init__(process)
@@ -92,8 +90,6 @@ class LoopConnection(Connection):
             yield
         finally:
             self.end_of_loop = None
-            for task in filter(None, [self.background, *self.attempts.values()]):
-                task.cancel()  # it may have started after asyncio.run() cancelled the others
             handles = self.acquired_handles()
             await goodbye.close(self, "the event loop was closed")
             for handle in handles:  # the program has kept these, perhaps to use them after the loop
@@ -205,22 +201,7 @@ class LoopConnection(Connection):
             self.loop.call_soon(self.call, function, *args)
 
     def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        self.call_back(self.start_task, function)
-
-    def start_task(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """A program may cancel all tasks and carry on. So a cancelled task starts again, unless the loop is ending."""
-
-        def on_done(task: asyncio.Task[None]) -> None:
-            self.background = None
-            if task.cancelled():
-                self.loop.call_later(RESTART_PAUSE, restart)
-
-        def restart() -> None:
-            if self.end_of_loop is not None:
-                self.start_task(function)
-
-        self.background = self.loop.create_task(function())
-        self.background.add_done_callback(on_done)
+        self.call_back(function)
 
     def must_postpone(self) -> bool:
         """The garbage collector can close an abandoned task's coroutine in any thread."""
