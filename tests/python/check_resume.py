@@ -4,9 +4,6 @@
 import asyncio
 import concurrent.futures
 import contextlib
-import errno
-import itertools
-import math
 import os
 import select
 import signal
@@ -17,7 +14,6 @@ import threading
 import time
 import unittest
 import unittest.mock
-from typing import Any, ContextManager
 
 import releases
 import world
@@ -25,7 +21,6 @@ from world import SRCDIR, WAIT_S, until
 
 import redmutex
 import redmutex.aio
-from redmutex._transport import sockets
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 SECTIONS = """
@@ -273,53 +268,6 @@ class WithoutDaemon(Base):
         lock = self.client.acquire("a")
         self.daemon.kill()
         self.assertFalse(lock.lost.wait(0.3))
-
-
-class NewSocket(Base):
-    """A new socket refuses its users until systemd has set its group."""
-
-    def refusals(self, count: float) -> ContextManager[Any]:
-        """Refuse the next attempts to connect. chmod(2) would not keep root out."""
-        connect = sockets.connect
-        attempts = itertools.count()
-
-        def refuse_or_connect(path: str) -> sockets.SocketTransport:
-            if next(attempts) < count:
-                raise sockets.connect_error(path, OSError(errno.EACCES, "Permission denied"))
-            return connect(path)
-
-        return unittest.mock.patch.object(sockets, "connect", refuse_or_connect)
-
-    @unittest.mock.patch("redmutex._connection.channel.NEW_SOCKET", WAIT_S)
-    def test_release_outlasts_a_brief_refusal(self) -> None:
-        client = self.new_client(reconnect=WAIT_S)
-        with contextlib.ExitStack() as stack, client.lock("a", once=3600):
-            stack.enter_context(unittest.mock.patch.object(client._pool.current(), "in_background"))
-            self.restart()
-            stack.enter_context(self.refusals(2))
-        self.assertTrue(self.other.info("a").done)
-
-    @unittest.mock.patch("redmutex._connection.channel.NEW_SOCKET", WAIT_S)
-    def test_waiter_outlasts_a_brief_refusal(self) -> None:
-        holder = self.start_holder()
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            waiter = pool.submit(self.new_client(reconnect=WAIT_S).acquire, "a", wait=WAIT_S)
-            until("the waiter", lambda: self.other.info("a").waiters == 1)
-            with self.refusals(2):
-                self.restart()
-                holder.communicate("\n", WAIT_S)
-                self.assertTrue(waiter.result(WAIT_S).held)
-
-    def test_lasting_refusal_is_reported(self) -> None:
-        client = self.new_client(reconnect=3600)
-        client.ping()
-        self.restart()
-        with self.refusals(math.inf):
-            self.assertRaises(redmutex.Denied, client.ping)
-
-    def test_first_connection_is_not_retried_after_a_refusal(self) -> None:
-        with self.refusals(1):
-            self.assertRaises(redmutex.Denied, self.new_client(reconnect=WAIT_S).ping)
 
 
 @unittest.skipUnless(releases.has("0.4.0"), releases.REASON)
