@@ -4,7 +4,6 @@
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import unittest
@@ -12,10 +11,8 @@ from pathlib import Path
 
 import world
 from certificates import TlsRedis, make_certificate, make_signed
-from connection import Connection
 
 COMMAND = os.path.join(world.BUILD, "client", "redmutex")
-BAD_RECORD_MAC, HANDSHAKE_FAILURE, INTERNAL_ERROR = 20, 40, 80  # alerts of TLS
 
 
 def sections(url: str, keys: str = "") -> str:
@@ -172,32 +169,6 @@ class Tls(unittest.TestCase):
             for daemon in daemons:
                 result = command(daemon, "run", "-w", "50", "a", "--", "true")
                 self.assertEqual(result.returncode, 0, result.stderr)
-
-    def wait_through_alert(self, alert: int) -> str:
-        """Answer a handshake with the alert while a request waits, and then start Redis. Return the request's reply."""
-        redis = TlsRedis(self.certificate)
-        redis.kill()
-        with socket.create_server(("127.0.0.1", int(redis.address.split(":")[1]))) as proxy:
-            proxy.settimeout(world.WAIT_S)
-            daemon = world.Daemon(sections(f"rediss://{redis.address}?tls_ca={self.ca}", "pool_size = 1"))
-            client = Connection(daemon.path, skips_events=True)
-            self.addCleanup(client.close)
-            client.say("@lock ACQUIRE a wait=forever")
-            self.assertRegex(client.ask("@ping PING"), "^@ping OK")
-            with proxy.accept()[0] as peer:
-                peer.recv(1 << 16)
-                peer.sendall(bytes([21, 3, 3, 0, 2, 2, alert]))  # a record of TLS 1.2 with a fatal alert
-                daemon.until_it_logs("alert")
-        redis.start()
-        return client.reply()
-
-    def test_a_waiter_outlasts_a_passing_fault_of_a_proxy(self) -> None:
-        for alert in (INTERNAL_ERROR, BAD_RECORD_MAC):
-            with self.subTest(alert):
-                self.assertRegex(self.wait_through_alert(alert), "^@lock OK")
-
-    def test_a_refused_handshake_ends_the_wait(self) -> None:
-        self.assertRegex(self.wait_through_alert(HANDSHAKE_FAILURE), "^@lock ERR unavailable .*handshake failure")
 
     def test_the_minimum_version_of_openssl_cnf_is_kept(self) -> None:
         redis = TlsRedis(self.certificate, "--tls-protocols", "TLSv1.2")

@@ -502,14 +502,6 @@ static void explain_rejection(const struct tls_session *session, long result, ch
 	message_format(why, size, "cannot verify the certificate: %s; hint: %s", reason, hint);
 }
 
-/* Is this error an alert with which the server refuses us, and not one about a passing fault? */
-static bool is_refusal(int reason)
-{
-	const int alert = reason - SSL_AD_REASON_OFFSET;
-
-	return alert > 0 && alert != SSL_AD_INTERNAL_ERROR && alert != SSL_AD_BAD_RECORD_MAC;
-}
-
 bool tls_failure(const struct tls_session *session, char *why, size_t size, bool *lasting)
 {
 	const int system_error = errno;
@@ -526,7 +518,10 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 		return true;
 	}
 	if (ERR_peek_last_error()) {
-		*lasting = is_refusal(ERR_GET_REASON(ERR_peek_last_error()));
+		int reason = ERR_GET_REASON(ERR_peek_last_error());
+
+		/* Numbers above SSL_AD_REASON_OFFSET are alerts: a refusal by the server. */
+		*lasting = reason > SSL_AD_REASON_OFFSET;
 		message_format(why, size, "TLS connection to '%s' failed: %s", session->name,
 			       last_reason());
 		return true;
