@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""When the locks of `run` and its work end: with several locks, background work, -F, and signals in quick succession.
+"""When the locks of `run` and its work end: with several locks, -F, and signals in quick succession.
 
 The daemon and `run` follow the test's clock.
 """
@@ -20,7 +20,6 @@ from world import state_of, until
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
 # These jobs write the pids of their work and of the guard, and end with their input.
 STUBBORN = "trap 'touch warned' TERM; echo $$ $PPID >pids; exec 3<&0; (trap '' TERM; exec cat) <&3 & wait; wait"
-BACKGROUND = "exec 3<&0; cat <&3 & echo $! $PPID >pids"
 
 
 class Base(unittest.TestCase):
@@ -102,56 +101,6 @@ class Base(unittest.TestCase):
 class Local(Base):
     def setUp(self) -> None:
         self.serve("url = local:")
-
-    def leave_work(self, *words: str) -> "subprocess.Popen[bytes]":
-        job = self.start(*words, "sh", "-c", BACKGROUND)
-
-        def has_exited() -> bool:
-            self.pass_time(0.05)
-            return job.poll() is not None
-
-        until("the exit of `run`", has_exited)
-        return job
-
-    def test_background_work_keeps_its_lock_until_the_lease_ends(self) -> None:
-        self.leave_work("-t", "60s", "m")
-        self.clock.advance(self.ask("info", "m")["ttl_ms"] / 1000 - 2)
-        self.pass_time(1.5)
-        self.assertTrue(self.is_busy("m"))
-        self.pass_time(0.45)
-        until("the end of the guard", lambda: state_of(self.guard) in "ZX")
-        self.assertFalse(self.is_busy("m"))
-        self.assertEqual(self.call("check", "--max-age", "1h", "m").returncode, 0, "the job counts as a success")
-        self.assertEqual(state_of(self.work), "S")
-
-    def test_background_work_keeps_one_lock_when_another_is_broken(self) -> None:
-        job = self.leave_work("a,b")
-        self.ask("break", "a")
-        self.pass_time(0.5)
-        self.assertTrue(self.is_busy("b"))
-        job.communicate()
-        until("the release", lambda: not self.is_busy("b"))
-
-    def test_background_work_releases_each_lock_before_its_own_lease_ends(self) -> None:
-        self.leave_work(
-            "-t", "60s", "a,b", "sh", "-c", f'{REDMUTEX} extend -t 1h b "${{REDMUTEX_LOCK#*,}}"; exec "$@"', "sh"
-        )
-        self.clock.advance(self.ask("info", "a")["ttl_ms"] / 1000 - 2)
-        self.pass_time(1.95)
-        until("the release", lambda: not self.is_busy("a"))
-        self.assertTrue(self.is_busy("b"))
-        self.assertEqual(self.call("check", "--max-age", "1h", "a").returncode, 0, "the job counts as a success")
-
-    def test_the_guard_of_background_work_ends_with_its_last_lock(self) -> None:
-        self.leave_work("a,b")
-        for name in "ab":
-            self.call("break", name)
-        until("the end of the guard", lambda: state_of(self.guard) in "ZX")
-        self.assertEqual(state_of(self.work), "S")
-
-    def test_the_notice_of_background_work_names_a_held_lock(self) -> None:
-        self.leave_work("--on-lost=ignore", "a,b", "sh", "-c", f'{REDMUTEX} break a; exec "$@"', "sh")
-        self.assertIn("'b' stays locked", self.stderr())
 
     def break_first_lock(self, *words: str) -> "subprocess.Popen[bytes]":
         job = self.start("--grace", "1h", *words, "a,b", "sh", "-c", STUBBORN)

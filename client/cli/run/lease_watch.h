@@ -29,12 +29,11 @@ struct lease_watch {
 
 /*
  * lease_watch_check - call it when due_us has come
- * @is_spared: only background work is left, so the margin need only suffice for the release
  *
  * Return: true if the command has to stop, or with --on-lost=ignore, if the lease has ended. The
  * library does not call on_lost for an expiry that this check finds.
  */
-bool lease_watch_check(struct lease_watch *watch, bool is_spared);
+bool lease_watch_check(struct lease_watch *watch);
 
 /* lease_watch_reason - why the command has to stop, to follow the lock's name */
 const char *lease_watch_reason(const struct lease_watch *watch);

@@ -35,14 +35,6 @@ static bool is_still_held(const struct run *run, const struct lock_wait *wait)
 	       redmutex_check(run->conn->rm, wait->exchange.lock.lock, NULL) == 0;
 }
 
-const char *locks_first_held(const struct run *run)
-{
-	for (unsigned i = 0; i < run->n_locks; i++)
-		if (!run->locks[i].is_lost)
-			return run->locks[i].name;
-	return NULL;
-}
-
 static void warn_of_repeat(const struct lock_wait *wait)
 {
 	const struct exchange *exchange = &wait->exchange;

@@ -7,9 +7,6 @@
 /* locks_await - lock_wait_run(), which also nests in jobs of 0.4.0, and takes turns with them */
 bool locks_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals);
 
-/* locks_first_held - the name of the first lock that is not known to be lost, or NULL */
-const char *locks_first_held(const struct run *run);
-
 /*
  * locks_release - release all locks
  * @is_done: report a success, for --once
