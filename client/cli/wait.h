@@ -27,8 +27,7 @@ struct lock_wait {
 	void (*on_failure)(void *arg); /* called before lock_wait_or_exit() exits; may be NULL */
 	void *arg;
 
-	bool has_job; /* the history keeps the lock even if its command cannot start */
-	bool is_lost; /* the guard of `run` knows that the lock is lost, or about to be */
+	bool has_job;		  /* the history keeps the lock even if its command cannot start */
 	struct exchange exchange; /* has the lock, or the error or signal that ended the wait */
 
 	struct waiting_line line;

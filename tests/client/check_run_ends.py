@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""When the locks of `run` and its work end: with several locks, -F, and signals in quick succession.
+"""When the locks of `run` and its work end: with -F, signals in quick succession, and an outage.
 
 The daemon and `run` follow the test's clock.
 """
@@ -18,8 +18,6 @@ from shared_clock import SharedClock
 from world import state_of, until
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
-# These jobs write the pids of their work and of the guard, and end with their input.
-STUBBORN = "trap 'touch warned' TERM; echo $$ $PPID >pids; exec 3<&0; (trap '' TERM; exec cat) <&3 & wait; wait"
 
 
 class Base(unittest.TestCase):
@@ -58,15 +56,16 @@ class Base(unittest.TestCase):
         return job
 
     def start(self, *words: str) -> "subprocess.Popen[bytes]":
+        """Starts a job that writes the pid of its guard to the file pids, and ends with its input."""
         pids = self.directory / "pids"
         pids.write_text("")
         job = self.spawn(*words)
-        self.work, self.guard = map(int, until("the job", pids.read_text).split())
+        self.guard = int(until("the job", pids.read_text))
         self.addCleanup(self.end_guard)
         return job
 
     def end_guard(self) -> None:
-        """The guard of background work would outlive the test, waiting for its daemon on a clock that stands still."""
+        """The guard would outlive the test if it waited for its daemon on a clock that stands still."""
         if state_of(self.guard) not in "ZX":
             world.signal_all(world.family_of(self.guard), signal.SIGKILL)
 
@@ -101,33 +100,6 @@ class Base(unittest.TestCase):
 class Local(Base):
     def setUp(self) -> None:
         self.serve("url = local:")
-
-    def break_first_lock(self, *words: str) -> "subprocess.Popen[bytes]":
-        job = self.start("--grace", "1h", *words, "a,b", "sh", "-c", STUBBORN)
-        self.ask("break", "a")
-        until("SIGTERM", lambda: self.has("warned"))
-        return job
-
-    def test_the_grace_for_one_lock_ends_before_the_others_lease(self) -> None:
-        job = self.break_first_lock("-t", "60s")
-        self.clock.advance(self.ask("info", "b")["ttl_ms"] / 1000 - 2)
-        self.pass_time(1.5)
-        self.assertNotIn(state_of(self.work), "ZX")
-        self.pass_time(0.45)
-        self.assertEqual(job.wait(world.WAIT_S), 76)
-
-    def test_the_grace_continues_while_the_other_lock_is_renewed(self) -> None:
-        self.break_first_lock()
-        self.clock.advance(1800)
-        self.pass_time(0.5)
-        self.assertNotIn(state_of(self.work), "ZX")
-
-    def test_stopping_the_daemon_ends_the_grace_for_another_lock(self) -> None:
-        job = self.break_first_lock()
-        self.daemon.signal(signal.SIGTERM)
-        self.daemon.until_it_logs("stopping")
-        self.pass_time(0.5)
-        self.assertEqual(job.wait(world.WAIT_S), 76)
 
     def wait_without_guard(self, *words: str) -> "subprocess.Popen[bytes]":
         """Return: a `run -F` that holds the lock a, and waits for the lock b."""
@@ -182,7 +154,7 @@ class Local(Base):
     def test_a_signal_to_run_is_forwarded_after_two_to_its_group(self) -> None:
         """The clock stands still, so the signals to the group come at the same time."""
         traps = "trap 'printf 1 >>got' USR1; trap 'printf 2 >>got' USR2"
-        wait = "exec 3<&0; (trap '' USR1; echo $$ $PPID >pids; exec cat) <&3 & until wait; do :; done"
+        wait = "exec 3<&0; (trap '' USR1; echo $PPID >pids; exec cat) <&3 & until wait; do :; done"
         got = self.directory / "got"
         got.write_text("")
         job = self.start("m", "sh", "-c", f"{traps}; {wait}")
@@ -202,7 +174,7 @@ class Outage(Base):
         redis = world.Redis()
         self.addCleanup(redis.end)
         self.serve(f"url = {redis.url}\nkey = {{name}}")
-        self.start("-t", "1h", "--renew", "m", "sh", "-c", "echo $$ $PPID >pids; exec cat")
+        self.start("-t", "1h", "--renew", "m", "sh", "-c", "echo $PPID >pids; exec cat")
         left_s = self.ask("info", "m")["ttl_ms"] / 1000
         redis.ask("CONFIG", "SET", "min-replicas-to-write", 1)
         self.clock.advance(left_s - 30)
