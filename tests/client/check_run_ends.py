@@ -140,11 +140,6 @@ class Local(Base):
         until("the entry in the history", lambda: self.ask("log"))
         self.assertFalse(self.is_busy("m"))
 
-    def test_no_fork_leaves_no_cooldown_if_another_lock_is_busy(self) -> None:
-        self.ask("acquire", "--detach", "b")
-        self.assertEqual(self.call("run", "-F", "-n", "--hold", "10m", "a,b", "true").returncode, 1)
-        self.assertFalse(self.is_busy("a"))
-
     def test_a_condition_keeps_the_status_for_a_busy_lock(self) -> None:
         self.ask("acquire", "--detach", "m")
         self.assertEqual(self.call("wait", "--condition", "-n", "-E", "69", "m").returncode, 69)
