@@ -20,7 +20,6 @@
 enum {
 	ROOM_MS = 10,	       /* between two tries to send while another thread reads */
 	LAST_ANSWER_MS = 1000, /* how long to wait for an answer after redmutex_interrupt() */
-	CANCEL_MS = 100, /* how long an interrupted ACQUIRE waits for a grant that is under way */
 };
 
 /* Sleeps until the outcome has come, this thread has to read, or the deadline has passed. */
@@ -73,7 +72,7 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 {
 	const int64_t began_us = redmutex_now_us();
 	const bool waits_for_mutex = rm_call_waits(call);
-	bool hurried = false, is_cancelling = false;
+	bool hurried = false;
 
 	call->ask.wait = wait;
 	if (!rm_may_read(rm))
@@ -81,15 +80,9 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 	while (!wait->done) {
 		int64_t due_us;
 
-		if (!is_cancelling && is_interrupted(rm, call)) {
-			is_cancelling =
-				call->ask.verb == VERB_ACQUIRE && !call->unsent && !rm->silent;
+		if (is_interrupted(rm, call)) {
 			rm_call_abandon(rm, call);
-			if (!is_cancelling)
-				return note_interrupt(rm);
-			/* A grant may cross the CANCEL, and is released only when it is read. */
-			call->ask.wait = wait;
-			until_us = rm_time_after(CANCEL_MS);
+			return note_interrupt(rm);
 		}
 		/* The program is about to end: shorten the wait. If the daemon hangs, it carries
 		 * out the request when it continues. */
@@ -100,9 +93,6 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 		}
 		due_us = call->unsent ? until_us : min_i64(call->due_us, until_us);
 		if (redmutex_now_us() >= due_us) {
-			call->ask.wait = NULL;
-			if (is_cancelling)
-				break;
 			rm->silent = true;
 			rm_call_abandon(rm, call);
 			return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
@@ -126,8 +116,6 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 			sleep_wait(rm, wait, due_us);
 		}
 	}
-	if (is_cancelling)
-		return note_interrupt(rm);
 	/* At a shutdown, the daemon may end before this thread has seen the interrupt. */
 	if (rm->interrupted && waits_for_mutex && is_daemon_gone(wait->result.error))
 		return note_interrupt(rm);
