@@ -17,9 +17,6 @@ bool rm_loop_has_output(const struct redmutex *rm);
  */
 void rm_loop_update(struct redmutex *rm);
 
-/* In a forked child: keeps watching rm->fd, even if the parent closes the connection. */
-void rm_loop_take_over(struct redmutex *rm);
-
 /* Creates rm->loop_fd. Return: 0 or an error. */
 int rm_loop_open(struct redmutex *rm);
 
