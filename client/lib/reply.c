@@ -330,6 +330,7 @@ static void keep_ok(struct redmutex *rm, struct rm_call *call, struct span line)
  */
 static int report_items(struct redmutex *rm, struct rm_call *call, struct reply *reply)
 {
+	const int64_t began_us = redmutex_now_us();
 	struct rm_backlog backlog;
 	struct rm_kept_line *kept;
 
@@ -350,6 +351,9 @@ static int report_items(struct redmutex *rm, struct rm_call *call, struct reply 
 	if (backlog.call == NULL)
 		return 0;
 	call->backlog = NULL;
+	/* The time in the callbacks, which may write to a pager, is no delay of the daemon's. */
+	if (call->due_us != INT64_MAX)
+		call->due_us += redmutex_now_us() - began_us;
 	if (backlog.ok_len == 0)
 		return 0;
 	TAILQ_INSERT_TAIL(rm_sent_list(rm, call->id), call, entry);
