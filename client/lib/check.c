@@ -4,7 +4,10 @@
 
 #include "client/lib/check.h"
 
+#include <poll.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "client/lib/await.h"
 #include "client/lib/entry.h"
@@ -13,8 +16,12 @@
 #include "client/lib/lease.h"
 #include "client/lib/login.h"
 #include "client/lib/system.h"
+#include "client/lib/threads.h"
 #include "client/lib/watch.h"
 #include "proto/basics.h"
+#include "proto/line.h"
+
+enum { PEEK_SIZE = 4 * RM_INPUT_SIZE }; /* how much unhandled input a check searches for a loss */
 
 /*
  * Return: the rest of a lease in ms, or 0 if the lock is not held any more, or this is not known.
@@ -84,6 +91,58 @@ static bool await_resume(struct redmutex *rm, const char *token)
 	return !wait.gone;
 }
 
+static int note_loss(const struct redmutex *rm, struct span reason)
+{
+	return rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %.*s", (int)reason.len,
+			     reason.at);
+}
+
+/* True if the line is EVENT LOST for this lock. It is then parsed into @reply. */
+static bool is_loss_of(const struct rm_lease *lease, struct span line, struct reply *reply)
+{
+	static const char prefix[] = "EVENT LOST ";
+
+	if (line.len < strlen(prefix) || memcmp(line.at, prefix, strlen(prefix)) != 0)
+		return false;
+	return reply_parse(line, reply) && reply->n_words >= 4 &&
+	       span_equals(reply->words[2], lease->token);
+}
+
+/*
+ * While another thread reads, a slow callback may keep it from the news of a loss. This looks for
+ * that news, and leaves it in place for that thread. Return: 0, or the error for a loss.
+ */
+static int peek_for_loss(const struct redmutex *rm, const struct rm_lease *lease)
+{
+	struct pollfd end = {.fd = rm->fd, .events = POLLRDHUP};
+	struct span bytes = {.len = rm->in_end - rm->in_start}, line;
+	char *unread = malloc(PEEK_SIZE);
+	struct reply reply;
+	int error = 0;
+
+	if (lease->bound && !lease->resumable && poll(&end, 1, 0) > 0)
+		error = note_loss(rm, span_of("disconnected"));
+	if (unread == NULL)
+		return error;
+	bytes.at = memcpy(unread, rm->in + rm->in_start, bytes.len);
+	bytes.len += (size_t)max_i64(
+		recv(rm->fd, unread + bytes.len, PEEK_SIZE - bytes.len, MSG_PEEK | MSG_DONTWAIT),
+		0);
+	while (line_next(&bytes, PROTO_REPLY_MAX, &line) == LINE_READY)
+		if (is_loss_of(lease, line, &reply))
+			error = note_loss(rm, reply.words[3]);
+	free(unread);
+	return error;
+}
+
+/* Return: 0, or the error for a loss that has happened, but that no thread has handled yet. */
+static int find_pending_loss(const struct redmutex *rm, const struct rm_lease *lease)
+{
+	if (lease->bound && lease->stale)
+		return note_loss(rm, span_of("disconnected"));
+	return rm_may_read(rm) ? 0 : peek_for_loss(rm, lease);
+}
+
 static int check(struct redmutex *rm, const char *token, bool is_after_work, int64_t *left_ms)
 {
 	char name[REDMUTEX_NAME_SIZE] = "";
@@ -125,8 +184,10 @@ static int check(struct redmutex *rm, const char *token, bool is_after_work, int
 	else if (left == 0)
 		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL,
 				      "the lock is not held by this connection");
+	else if (lease != NULL && (error = find_pending_loss(rm, lease)) < 0)
+		lease->reported = true;
 	rm_leave(rm);
-	if (left_ms != NULL)
+	if (left_ms != NULL && error == 0)
 		*left_ms = left;
 	return error < 0 ? rm_error_about(name, error) : 0;
 }
