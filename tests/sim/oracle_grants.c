@@ -62,7 +62,8 @@ static bool is_slot_held(const struct sim_lock *held, unsigned slot, unsigned n_
 			world, at_key,
 			daemon_true_us(held->daemon, lock_claim(held->lock)->lease.from_us));
 	TAILQ_FOREACH (other, &world->server.keys[at_key].locks, key_entry) {
-		if (other->daemon == held->daemon && sim_lock_is_valid_at(other, world->now_us))
+		if (other->daemon == held->daemon && !other->vanished &&
+		    sim_lock_is_valid_at(other, world->now_us))
 			return true;
 	}
 	return false;
