@@ -311,7 +311,7 @@ static int keep_item(struct rm_backlog *backlog, struct span line)
 	memcpy(kept->text, line.at, line.len);
 	kept->len = line.len;
 	backlog->size += line.len;
-	STAILQ_INSERT_TAIL(&backlog->items, kept, entry);
+	TAILQ_INSERT_TAIL(&backlog->items, kept, entry);
 	return 0;
 }
 
@@ -336,12 +336,12 @@ static int report_items(struct redmutex *rm, struct rm_call *call, struct reply 
 
 	backlog.call = call;
 	backlog.size = backlog.ok_len = 0;
-	STAILQ_INIT(&backlog.items);
+	TAILQ_INIT(&backlog.items);
 	/* cppcheck-suppress autoVariables ; cleared below, unless the call is freed */
 	call->backlog = &backlog;
 	report_item(rm, call, reply);
-	while ((kept = STAILQ_FIRST(&backlog.items)) != NULL) {
-		STAILQ_REMOVE_HEAD(&backlog.items, entry);
+	while ((kept = TAILQ_FIRST(&backlog.items)) != NULL) {
+		TAILQ_REMOVE(&backlog.items, kept, entry);
 		backlog.size -= kept->len;
 		if (backlog.call != NULL && !rm->closing &&
 		    reply_parse((struct span){kept->text, kept->len}, reply))
