@@ -140,7 +140,8 @@ static int find_pending_loss(const struct redmutex *rm, const struct rm_lease *l
 {
 	if (lease->bound && lease->stale)
 		return note_loss(rm, span_of("disconnected"));
-	return rm_may_read(rm) ? 0 : peek_for_loss(rm, lease);
+	/* A reader that sleeps is woken by the news, and passes it to on_lost at once. */
+	return rm_may_read(rm) || rm->reader_sleeps ? 0 : peek_for_loss(rm, lease);
 }
 
 static int check(struct redmutex *rm, const char *token, bool is_after_work, int64_t *left_ms)
