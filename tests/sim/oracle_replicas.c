@@ -27,6 +27,16 @@ static bool may_be_in_grace(struct daemon *daemon, int key, const char *value)
 	       local_now(daemon) < last->confirmed_us + GRACE_US;
 }
 
+/* Promise 7: the daemon has had its turn, and begins again at the end of the queue of hosts. */
+static void forget_overtakings(struct daemon *daemon, int key)
+{
+	struct sim_request *request;
+
+	TAILQ_FOREACH (request, &daemon->requests, entry)
+		if (request->key == key)
+			memset(request->n_overtaken, 0, sizeof(request->n_overtaken));
+}
+
 void oracle_note_replication(struct daemon *daemon, const struct store_op *op, int key)
 {
 	struct world *world = daemon->world;
@@ -42,6 +52,7 @@ void oracle_note_replication(struct daemon *daemon, const struct store_op *op, i
 	if (!op->is_unreplicated)
 		return;
 	last->failed_us = world->now_us;
+	forget_overtakings(daemon, key);
 	/* The other members of a quorum may have confirmed the value. */
 	if (world->traits.n_nodes || may_be_in_grace(daemon, key, value))
 		return;
