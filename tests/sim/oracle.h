@@ -72,6 +72,10 @@ void oracle_check_listening(struct daemon *daemon);
 void oracle_loss_reported(const struct sim_lock *held);
 /* Checks that the answer to an ACQUIRE was delayed as long as needed, and no longer. */
 void oracle_check_grace(const struct sim_request *request);
+/*
+ * During a grace period, the daemon keeps a value that was once confirmed, even without replicas.
+ */
+bool oracle_may_be_in_grace(struct daemon *daemon, int key, const char *value);
 /* Checks the choice between "locked" and "unavailable" in the answer to an ACQUIRE. */
 void oracle_check_outage(const struct sim_request *request);
 /* Since when the slot lingers for linger_ms, by its daemon's clock; CLOCK_NEVER: it does not. */

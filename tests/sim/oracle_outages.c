@@ -35,6 +35,10 @@ void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int ke
 		if (op_is_answered(op))
 			continue;
 		request->has_met_holder = false;
+		/* If the value expires, the daemon forgets this failure at the next answer. */
+		if (op->verb == STORE_ACQUIRE && op->is_unreplicated &&
+		    oracle_may_be_in_grace(daemon, key, op->value))
+			continue;
 		if (is_attempt)
 			request->outage_end_us = outage_end_us(&daemon->world->server, op);
 		else if (op->status == STORE_REFUSED && op->written)

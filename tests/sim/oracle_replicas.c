@@ -16,10 +16,7 @@ static const char *new_value(const struct store_op *op)
 	return op->verb == STORE_REPLACE ? op->next : NULL;
 }
 
-/*
- * During a grace period, the daemon keeps a value that was once confirmed, even without replicas.
- */
-static bool may_be_in_grace(struct daemon *daemon, int key, const char *value)
+bool oracle_may_be_in_grace(struct daemon *daemon, int key, const char *value)
 {
 	const struct sim_replication *last = &daemon->replication[key];
 
@@ -54,7 +51,7 @@ void oracle_note_replication(struct daemon *daemon, const struct store_op *op, i
 	last->failed_us = world->now_us;
 	forget_overtakings(daemon, key);
 	/* The other members of a quorum may have confirmed the value. */
-	if (world->traits.n_nodes || may_be_in_grace(daemon, key, value))
+	if (world->traits.n_nodes || oracle_may_be_in_grace(daemon, key, value))
 		return;
 	strings_add(&world->unreplicated, value);
 	last->given_up_us = world->now_us;
