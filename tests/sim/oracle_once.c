@@ -160,11 +160,13 @@ void oracle_check_once_waiters(struct daemon *daemon)
 	const struct sim_request *request;
 
 	TAILQ_FOREACH (request, &daemon->requests, entry) {
-		const struct sim_mark *mark = &world->server.keys[request->key].mark;
-		const int64_t since_us = max_i64(request->arrived_us, mark->written_us);
+		const struct sim_key *key = &world->server.keys[request->key];
+		const int64_t since_us = max_i64(request->arrived_us, key->mark.written_us);
+		/* During another host's turn, a quorum's advisor does not report the mark. */
+		const int64_t bound_us = key->last_deferred_us >= since_us ? 1500 * MS : 100 * MS;
 
 		if (world->traits.faultless && is_done_for(request) &&
-		    world->now_us > since_us + 100 * MS)
+		    world->now_us > since_us + bound_us)
 			world_fail(world, "d%d: a client still waits for %s, which is done",
 				   daemon->index, mutex_word(request->mutex));
 	}
