@@ -20,6 +20,13 @@ static int64_t outage_end_us(const struct sim_server *server, const struct store
 	return op->status == STORE_REFUSED ? server->refuse_until_us : 0;
 }
 
+/* A full server still removes keys. The daemon takes such a release for a recovery. */
+static bool feigns_recovery(const struct world *world, const struct store_op *op)
+{
+	return op->verb == STORE_RELEASE && op->status == STORE_OK &&
+	       world->now_us < world->server.refuse_until_us;
+}
+
 void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int key)
 {
 	const bool is_attempt = op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE;
@@ -32,6 +39,8 @@ void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int ke
 			continue;
 		if (op->verb == STORE_ACQUIRE && op->status == STORE_HELD)
 			request->has_met_holder = op->pttl_ms >= 0;
+		if (feigns_recovery(daemon->world, op))
+			request->outage_end_us = 0;
 		if (op_is_answered(op))
 			continue;
 		request->has_met_holder = false;
