@@ -59,9 +59,10 @@ static bool has_reservation(const struct sim_request *request)
 static void check_reservation(const struct sim_request *request)
 {
 	struct world *world = request->daemon->world;
+	const bool ends_early = request->wait_us < ROUND_TRIP_MAX_US || request->hung_up_us >= 0;
 
 	/* With slots, a wait that ends during the handoff gets the answer about the other slots. */
-	if (oracle_n_slots(world, request->mutex) > 1 && request->wait_us < ROUND_TRIP_MAX_US)
+	if (oracle_n_slots(world, request->mutex) > 1 && ends_early)
 		return;
 	if (request->was_reserved && request->request.outcome == OUTCOME_ALREADY_LOCKED &&
 	    world->traits.faultless)
