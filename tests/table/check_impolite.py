@@ -208,7 +208,8 @@ class ImpoliteCase(BadDayCase):
     def let_loops_run(self) -> None:
         """In real time, an idle holder would talk to its daemon during a step. A jump of the clock leaves no time."""
         for holder in self.idle:
-            self.assertEqual(holder.ask("ping"), "ok")
+            for _ in range(2):  # a question about the lease may be sent just after the first ping
+                self.assertEqual(holder.ask("ping"), "ok")
 
     def assert_kept(self, n_steps: int = 3) -> None:
         for _ in range(n_steps):
@@ -245,6 +246,7 @@ class Faults(ImpoliteCase):
         for name in self.programs:
             world.until("the renewal", lambda: self.lease_left_s(name) > STEP_S)
         self.assert_checks("held")
+        self.let_loops_run()
         self.assert_kept(1)
 
     def test_lasting_outage_is_noticed(self) -> None:
