@@ -55,6 +55,14 @@ void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int ke
 	}
 }
 
+static bool has_outage(const struct world *world)
+{
+	const struct sim_server *server = &world->server;
+
+	return server->state != SERVER_UP || world->now_us < server->refuse_until_us ||
+	       world->now_us < server->replicas_back_us;
+}
+
 /* A waiter whose own attempt has failed is not told "locked" while that outage lasts. */
 static void check_outage_reported(const struct sim_request *request)
 {
@@ -63,7 +71,8 @@ static void check_outage_reported(const struct sim_request *request)
 	/* Outages end early when the world calms down. An upgraded daemon has a new store. */
 	if (world->calm || request->was)
 		return;
-	if (world->now_us < request->outage_end_us)
+	/* A shorter outage may have replaced the one that the request has met. */
+	if (world->now_us < request->outage_end_us && has_outage(world))
 		world_fail(world, "d%d: %s was refused as locked during an outage",
 			   request->daemon->index, mutex_word(request->mutex));
 }
