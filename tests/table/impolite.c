@@ -149,7 +149,7 @@ int main(int argc, char **argv)
 	struct redmutex_connect_options connection = REDMUTEX_CONNECT_OPTIONS_INIT;
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 	static char lost[] = "lost", expiring[] = "expiring";
-	redmutex_t *rm;
+	static redmutex_t *rm; /* reachable at the exit, for LeakSanitizer */
 	int error;
 
 	if (argc != 6)
@@ -176,5 +176,8 @@ int main(int argc, char **argv)
 		puts(error == 0 ? "ok" : "lost");
 	else
 		printf("error %s\n", redmutex_error_name(error));
+	/* In the style thread, the other thread still uses the connection. */
+	if (!is_closed && !is(style, "thread"))
+		redmutex_close(rm);
 	return EXIT_SUCCESS;
 }
