@@ -94,13 +94,18 @@ int signals_next(void)
 	return 0;
 }
 
+bool signals_need_action(int signo)
+{
+	return signo != SIGCHLD && signo != SIGCONT && signo != SIGURG && signo != SIGWINCH;
+}
+
 int signals_take(const struct signal_source *source)
 {
 	int signo;
 
 	do
 		signo = source->next(source->fd);
-	while (signo == SIGCHLD || signo == SIGCONT || signo == SIGURG || signo == SIGWINCH);
+	while (!signals_need_action(signo));
 	return signo;
 }
 

@@ -3,6 +3,7 @@
 #define REDMUTEX_CLI_SIGNALS_H
 /* Signals are blocked and polled for where the program has to act on them. */
 #include <signal.h>
+#include <stdbool.h>
 
 /* Where a process gets its signals: from the kernel, or relayed by another process. */
 struct signal_source {
@@ -33,6 +34,9 @@ int signals_open(void);
  * number is negative, and the signal stays pending until signals_stop().
  */
 int signals_next(void);
+
+/* signals_need_action - false for the signals that neither end nor stop a process by default */
+bool signals_need_action(int signo);
 
 /* signals_take - the next signal of @source that needs an action. Return: as signals_next(). */
 int signals_take(const struct signal_source *source);
