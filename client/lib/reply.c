@@ -351,7 +351,7 @@ static int report_items(struct redmutex *rm, struct rm_call *call, struct reply 
 	if (backlog.call == NULL)
 		return 0;
 	call->backlog = NULL;
-	/* The time in the callbacks, which may write to a pager, is no delay of the daemon's. */
+	/* The timeout leaves out the time in the callbacks, which may block on a pager. */
 	if (call->due_us != INT64_MAX)
 		call->due_us += redmutex_now_us() - began_us;
 	if (backlog.ok_len == 0)
