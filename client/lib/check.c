@@ -140,8 +140,13 @@ static int find_pending_loss(const struct redmutex *rm, const struct rm_lease *l
 {
 	if (lease->bound && lease->stale)
 		return note_loss(rm, span_of("disconnected"));
-	/* A reader that sleeps is woken by the news, and passes it to on_lost at once. */
-	return rm_may_read(rm) || rm->reader_sleeps ? 0 : peek_for_loss(rm, lease);
+	if (rm_may_read(rm))
+		return 0;
+	/* A reader that sleeps is woken by the news, and passes it to on_lost at once. But if it
+	 * sleeps inside a callback, it may have read the news already. */
+	if (rm->reader_sleeps && rm->in_start == rm->in_end)
+		return 0;
+	return peek_for_loss(rm, lease);
 }
 
 static int check(struct redmutex *rm, const char *token, bool is_after_work, int64_t *left_ms)
