@@ -4,7 +4,7 @@
 Each library has an impolite holder: `impolite STYLE NAME PACE HABIT GATE`. It takes the renewed lock NAME in a block,
 prints "working", and answers each line with one line:
 
-    check     held or lost; in Node.js, after one turn of the event loop
+    check     held or lost; in Node.js, after one whole turn of the event loop
     queue     ok; a second request now waits for the lock "taken"
     side      ok; it has also taken NAME-side, which has the same callbacks, and a lease of 15 s that is not renewed
     extend    ok; it has asked to extend NAME-side to 600 s

@@ -59,6 +59,9 @@ async function nextLine() {
     const length = pace === "busy"
         ? fs.readSync(0, buffer)
         : (await promisify(fs.read)(0, buffer, 0, buffer.length, null)).bytesRead;
+    if (pace === "idle") {
+        await nextTurn(); // ends the turn in which the line came, without reading more input
+    }
     return buffer.toString("utf8", 0, length).trim() || "end";
 }
 
