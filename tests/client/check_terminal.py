@@ -219,6 +219,7 @@ class AtTerminal(unittest.TestCase):
         shell.see(r"\[\?1049h[^~]*0 in use")
         shell.type("q")
         shell.see(r"\[\?1049l")
+        shell.see(PROMPT)  # a hangup during the leak check at exit can make LeakSanitizer spin for ever
 
     def test_top_continues_after_a_restart(self):
         shell = self.prompt()
