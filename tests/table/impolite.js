@@ -56,10 +56,11 @@ function listen(lock) {
 
 async function nextLine() {
     const buffer = Buffer.alloc(16);
-    const length = pace === "busy"
-        ? fs.readSync(0, buffer)
-        : (await promisify(fs.read)(0, buffer, 0, buffer.length, null)).bytesRead;
-    if (pace === "idle") {
+    let length;
+    if (pace === "busy") {
+        length = fs.readSync(0, buffer);
+    } else {
+        length = (await promisify(fs.read)(0, buffer, 0, buffer.length, null)).bytesRead;
         await nextTurn(); // ends the turn in which the line came, without reading more input
     }
     return buffer.toString("utf8", 0, length).trim() || "end";
