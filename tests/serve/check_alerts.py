@@ -359,9 +359,7 @@ class OneServer(AlertCase):
         yield
         replica = Server("--replicaof", "127.0.0.1", str(redis.port))
         replica.until_it_says("master_link_status:up", "INFO")
-        # After the first copy, Redis may hold back further writes for a second: many minutes on the test clock.
-        redis.ask("SET", "written-after-the-copy", "yes")
-        world.until("the replicated write", lambda: replica.ask("GET", "written-after-the-copy"))
+        world.until_replicated(redis, replica)
         self.servers += (replica,)
 
     @raises(STORE_DOWN, verdict="(is read-only|is a replica)")

@@ -32,14 +32,8 @@ RECOVERY = "the replicas are confirming locks again"
 def add_replica(master: Any, port: int) -> Any:
     master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
     replica = start_server(port + 100, "--replicaof", "127.0.0.1", str(port))
-    until_replicated(master, replica)
+    world.until_replicated(master, replica)
     return replica
-
-
-def until_replicated(master: Any, replica: Any) -> None:
-    world.until("the replica", lambda: b"state=online" in master.ask("INFO", "replication"))
-    master.ask("SET", "application", "data")
-    world.until("the application's key", lambda: replica.ask("DBSIZE") == master.ask("DBSIZE"))
 
 
 def begins_failover(sentinel: Any) -> bool:
@@ -395,7 +389,7 @@ class Reports(OutageCase):
             node.ask("CLUSTER", "MEET", "127.0.0.1", PORT + 1)
         world.until("the cluster", lambda: all(b"cluster_state:ok" in node.ask("CLUSTER", "INFO") for node in nodes))
         replicas[0].ask("CLUSTER", "REPLICATE", healthy.ask("CLUSTER", "MYID"))
-        until_replicated(healthy, replicas[0])
+        world.until_replicated(healthy, replicas[0])
         service = self.service(f"redis://127.0.0.1:{PORT + 1}")
         self.assertRegex(self.waiter(service.path, "held").hear(), "^OK")
         self.see_outage(service)

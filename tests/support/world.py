@@ -318,3 +318,14 @@ class Redis(Process):
                     return resp.read(answer)
         except OSError:
             return None
+
+
+def until_replicated(master: Redis, replica: Redis) -> None:
+    """Set the key "application", and wait until the replica has it, and as many keys as its master.
+
+    After the first copy, Redis may hold back further writes for a second: many minutes on the test clock.
+    """
+    until("the replica", lambda: b"state=online" in master.ask("INFO", "replication"))
+    master.ask("SET", "application", "data")
+    until("the application's key", lambda: replica.ask("KEYS", "application"))  # a cluster redirects GET
+    until("the other keys", lambda: replica.ask("DBSIZE") == master.ask("DBSIZE"))
