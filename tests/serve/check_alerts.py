@@ -408,6 +408,22 @@ class Cluster(AlertCase):
             node.until_it_says("cluster_state:ok", "CLUSTER", "INFO")
         return nodes
 
+    def start_with_replica(self) -> tuple[Server, Server]:
+        """Start a daemon without a job. Return the cluster's only master, and its replica."""
+        self.request = ""
+        master, replica = self.make_cluster(range(16384), range(0))
+        replica.ask("CLUSTER", "REPLICATE", master.ask("CLUSTER", "MYID"))
+        self.start(master, replica, url=f"redis-cluster://127.0.0.1:{master.port}")
+        return master, replica
+
+    def fail_over(self, master: Server, replica: Server) -> None:
+        replica.until_it_says("master_link_status:up", "INFO")
+        master.until_it_says("slave", "CLUSTER", "NODES")
+        replica.ask("CLUSTER", "FAILOVER")
+        master.until_it_says("role:slave", "INFO")
+        self.await_verdict("OK")
+        self.record(minutes=1)
+
     def restart(self, node: Server) -> None:
         node.start()
         node.until_it_says("cluster_state:ok", "CLUSTER", "INFO")
@@ -422,19 +438,27 @@ class Cluster(AlertCase):
 
     @raises(STORE_DOWN, MASTER_DOWN, verdict="(cannot use|not responding)")
     def test_down_after_a_planned_failover(self) -> Iterator[None]:
-        self.request = ""
-        former, master = self.make_cluster(range(16384), range(0))
-        master.ask("CLUSTER", "REPLICATE", former.ask("CLUSTER", "MYID"))
-        master.until_it_says("master_link_status:up", "INFO")
-        former.until_it_says("slave", "CLUSTER", "NODES")
-        self.start(former, master, url=f"redis-cluster://127.0.0.1:{former.port}")
-        master.ask("CLUSTER", "FAILOVER")
-        former.until_it_says("role:slave", "INFO")
-        self.await_verdict("OK")
-        self.record(minutes=1)
+        former, master = self.start_with_replica()
+        self.fail_over(former, master)
         master.kill()
         yield
         self.restart(master)
+
+    def test_only_a_killed_master_counts_as_a_disconnect(self) -> None:
+        def metric(name: str) -> int:
+            [value] = [value for key, value in self.scrapes[-1].items() if key.startswith(f"redmutexd_store_{name}{{")]
+            return int(value)
+
+        first, second = self.start_with_replica()
+        n_connections = metric("connections")
+        for former, master in (first, second), (second, first):
+            n_connects = metric("connects_total")
+            self.fail_over(former, master)
+            self.assertGreater(metric("connects_total"), n_connects)
+            self.assertEqual((metric("connections"), metric("disconnects_total")), (n_connections, 0))
+        first.kill()
+        self.record(minutes=1)
+        self.assertEqual((metric("connections"), metric("disconnects_total")), (0, n_connections))
 
 
 class NoFalseAlarm(AlertCase):
