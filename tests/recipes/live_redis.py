@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""A Redis that starts from its redis.conf, and an application that writes to it."""
+"""A Redis that starts from its redis.conf, an application that writes to it, and the steps that change it."""
 
 from __future__ import annotations
 
+import re
 import signal
 import socket
 import threading
 from pathlib import Path
+from typing import Any
 
 import own_machine
 import resp
@@ -24,6 +26,29 @@ appendfsync everysec
 """
 
 
+class Passage:
+    """A part of a page. If the page lacks words that a test relies on, the test fails and names them."""
+
+    def __init__(self, page: str, start: str, end: str) -> None:
+        self.place = page
+        self.text = Path(world.SRCDIR, page).read_text("utf-8")
+        [self.text] = self.find(f"(?s){re.escape(start)}.*?(?={re.escape(end)})", start)
+        self.place = f"{page}, after {start.strip()!r}"
+
+    def find(self, pattern: str, what: str) -> list[Any]:
+        found = re.findall(pattern, self.text)
+        if not found:
+            raise AssertionError(f"{self.place}: cannot find {what!r}; if the page was reworded, update this test")
+        return found
+
+    def must_say(self, words: str) -> None:
+        self.find(r"\s+".join(map(re.escape, words.split())), words)
+
+    def text_block(self) -> str:
+        [block] = self.find(r"(?s)```text\n(.*?)```", "```text")
+        return str(block)
+
+
 class Server(world.Redis):
     def __init__(self, port: int, settings: str = "") -> None:
         world.Process.__init__(self)
@@ -37,9 +62,12 @@ class Server(world.Redis):
         with self.conf.open("a") as file:
             print(lines, file=file)
 
+    def command_line(self) -> list[str]:
+        return [str(self.conf)]
+
     def start(self) -> None:
         Path(self.log).write_text("")
-        self.process = world.spawn([world.REDIS, str(self.conf)], self.log)
+        self.process = world.spawn([world.REDIS, *self.command_line()], self.log)
         self.until_ready("redis-server", lambda: "Ready to accept connections" in self.log_text())
 
     def stop(self, how: signal.Signals) -> None:

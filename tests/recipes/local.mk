@@ -9,6 +9,7 @@ TESTS += \
 	tests/recipes/check_from_postgresql.py \
 	tests/recipes/check_from_redis_py.py \
 	tests/recipes/check_live_redis.py \
+	tests/recipes/check_password_change.py \
 	tests/recipes/check_process_lock.py \
 	tests/recipes/check_recipes.py \
 	tests/recipes/check_redmutex_section.py \
