@@ -301,9 +301,10 @@ END_TEST
 
 /* Variables that name installations of earlier releases. */
 static const char *const releases[] = {
-	"REDMUTEX_0_2",	  "REDMUTEX_0_3",   "REDMUTEX_0_4",   "REDMUTEX_0_5",	"REDMUTEX_0_6",
-	"REDMUTEX_0_7",	  "REDMUTEX_0_8",   "REDMUTEX_0_9",   "REDMUTEX_1_0",	"REDMUTEX_1_0_1",
-	"REDMUTEX_1_0_2", "REDMUTEX_1_0_3", "REDMUTEX_1_0_4", "REDMUTEX_1_0_5", "REDMUTEX_1_0_6"};
+	"REDMUTEX_0_2",	  "REDMUTEX_0_3",   "REDMUTEX_0_4",   "REDMUTEX_0_5",
+	"REDMUTEX_0_6",	  "REDMUTEX_0_7",   "REDMUTEX_0_8",   "REDMUTEX_0_9",
+	"REDMUTEX_1_0",	  "REDMUTEX_1_0_1", "REDMUTEX_1_0_2", "REDMUTEX_1_0_3",
+	"REDMUTEX_1_0_4", "REDMUTEX_1_0_5", "REDMUTEX_1_0_6", "REDMUTEX_1_0_7"};
 enum { N_RELEASES = ARRAY_SIZE(releases) };
 
 static void go_to_release(const char *variable)
