@@ -8,17 +8,18 @@ import redmutex
 import redmutex.aio
 
 
-async def steps(order, fence):
+async def steps(order, lock):
     for step in ("pack", "charge", "ship"):
+        await lock.check()  # in case a library has swallowed the cancellation
         await asyncio.sleep(0.01)
-        print(f"{step} {order} (fence {fence})")
+        print(f"{step} {order} (fence {lock.fence})")
 
 
 async def work_on(order):
     """Process the order, and return whether that succeeded. Losing the lock cancels the work."""
     try:
         async with redmutex.aio.lock(f"order-{order}", wait=10, cancel=True) as lock:
-            await steps(order, lock.fence)
+            await steps(order, lock)
     except redmutex.LockLost as error:
         print(f"{error}; order not processed", file=sys.stderr)
         return False

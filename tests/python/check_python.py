@@ -1147,8 +1147,9 @@ class Examples(Base):
 
     def test_callback_stops_the_program(self):
         (block,) = [block for block in self.blocks("doc/python.md") if "def stop" in block]
-        program = block + "redmutex.acquire('a', on_lost=stop); redmutex.break_('a'); signal.pause()"
-        self.assertEqual(self.run_program("-c", program, status=-signal.SIGTERM), "stopping: broken\n")
+        program = block + "import signal; signal.signal(signal.SIGTERM, lambda *_: None)\n"  # as a graceful server does
+        program += "redmutex.acquire('a', on_lost=stop); redmutex.break_('a'); signal.pause()"
+        self.assertEqual(self.run_program("-c", program, status=76), "stopping: broken\n")
 
     def test_metrics(self):
         (block,) = [block for block in self.blocks("doc/python.md") if "prometheus" in block]
