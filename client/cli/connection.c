@@ -55,7 +55,9 @@ int exchange_await(struct connection *conn, struct exchange *exchange)
 {
 	struct pollfd fds[2] = {{.fd = redmutex_fd(conn->rm), .events = POLLIN},
 				{.events = POLLIN}};
-	const int64_t notice_us = after_ms(SILENCE_MS), give_up_us = after_ms(GIVE_UP_MS);
+	/* Under systemd, a daemon that has not started yet has a socket, and is just silent. */
+	const int64_t limit_ms = max_i64(GIVE_UP_MS, rm_ms_until(conn->start_end_us));
+	const int64_t notice_us = after_ms(SILENCE_MS), give_up_us = after_ms(limit_ms);
 	const struct signal_source *signals = exchange->signals;
 	bool noticed = conn->quiet;
 
@@ -66,8 +68,8 @@ int exchange_await(struct connection *conn, struct exchange *exchange)
 		if (redmutex_now_us() >= end_us)
 			break;
 		if (!noticed && redmutex_now_us() >= notice_us) {
-			print_notice("no reply from redmutexd or its store; waiting up to %ds",
-				     GIVE_UP_MS / 1000);
+			print_notice("no reply from redmutexd or its store; waiting up to %jds",
+				     (intmax_t)((limit_ms + 500) / 1000));
 			noticed = true;
 		}
 		fds[1].fd = signals != NULL && exchange->signo == 0 ? signals->fd : -1;
@@ -232,6 +234,7 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 	const int64_t give_up_us = after_ms(conn->start_wait_ms);
 	int error, cause, previous_error = 0;
 
+	conn->start_end_us = give_up_us;
 	for (;;) {
 		options.connect_timeout_ms = conn->url != NULL ? rm_ms_until(give_up_us) : 0;
 		error = try_until(conn, options, conn->wanted_us);

@@ -16,6 +16,7 @@ struct connection {
 	bool user;  /* the user daemon: --user or REDMUTEX_SOCKET=user */
 	bool quiet; /* don't report that the daemon is slow to answer */
 	int64_t start_wait_ms; /* how long to wait for a daemon that is not running yet */
+	int64_t start_end_us;  /* when that wait ends */
 	int64_t wanted_us;     /* until when the command waits for its lock; 0: it does not wait */
 	int64_t period_end_us; /* of --once-per, which also waits for a URL's server; 0: none */
 	redmutex_t *rm;	       /* stays open until the process exits */
@@ -74,6 +75,7 @@ void exchange_begin(struct connection *conn, struct exchange *exchange, int erro
  * exchange_await - send the request and wait for its answer; prints a notice after a second
  *
  * Return: exchange->error. REDMUTEX_ETIMEDOUT after ten seconds, or after one if a signal has come.
+ * A later conn->start_end_us replaces the ten seconds.
  */
 int exchange_await(struct connection *conn, struct exchange *exchange);
 

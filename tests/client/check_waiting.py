@@ -247,11 +247,14 @@ def a_daemon_that_hangs_is_given_up_and_releases_later(daemon: Daemon) -> None:
         (Job(daemon, "redmutex check m"), 3, "UNKNOWN: m: .*\n"),
         (Job(daemon, "redmutex info m"), 69, ".*\nhint: .*\n"),
     ]
+    patient = Job(daemon, "redmutex ping -w 1h")  # as under systemd, before the service has started
+    patient.says(r"redmutex: no reply from redmutexd or its store; waiting up to 3\d\d\ds\n")
     holder.end(0, SILENCE)
     for job, status, pattern in jobs:
         job.end(status, SILENCE + pattern)
     assert 10 <= time.monotonic() - begin < 29  # the library alone would wait for 30 s
     daemon.signal(signal.SIGCONT)
+    patient.end(0, "redmutexd replied.*\n")
     Job(daemon, f"redmutex run --quiet -w {WAIT_S} m,n true").end()
 
 
