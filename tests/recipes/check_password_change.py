@@ -257,7 +257,7 @@ class WithoutRedisConf(PasswordCase):
         self.change_and_save(">NEW", expected="without a config file")
 
     def test_new_command_line_replaces_step_4(self) -> None:
-        self.steps.must_say("Instead of step 4, replace the old password in its command line, and restart Redis")
+        self.steps.must_say("Instead of step 4, replace the old password in its command line or in that file")
         self.master.password = "NEW"
         self.master.restart()
         self.assert_lock_is_granted()
