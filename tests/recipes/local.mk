@@ -15,6 +15,7 @@ TESTS += \
 	tests/recipes/check_redmutex_section.py \
 	tests/recipes/check_shop.py \
 	tests/recipes/check_singletons.py \
+	tests/recipes/check_swallowed_loss.py \
 	tests/recipes/check_web_handler.py
 
 EXTRA_DIST += tests/recipes/count.php
