@@ -32,20 +32,19 @@ class ContainerServer(Server):
         return [*settings.split(), "--requirepass", self.password]
 
 
-class Sentinel(world.Process):
+class Sentinel(world.Sentinel):
     """Its own password is the same as Redis's old one."""
 
     def __init__(self, port: int) -> None:
-        super().__init__()
         self.port = port
-        self.conf = Path(self.directory, "sentinel.conf")
-        watch = f"sentinel monitor main 127.0.0.1 {PORT} 2\nsentinel auth-pass main OLD"
-        self.conf.write_text(f"port {port}\nbind 127.0.0.1\nrequirepass OLD\n{watch}\n", "utf-8")
-        self.start()
+        super().__init__()
 
-    def start(self) -> None:
-        self.process = world.spawn([world.REDIS, str(self.conf), "--sentinel"], self.log)
-        self.until_ready("the sentinel", lambda: self.cli("ping") == "PONG")
+    def configuration(self) -> list[str]:
+        watch = f"sentinel monitor main 127.0.0.1 {PORT} 2", "sentinel auth-pass main OLD"
+        return [f"port {self.port}", "bind 127.0.0.1", "requirepass OLD", *watch]
+
+    def is_ready(self) -> bool:
+        return self.cli("ping") == "PONG"
 
     def restart(self) -> None:
         self.kill()

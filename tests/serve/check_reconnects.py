@@ -148,13 +148,7 @@ class RelayCase(unittest.TestCase):
     def sentinel(self) -> str:
         master_port = self.start_redis()
         port = next(ports)
-        sentinel = world.Process()
-        conf = Path(sentinel.directory, "conf")
-        conf.write_text(
-            f"port {port}\nbind 127.0.0.1\nunixsocket {sentinel.path}\nsentinel monitor m 127.0.0.1 {master_port} 1\n"
-        )
-        sentinel.process = world.spawn([world.REDIS, str(conf), "--sentinel"], sentinel.log)
-        sentinel.until_ready("the sentinel", lambda: world.accepts(sentinel.path))
+        world.Sentinel(f"port {port}", "bind 127.0.0.1", f"sentinel monitor m 127.0.0.1 {master_port} 1")
         self.relay = Relay(port)
         return f"redis-sentinel://{self.relay.address}/m"
 

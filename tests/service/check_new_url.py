@@ -3,7 +3,6 @@
 
 import os
 import signal
-from pathlib import Path
 from typing import Optional
 
 import releases
@@ -72,12 +71,8 @@ class NewUrl(NewUrlCase):
         self.check_adopted(self.redis.url)
 
     def test_locks_are_adopted_through_sentinel(self) -> None:
-        with world.Process() as sentinel:
-            port, conf = world.free_port(), Path(sentinel.directory, "conf")
-            lines = f"port {port}", "bind 127.0.0.1", f"unixsocket {sentinel.path}"
-            conf.write_text("\n".join((*lines, f"sentinel monitor locks 127.0.0.1 {self.port} 1")))
-            sentinel.process = world.spawn([world.REDIS, conf, "--sentinel"], sentinel.log)
-            sentinel.until_ready("the sentinel", lambda: world.accepts(sentinel.path))
+        port = world.free_port()
+        with world.Sentinel(f"port {port}", "bind 127.0.0.1", f"sentinel monitor locks 127.0.0.1 {self.port} 1"):
             self.check_adopted(f"redis-sentinel://127.0.0.1:{port}/locks")
 
     def test_locks_are_lost_with_another_database(self) -> None:

@@ -41,11 +41,7 @@ class Stores(OncePerCase):
         self.assert_runs_once([self.host(url) for _ in range(3)])
 
     def test_sentinel(self) -> None:
-        sentinel = world.Process()
-        conf = Path(sentinel.directory, "conf")
-        conf.write_text(f"bind 127.0.0.1\nunixsocket {sentinel.path}\nsentinel monitor locks 127.0.0.1 {PORT} 1\n")
-        sentinel.process = world.spawn([world.REDIS, conf, "--sentinel"], sentinel.log)
-        sentinel.until_ready("the sentinel", lambda: world.accepts(sentinel.path))
+        world.Sentinel("bind 127.0.0.1", f"sentinel monitor locks 127.0.0.1 {PORT} 1")
         self.assert_runs_once([self.host("redis-sentinel://127.0.0.1/locks") for _ in range(3)])
 
     def test_a_lock_that_had_slots_before_a_reload(self) -> None:

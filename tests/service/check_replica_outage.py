@@ -36,10 +36,10 @@ def add_replica(master: Any, port: int) -> Any:
     return replica
 
 
-def begins_failover(sentinel: Any) -> bool:
+def begins_failover(sentinel: world.Sentinel) -> bool:
     """Sentinel refuses until it has heard from the replica."""
     try:
-        return bool(world.Redis.ask(sentinel, "SENTINEL", "FAILOVER", "m") == b"OK")
+        return bool(sentinel.ask("SENTINEL", "FAILOVER", "m") == b"OK")
     except ServerError:
         return False
 
@@ -363,10 +363,7 @@ class Reports(OutageCase):
         self.assert_recovery(service)
 
     def test_report_follows_a_failover_by_sentinel(self) -> None:
-        sentinel = world.Process()
-        conf = Path(sentinel.directory, "conf")
-        conf.write_text(f"port {PORT + 1}\nunixsocket {sentinel.path}\nsentinel monitor m 127.0.0.1 {PORT} 1\n")
-        sentinel.process = world.spawn([world.REDIS, str(conf), "--sentinel"], sentinel.log)
+        sentinel = world.Sentinel(f"port {PORT + 1}", f"sentinel monitor m 127.0.0.1 {PORT} 1")
         sentinel.until_ready("the sentinel", lambda: "+slave" in sentinel.log_text())
         service = self.service(f"redis-sentinel://127.0.0.1:{PORT + 1}/m")
         with self.replica_away():

@@ -29,13 +29,7 @@ def add_replica(master: Any, port: int = PORT) -> None:
 
 def start_sentinel(host: str = "127.0.0.1", master_host: str = "127.0.0.1") -> str:
     """Return its URL."""
-    sentinel = world.Process()
-    conf = Path(sentinel.directory, "conf")
-    conf.write_text(
-        f"port {PORT + 1}\nunixsocket {sentinel.path}\nprotected-mode no\nsentinel monitor m {master_host} {PORT} 1\n"
-    )
-    sentinel.process = world.spawn([world.REDIS, str(conf), "--sentinel"], sentinel.log)
-    sentinel.until_ready("the sentinel", lambda: world.accepts(sentinel.path))
+    world.Sentinel(f"port {PORT + 1}", "protected-mode no", f"sentinel monitor m {master_host} {PORT} 1")
     return f"redis-sentinel://{host}:{PORT + 1}/m"
 
 

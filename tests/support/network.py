@@ -145,19 +145,12 @@ class Server(world.Redis):
         super().__init__("--port", str(self.port), "--bind", SERVERS, "--protected-mode", "no", *arguments)
 
 
-class Sentinel(world.Process):
+class Sentinel(world.Sentinel):
     def __init__(self, master: Server) -> None:
-        super().__init__()
         port = next(ports)
-        conf = f"{self.log}.conf"
         self.address = f"{SERVERS}:{port}"
-        with open(conf, "w", encoding="utf-8") as file:
-            file.write(
-                f"port {port}\nbind {SERVERS}\nprotected-mode no\nunixsocket {self.path}\n"
-                f"sentinel monitor locks {SERVERS} {master.port} 1\n"
-            )
-        self.process = world.spawn([world.REDIS, conf, "--sentinel"], self.log)
-        self.until_ready("the sentinel", lambda: world.accepts(self.path))
+        watch = f"sentinel monitor locks {SERVERS} {master.port} 1"
+        super().__init__(f"port {port}", f"bind {SERVERS}", "protected-mode no", watch)
 
 
 class Store(NamedTuple):

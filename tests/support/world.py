@@ -320,6 +320,27 @@ class Redis(Process):
             return None
 
 
+class Sentinel(Redis):
+    """The arguments are lines for its configuration file."""
+
+    @property
+    def conf(self) -> str:
+        return os.path.join(self.directory, "conf")
+
+    def configuration(self) -> list[str]:
+        return [f"unixsocket {self.path}", *self.arguments]
+
+    def is_ready(self) -> bool:
+        return accepts(self.path)
+
+    def start(self) -> None:
+        if not os.path.exists(self.conf):  # the sentinel stores its state there
+            with open(self.conf, "w", encoding="utf-8") as file:
+                print(*self.configuration(), sep="\n", file=file)
+        self.process = spawn([*self.before, REDIS, self.conf, "--sentinel"], self.log)
+        self.until_ready("the sentinel", self.is_ready)
+
+
 def until_replicated(master: Redis, replica: Redis) -> None:
     """Set the key "application", and wait until the replica has it, and as many keys as its master.
 

@@ -121,7 +121,7 @@ class Server(world.Redis):
         return int(re.search(rb"slave_repl_offset:(\d+)", self.replication())[1])
 
 
-class Sentinel(world.Redis):
+class Sentinel(world.Sentinel):
     def __init__(self, machine, master):
         self.host = machine.address
         self.port = free_port(machine)
@@ -129,19 +129,24 @@ class Sentinel(world.Redis):
         self.master = master
         super().__init__(before=machine.before)
 
-    def start(self):
-        conf = os.path.join(self.directory, "conf")
-        if not os.path.exists(conf):  # the sentinel stores its state there
-            with open(conf, "w", encoding="utf-8") as file:
-                file.write(
-                    f"port {self.port}\nbind {self.host}\nunixsocket {self.path}\ndir {self.directory}\n"
-                    f"protected-mode no\nsentinel announce-ip {self.host}\n"
-                    f"sentinel monitor mymaster {self.master.host} {self.master.port} 2\n"
-                    f"sentinel down-after-milliseconds mymaster {NEVER_MS}\n"
-                    "sentinel failover-timeout mymaster 4000\n"
-                )
-        self.process = world.spawn([*self.before, world.REDIS, conf, "--sentinel"], self.log)
-        world.until("a sentinel", lambda: self.ask("PING") == b"PONG")
+    def configuration(self) -> list[str]:
+        return [
+            *super().configuration(),
+            f"port {self.port}",
+            f"bind {self.host}",
+            f"dir {self.directory}",
+            "protected-mode no",
+            f"sentinel announce-ip {self.host}",
+            f"sentinel monitor mymaster {self.master.host} {self.master.port} 2",
+            f"sentinel down-after-milliseconds mymaster {NEVER_MS}",
+            "sentinel failover-timeout mymaster 4000",
+        ]
+
+    def is_ready(self) -> bool:
+        return self.ask("PING") == b"PONG"
+
+    def start(self) -> None:
+        super().start()
         with contextlib.suppress(AssertionError):  # Redis 6 has no such command
             self.ask("SENTINEL", "DEBUG", "tilt-trigger", 600000, "info-period", 300, "publish-period", 100)
 

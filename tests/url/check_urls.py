@@ -146,14 +146,8 @@ class Passwords(UrlCase):
         self.command("ping", url=URL.replace(PASSWORD, "wrong"), status=69)
 
     def test_sentinels_have_a_password_of_their_own(self) -> None:
-        sentinel = world.Process()
-        conf = Path(sentinel.directory, "conf")
-        conf.write_text(
-            f"port 26379\nbind 127.0.0.1\nunixsocket {sentinel.path}\nrequirepass hush&up\n"
-            f"sentinel monitor locks 127.0.0.1 {PORT} 1\n"
-        )
-        sentinel.process = world.spawn([world.REDIS, conf, "--sentinel"], sentinel.log)
-        world.until("the sentinel", lambda: world.accepts(sentinel.path))
+        watch = f"sentinel monitor locks 127.0.0.1 {PORT} 1"
+        sentinel = world.Sentinel("port 26379", "bind 127.0.0.1", "requirepass hush&up", watch)
         url = "redis-sentinel://127.0.0.1/locks?sentinel_password=hush%26up"
 
         self.holder(url).lock("a")
@@ -164,7 +158,7 @@ class Passwords(UrlCase):
         for wrong, status, text in (
             (f"{url}x&connect_timeout_ms=1000", 69, "\nhint: check sentinel_password"),
             (f"{url}&sentinel_password=hush", 64, "twice"),
-            (f"{url}&sentinel_password_file={conf}", 64, "remove one"),
+            (f"{url}&sentinel_password_file={sentinel.conf}", 64, "remove one"),
             (f"{url}&hush=1", 64, "unknown parameter"),
             (f"{URL}?sentinel_password=hush", 64, "redis-sentinel://"),
         ):
