@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 from typing import Callable
 
-from url_case import UrlCase, world
+from url_case import UrlCase, own_machine, world
 
 from live_redis import Passage, Server
 from versions import need_channel_rules
@@ -20,6 +20,9 @@ SENTINEL_PORT = 26379
 DURABLE = "appendonly yes\nappendfsync always"
 WITH_MASTERAUTH = f"{DURABLE}\nrequirepass OLD\nmasterauth OLD"
 REPLICA = f"replicaof 127.0.0.1 {PORT}"
+INSTEAD_OF_STEP_4 = (
+    "Instead of step 4, replace the old password in its command line, `redis.conf` and ACL file, and restart Redis"
+)
 
 
 class ContainerServer(Server):
@@ -30,6 +33,19 @@ class ContainerServer(Server):
     def command_line(self) -> list[str]:
         settings = f"--port {self.port} --bind 127.0.0.1 --dir {self.directory} --appendonly yes --appendfsync always"
         return [*settings.split(), "--requirepass", self.password]
+
+
+class ReadOnlyServer(Server):
+    """Reads its files through a read-only mount, which stops root too. The test can still edit them."""
+
+    @property
+    def read_only(self) -> Path:
+        return Path("/mnt", Path(self.directory).name)
+
+    def command_line(self) -> list[str]:
+        if not self.read_only.exists():
+            own_machine.mount("--bind", "-o", "ro,X-mount.mkdir", self.directory, str(self.read_only))
+        return [str(self.read_only / self.conf.name)]
 
 
 class Sentinel(world.Sentinel):
@@ -58,6 +74,12 @@ def restart(server: Server) -> None:
     """A replica refuses SIGTERM while it writes its first AOF after a full copy."""
     server.crash()
     server.start()
+
+
+def replace_in(file: Path, old: str, new: str) -> None:
+    text = file.read_text("utf-8")
+    assert old in text, text
+    file.write_text(text.replace(old, new), "utf-8")
 
 
 def redis_cli(port: int, password: str, *words: str) -> str:
@@ -256,7 +278,7 @@ class WithoutRedisConf(PasswordCase):
         self.change_and_save(">NEW", expected="without a config file")
 
     def test_new_command_line_replaces_step_4(self) -> None:
-        self.steps.must_say("Instead of step 4, replace the old password in its command line or in that file")
+        self.steps.must_say(INSTEAD_OF_STEP_4)
         self.master.password = "NEW"
         self.master.restart()
         self.assert_lock_is_granted()
@@ -272,6 +294,43 @@ class WithoutRedisConf(PasswordCase):
         self.add_password()
         self.until_connected()
         self.assert_lock_is_granted()
+        self.job.release()
+
+
+class ReadOnlyRedisConf(PasswordCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.steps.must_say("If step 1 cannot save the new password")
+        self.master = ReadOnlyServer(PORT, f"{DURABLE}\nrequirepass OLD")
+        self.servers = [self.master]
+
+    def follow_steps_with_edits(self, error: str, *files: Path) -> None:
+        self.steps.must_say(INSTEAD_OF_STEP_4)
+        self.start_job(self.login_from_file("OLD"))
+        self.change_and_save(">NEW", expected=error)
+        self.switch_daemon(self.login_from_file("NEW"))
+        for file in files:
+            replace_in(file, "OLD", "NEW")
+        self.master.restart()
+        self.assert_lock_is_granted()
+        self.assert_check_passes()
+        self.assert_restart_breaks_nothing()
+        self.job.release()
+
+    def test_edited_file_replaces_step_4(self) -> None:
+        self.follow_steps_with_edits("Read-only file system", self.master.conf)
+
+    def test_read_only_aclfile_is_edited_too(self) -> None:
+        aclfile = Path(self.master.directory, "users.acl")
+        aclfile.write_text("user default on >OLD ~* &* +@all\n", "utf-8")
+        self.master.append(f"aclfile {self.master.read_only / aclfile.name}")
+        self.master.restart()
+        self.follow_steps_with_edits("error trying to save the ACLs", self.master.conf, aclfile)
+
+    def test_writable_aclfile_takes_the_usual_steps(self) -> None:
+        self.use_aclfile(self.master)
+        self.follow_steps(self.login_from_file)
+        self.assert_restart_breaks_nothing()
         self.job.release()
 
 
