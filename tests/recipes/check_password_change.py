@@ -227,6 +227,26 @@ class OneServer(PasswordCase):
         self.user = "locker"
         self.follow_steps_and_restart(self.login_from_file)
 
+    def check_requirepass_is_ignored(self) -> None:
+        self.steps.must_say("`requirepass` in `redis.conf` does not change, but Redis ignores that line from now on")
+        self.follow_steps(self.login_from_file)
+        replace_in(self.master.conf, "OLD", "EDITED")
+        self.assert_restart_breaks_nothing()
+        self.assertIn("WRONGPASS", self.cli(self.master, "auth", "default", "EDITED"))
+        self.job.release()
+
+    def test_requirepass_is_ignored_after_a_rewrite(self) -> None:
+        self.check_requirepass_is_ignored()
+
+    def test_requirepass_is_ignored_with_an_aclfile(self) -> None:
+        self.use_aclfile(self.master)
+        self.check_requirepass_is_ignored()
+
+    def test_requirepass_is_ignored_after_changing_a_named_user(self) -> None:
+        self.cli(self.master, *"acl setuser locker on >OLD ~* &* +@all".split())
+        self.user = "locker"
+        self.check_requirepass_is_ignored()
+
     def test_password_in_the_url(self) -> None:
         self.follow_steps_and_restart(self.login_from_url)
 
