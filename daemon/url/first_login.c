@@ -52,8 +52,8 @@ static void looked(struct store_op *op)
 	/* An ACL may allow only the keys of certain locks, and this one is not among them. */
 	const bool is_key_denied = is_lasting && stats->connects > 0;
 	/* The shard of this key may be down, while the client's locks are on others. */
-	const bool has_other_shard = login->store->has_hash_slots &&
-				     stats->connects > stats->disconnects + stats->closed_by_daemon;
+	const bool has_other_shard =
+		login->store->has_hash_slots && store_stats_open_connections(stats) > 0;
 	const bool works = op_is_answered(op) || is_key_denied || has_other_shard;
 
 	login->is_looking = false;

@@ -54,9 +54,7 @@ START_TEST(the_first_lock_is_granted_at_any_master)
 	}
 	ck_assert(fixture.store->has_hash_slots);
 	ck_assert_uint_eq(fixture.store->stats.replies, 2 * N_MASTERS);
-	ck_assert_uint_eq(fixture.store->stats.connects - fixture.store->stats.disconnects -
-				  fixture.store->stats.closed_by_daemon,
-			  N_MASTERS);
+	ck_assert_uint_eq(store_stats_open_connections(&fixture.store->stats), N_MASTERS);
 }
 END_TEST
 
