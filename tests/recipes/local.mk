@@ -16,6 +16,7 @@ TESTS += \
 	tests/recipes/check_shop.py \
 	tests/recipes/check_singletons.py \
 	tests/recipes/check_swallowed_loss.py \
-	tests/recipes/check_web_handler.py
+	tests/recipes/check_web_handler.py \
+	tests/recipes/check_wrapped_timeout.py
 
 EXTRA_DIST += tests/recipes/count.php
