@@ -372,7 +372,7 @@ class WithLocks(Base):
             self.other.break_("a")
             self.other.break_("b")
             until("the second callback", lambda: notified)
-        self.assertIn("SIGTERM", logs.output[0])
+        self.assertIn("hint: use os._exit(", logs.output[0])
 
     def test_owner_none_outlives_the_connection(self):
         lock = self.client.acquire("a", owner="none", ttl=30)
