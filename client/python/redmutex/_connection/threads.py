@@ -341,7 +341,7 @@ class ThreadConnection(Connection):
         except SystemExit:
             logger().exception(
                 "sys.exit() in a callback cannot stop the program\n"
-                "hint: use os._exit(76), which ends it at once, without running finally blocks"
+                "hint: use os._exit(76), which ends the program at once, without running finally blocks"
             )
         except BaseException:
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
