@@ -5,12 +5,12 @@ Each step prints `working`, and ends at the next line of input. It prints `swall
 """
 
 import re
-from pathlib import Path
 
 from url_case import OTHER_HOST, PYTHON, TOOLS, Holder, world
 
 from bad_days import BadDayCase
 from pages import examples_of
+from recipes import quote
 
 PYTHON_STEP = """
 import asyncio, os
@@ -52,13 +52,6 @@ async function deploy({ signal }) {
 class LoopCase(BadDayCase):
     page: str
 
-    def advice(self, pattern: str) -> str:
-        """Return the pattern's group, from the one sentence of the page that matches."""
-        text = " ".join(Path(world.SRCDIR, self.page).read_text(encoding="utf-8").split())
-        found: list[str] = re.findall(pattern, text)
-        self.assertEqual(len(found), 1, f"{self.page} must have one match of {pattern!r}")
-        return found[0]
-
     def example(self, containing: str) -> str:
         (text,) = [example.text for example in examples_of(self.page) if containing in example.text]
         return text
@@ -92,7 +85,7 @@ class Asyncio(LoopCase):
         return job
 
     def test_check_before_each_step_stops_the_loop(self) -> None:
-        call = self.advice(r"Even with `cancel=True`, call `([^`]+)` before each step")
+        call = quote(self.page, r"Even with `cancel=True`, call `([^`]+)` before each step")
         self.assert_stops(self.loop_after_a_loss(f"await lock.{call}"), r"LockLost: .*\n\Z")
 
     def test_loop_without_check_continues_beside_the_next_holder(self) -> None:
@@ -110,7 +103,7 @@ class Node(LoopCase):
         return job
 
     def test_check_of_the_signal_between_steps_stops_the_loop(self) -> None:
-        call = self.advice(r"Call `([^`]+)` between the steps")
+        call = quote(self.page, r"Call `([^`]+)` between the steps")
         self.assert_stops(self.loop_after_a_loss(call), "code: 'lost'")
 
     def test_loop_that_only_passes_the_signal_continues(self) -> None:
