@@ -28,7 +28,8 @@ lib_LTLIBRARIES += client/libredmutex.la
 # 1.0.6		10:6:10		libredmutex.so.0
 # 1.0.7		10:7:10		libredmutex.so.0
 # 1.0.8		10:8:10		libredmutex.so.0
-REDMUTEX_VERSION_INFO = 10:8:10
+# 1.1.0		10:9:10		libredmutex.so.0
+REDMUTEX_VERSION_INFO = 10:9:10
 
 library_sources = \
 	client/lib/all.c \
