@@ -101,13 +101,13 @@ bool process_read(pid_t pid, struct process *process)
 	return true;
 }
 
-bool process_is_ancestor(pid_t pid, unsigned long long start)
+bool process_is_ancestor(pid_t pid)
 {
 	struct process process = {.parent = getppid()};
 
 	while (process.parent > 0 && process_read(process.parent, &process))
 		if (process.pid == pid)
-			return start == 0 || process.start == start;
+			return true;
 	return false;
 }
 

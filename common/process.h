@@ -40,8 +40,8 @@ size_t process_file(pid_t pid, const char *name, char *out, size_t size);
 /* process_read - read /proc/PID/stat. Return: false if it can't be read. */
 bool process_read(pid_t pid, struct process *process);
 
-/* process_is_ancestor - true if the caller descends from @pid. @start: of @pid; 0: unknown */
-bool process_is_ancestor(pid_t pid, unsigned long long start);
+/* process_is_ancestor - true if the caller descends from @pid */
+bool process_is_ancestor(pid_t pid);
 
 /*
  * process_is_detached - true if an orphan has detached itself from the job of a guard

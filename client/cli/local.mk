@@ -35,7 +35,6 @@ command_sources = \
 	client/cli/run/lease_watch.c \
 	client/cli/run/leftovers.c \
 	client/cli/run/locks.c \
-	client/cli/run/old_jobs.c \
 	client/cli/run/once_per.c \
 	client/cli/run/process_tree.c \
 	client/cli/run/program.c \

@@ -9,8 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/names.h"
-#include "client/cli/run/old_jobs.h"
+#include "client/cli/text.h"
 
 /* Writes the item of one lock, which may be empty. Return: its length. */
 typedef int item_writer(char *out, const struct redmutex_lock *lock);
@@ -84,34 +83,10 @@ static void add_held(const char *token, const char *name)
 	free(words);
 }
 
-/* An enclosing `run` of release 0.4.0 has its tokens only in REDMUTEX_LOCK, which is replaced. */
-static void add_held_by_old_release(void)
-{
-	const char *outer_names = getenv("REDMUTEX_NAME"), *name;
-	char *names, *rest;
-
-	if (outer_names == NULL || getenv("REDMUTEX_HELD") == NULL)
-		return;
-	rest = names = strdup(outer_names);
-	while ((name = names_take(&rest)) != NULL) {
-		const char *item = names_outer_item("REDMUTEX_LOCK", name);
-		const char *held = getenv("REDMUTEX_HELD"); /* add_held() changes it */
-		char token[REDMUTEX_LOCK_SIZE];
-
-		if (item == NULL || held == NULL)
-			continue;
-		snprintf(token, sizeof(token), "%.*s", (int)strcspn(item, ","), item);
-		if (strstr(held, token) == NULL)
-			add_held(token, name);
-	}
-	free(names);
-}
-
 void environment_set_names(const struct run *run)
 {
 	char names[run->n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
-	add_held_by_old_release();
 	for (unsigned i = 0; i < run->n_locks; i++) {
 		const struct lock_wait *wait = &run->locks[i];
 
@@ -131,16 +106,13 @@ void environment_set_names(const struct run *run)
 void environment_set_locks(const struct run *run)
 {
 	for (const struct lock_wait *wait = run->locks; wait < run->locks + run->n_locks; wait++) {
-		if (wait->exchange.lock.depth > 0)
-			old_job_export(wait->name);
 		add_held(wait->exchange.lock.lock, wait->name);
 		set_named("REDMUTEX_FENCE", wait, write_fence);
 		set_named("REDMUTEX_SLOT", wait, write_slot);
 	}
 	if (run->conn->url != NULL) {
 		setenv("REDMUTEX_URL", run->conn->url, 1);
-		/* Clients before 0.6.0 know only the socket. Later ones use it to find this daemon.
-		 */
+		/* With this, the job's clients find the daemon that can nest their locks. */
 		setenv("REDMUTEX_SOCKET", redmutex_socket_path(run->conn->rm), 1);
 	}
 	set_list(run, "REDMUTEX_LOCK", write_token);

@@ -5,29 +5,6 @@
 
 #include "client/cli/errors.h"
 #include "client/cli/message.h"
-#include "client/cli/run/old_jobs.h"
-
-bool locks_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals)
-{
-	struct redmutex_acquire_options *request = &run->options.acquire;
-	const int nest = request->nest;
-	const bool nests_by_default = run->conn->user && request->wait_ms != 0;
-	bool is_held;
-
-	/* The daemon does not know that such a lock belongs to a job, and its token may be gone. */
-	if (nest == REDMUTEX_NEST_DEFAULT && nests_by_default && old_job_encloses(wait->name))
-		request->nest = REDMUTEX_NEST_YES;
-	if (request->nest == REDMUTEX_NEST_YES && old_daemon_cannot_nest(wait))
-		is_held = false;
-	else
-		is_held = lock_wait_run(wait, signals, run->front);
-	if (is_held && wait->exchange.lock.depth > 0 && !old_job_take_turn(wait->name)) {
-		lock_wait_undo(wait); /* the command whose turn it is may need the lock itself */
-		is_held = old_job_await_turn(wait) && lock_wait_run(wait, signals, run->front);
-	}
-	request->nest = nest;
-	return is_held;
-}
 
 static bool is_still_held(const struct run *run, const struct lock_wait *wait)
 {

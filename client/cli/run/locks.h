@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_CLI_RUN_LOCKS_H
 #define REDMUTEX_CLI_RUN_LOCKS_H
-/* The requests with which the guard gets its locks, and gives them up. */
+/* The requests with which the guard gives up its locks. */
 #include "client/cli/run/state.h"
-
-/* locks_await - lock_wait_run(), which also nests in jobs of 0.4.0, and takes turns with them */
-bool locks_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals);
 
 /*
  * locks_release - release all locks

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
-#include "client/cli/run/locks.h"
 #include "client/cli/time_zone.h"
 #include "proto/basics.h"
 
@@ -220,7 +219,7 @@ static bool has_holder(const struct redmutex_info *info)
 
 /*
  * A host with a slower clock leaves a mark that reaches into this period. Even -n has to wait for
- * its end, or every host might skip the period. Return: as locks_await().
+ * its end, or every host might skip the period. Return: as lock_wait_run().
  */
 static bool await_previous_mark(struct run *run, struct lock_wait *wait)
 {
@@ -234,14 +233,14 @@ static bool await_previous_mark(struct run *run, struct lock_wait *wait)
 		return false;
 	run->options.acquire.wait_ms = wait_ms;
 	run->options.deadline_us = after_ms(wait_ms);
-	is_held = locks_await(run, wait, wait->exchange.signals);
+	is_held = lock_wait_run(wait, wait->exchange.signals, run->front);
 	run->options = given;
 	return is_held;
 }
 
 bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals)
 {
-	bool is_held = locks_await(run, wait, signals);
+	bool is_held = lock_wait_run(wait, signals, run->front);
 
 	if (has_failed_with(wait, REDMUTEX_EALREADY_LOCKED) && !is_too_late(run))
 		is_held = await_previous_mark(run, wait);

@@ -15,7 +15,7 @@ static inline bool once_per_is_used(const struct run *run)
 	return run->options.acquire.period != 0;
 }
 
-/* once_per_await - like locks_await(), but fails if it is too late to start the command */
+/* once_per_await - like lock_wait_run(), but fails if it is too late to start the command */
 bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals);
 
 /* once_per_report - print why once_per_await() has failed. Return: the exit status. */
