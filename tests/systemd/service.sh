@@ -40,6 +40,12 @@ await "the daemon is restarted" is_state redmutexd.service active
 inside "$redmutex" ping >/dev/null || fail "no answer after a crash"
 ok "restart of the socket, and a crash: clients are served"
 
+# After `newgrp redmutex`, a user's files have the service's group.
+inside install -o nobody -g redmutex /dev/null /dev/shm/of-a-user
+inside systemctl restart redmutexd.service
+inside rm /dev/shm/of-a-user || fail "a restart has deleted a user's shared memory"
+ok "a restart leaves the shared memory of the service's group alone"
+
 # ---------------------------------------------------------------------- the configuration
 pid=$(property MainPID)
 cp "$root$conf" "$root$conf.good"
