@@ -157,9 +157,14 @@ inside redis-cli --no-auth-warning -a changed config set requirepass '' >/dev/nu
 echo nonsense >>"$root/etc/other.ini"
 inside "$daemon" -t 2>/dev/null && fail "-t does not read the file of a drop-in"
 inside systemctl reload redmutexd.service 2>/dev/null && fail "a fault in the file of a drop-in is not found"
+drop_in redmutexd.service '[Service]' 'Environment=REDMUTEX_URL=redis://127.0.0.1:6379'
+inside systemctl restart redmutexd.service || fail "restart"
+echo nonsense >>"$root$conf"
+inside systemctl reload redmutexd.service 2>/dev/null && fail "with REDMUTEX_URL, a faulty reload succeeds"
+sed -i '$d' "$root$conf"
 drop_in redmutexd.service
 inside systemctl restart redmutexd.service || fail "restart"
-ok "reload: with credentials, and with the configuration of a drop-in"
+ok "reload: with credentials, and with the configuration or REDMUTEX_URL in a drop-in"
 
 inside "$redmutex" run -n far -- /bin/true 2>/dev/null && fail "a lock without its store"
 begin_job backup
