@@ -158,20 +158,30 @@ static char *include_path(const struct conf *conf, const char *pattern)
 	return path;
 }
 
-/* Reads the files that glob(3) found, each only once. */
-static void read_found(struct conf_load *load, const glob_t *found)
+/* Notes the file at a path. Return: false if that file was noted before. */
+static bool note_inode(struct conf_load *load, const char *path)
 {
-	struct conf *conf = load->conf;
+	struct conf_inode wanted = {0}, *inode;
+	struct stat st;
 
-	for (size_t i = 0; i < found->gl_pathc; i++) {
-		bool is_known = false;
+	if (stat(path, &st) < 0)
+		return true; /* read_file() reports that */
+	wanted.id.device = st.st_dev;
+	wanted.id.number = st.st_ino;
+	HASH_FIND(hh, load->inodes, &wanted.id, sizeof(wanted.id), inode);
+	if (inode)
+		return false;
+	inode = xcalloc(1, sizeof(*inode));
+	inode->id = wanted.id;
+	HASH_ADD(hh, load->inodes, id, sizeof(inode->id), inode);
+	return true;
+}
 
-		/* Patterns may overlap, and match the main file. */
-		for (size_t j = 0; j < conf->n_files && !is_known; j++)
-			is_known = conf_same_file(conf->files[j], found->gl_pathv[i]);
-		if (!is_known)
-			read_file(load, found->gl_pathv[i]);
-	}
+/* Patterns may overlap, and may match the main file. */
+static void read_once(struct conf_load *load, const char *path)
+{
+	if (note_inode(load, path))
+		read_file(load, path);
 }
 
 /* The first comma that is not part of {a,b}, or NULL. */
@@ -214,7 +224,8 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	if (result == GLOB_NOSPACE)
 		abort();
 	if (result == 0) {
-		read_found(load, &found);
+		for (size_t i = 0; i < found.gl_pathc; i++)
+			read_once(load, found.gl_pathv[i]);
 	} else if (result == GLOB_ABORTED) {
 		conf_error(load, at, "include: cannot read a directory while expanding %s",
 			   pattern);
@@ -279,7 +290,13 @@ static void include_list(struct conf_load *load, const char *list)
 
 void conf_read(struct conf_load *load, const char *path)
 {
-	read_file(load, path);
+	struct conf_inode *inode, *next;
+
+	read_once(load, path);
 	if (load->conf->include)
 		include_list(load, load->conf->include);
+	HASH_ITER (hh, load->inodes, inode, next) {
+		HASH_DEL(load->inodes, inode);
+		free(inode);
+	}
 }

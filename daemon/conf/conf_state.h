@@ -60,12 +60,21 @@ struct conf_note {
 	char *text;
 };
 
+/* A file that has been read, so that it is not included again under any name. */
+struct conf_inode {
+	struct {
+		uint64_t device, number;
+	} id;
+	UT_hash_handle hh;
+};
+
 /* A configuration that is being loaded. */
 struct conf_load {
 	struct conf *conf;
 	bool files_may_be_late;		     /* as in conf_load_early() */
 	bool refuses_planted;		     /* as in conf_load_trusted() */
 	struct conf_location now;	     /* the line being read */
+	struct conf_inode *inodes;	     /* a hash table, while conf_read() runs */
 	struct conf_section *top, *defaults; /* [redmutexd], [defaults]; or NULL */
 	struct conf_section **mutexes;
 	size_t n_mutexes;
