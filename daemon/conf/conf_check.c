@@ -361,9 +361,9 @@ static bool moves_key(const struct conf_load *load, const struct conf_section *s
 	char *key;
 	bool differs;
 
-	if (pattern == section || !other->family ||
-	    !pattern_matches(span_of(other->name), span_of(mutex->name)) || !other->keyspace ||
-	    strcmp(other->keyspace, mutex->keyspace) != 0 || is_bad(load, pattern, "key"))
+	if (pattern == section || !pattern_matches(span_of(other->name), span_of(mutex->name)) ||
+	    !other->keyspace || strcmp(other->keyspace, mutex->keyspace) != 0 ||
+	    is_bad(load, pattern, "key"))
 		return false;
 	key = mutex->family ? xstrdup(other->key) : store_key_expand(other->key, mutex->name);
 	differs = strcmp(key, mutex->key) != 0;
@@ -399,11 +399,16 @@ static void check_split(struct conf_load *load, const struct conf_section *secti
 static void check_splits(struct conf_load *load)
 {
 	struct conf_section **keyed = xcalloc(load->n_mutexes, sizeof(*keyed));
-	size_t n = 0;
+	struct conf_section **families = xcalloc(load->n_mutexes, sizeof(*families));
+	size_t n_keyed = 0, n_families = 0;
 
-	for (size_t i = 0; i < load->n_mutexes; i++)
-		if (load->mutexes[i]->mutex.family && gives_key(load->mutexes[i]))
-			keyed[n++] = load->mutexes[i];
+	for (size_t i = 0; i < load->n_mutexes; i++) {
+		if (!load->mutexes[i]->mutex.family)
+			continue;
+		families[n_families++] = load->mutexes[i];
+		if (gives_key(load->mutexes[i]))
+			keyed[n_keyed++] = load->mutexes[i];
+	}
 	for (size_t i = 0; i < load->n_mutexes; i++) {
 		const struct conf_section *section = load->mutexes[i];
 
@@ -415,10 +420,11 @@ static void check_splits(struct conf_load *load)
 		 * which lacks {name}.
 		 */
 		if (section->mutex.family || gives_key(load->defaults))
-			check_split(load, section, keyed, n);
+			check_split(load, section, keyed, n_keyed);
 		else
-			check_split(load, section, load->mutexes, load->n_mutexes);
+			check_split(load, section, families, n_families);
 	}
+	free(families);
 	free(keyed);
 }
 
