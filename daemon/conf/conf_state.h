@@ -9,6 +9,7 @@
  *	conf_read.c	entries to sections
  *	conf_value.c	quotes, comments, spaces and paths in values
  *	conf_types.c	the text of a value to a setting
+ *	conf_ids.c	the same for users and groups
  *	conf_check.c	checks sections, and compares them
  *	conf_notes.c	reports the errors and warnings of all steps
  */

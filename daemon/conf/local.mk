@@ -8,6 +8,7 @@ daemon_conf_libconf_a_SOURCES = \
 	daemon/conf/conf_dump.c \
 	daemon/conf/conf_file.c \
 	daemon/conf/conf_files.c \
+	daemon/conf/conf_ids.c \
 	daemon/conf/conf_load.c \
 	daemon/conf/conf_notes.c \
 	daemon/conf/conf_read.c \
