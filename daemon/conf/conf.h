@@ -19,6 +19,7 @@ struct conf_ids {
 	uint32_t *list; /* uid_t or gid_t */
 	size_t n;
 	char *unknown; /* the names that are not known yet, separated by commas; NULL: none */
+	size_t unknown_len;
 };
 
 /* The users and groups that may use a mutex; without either list, everybody who can connect. */

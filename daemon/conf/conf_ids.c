@@ -64,10 +64,14 @@ static bool may_be_known_later(const char *text)
 	return text[strspn(text, "0123456789")] && text[0] != '-';
 }
 
-static void warn_unknown(const char *what, const char *name, char *why)
+static void warn_unknown(const char *what, const char *names, char *why)
 {
-	snprintf(why, CONF_ERROR_MAX, "unknown %s \"%s\"; ignored until it is created" NAMES_NOTE,
-		 what, name);
+	const int shown_max = CONF_ERROR_MAX / 2;
+	const bool is_cut = strnlen(names, (size_t)shown_max + 1) > (size_t)shown_max;
+
+	snprintf(why, CONF_ERROR_MAX,
+		 "unknown %s \"%.*s%s\"; ignored until it is created" NAMES_NOTE, what, shown_max,
+		 names, is_cut ? "..." : "");
 }
 
 static bool group_parse(const struct conf_row *row, const char *text, void *field, char *why)
@@ -127,10 +131,11 @@ static void ids_add(struct conf_ids *ids, int64_t id)
 
 static void ids_add_unknown(struct conf_ids *ids, const char *name)
 {
-	char *names = ids->unknown ? xasprintf("%s, %s", ids->unknown, name) : xstrdup(name);
+	const char *comma = ids->unknown ? ", " : "";
 
-	free(ids->unknown);
-	ids->unknown = names;
+	ids->unknown =
+		xrealloc(ids->unknown, ids->unknown_len + strlen(comma) + strlen(name) + 1, 1);
+	ids->unknown_len += (size_t)sprintf(ids->unknown + ids->unknown_len, "%s%s", comma, name);
 }
 
 /*

@@ -232,6 +232,7 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value)
 	given->text = xstrdup(value);
 	given->at = load->now;
 	load->row = row;
+	load->value_len = strlen(value);
 }
 
 bool conf_is_entry(const char *text)
@@ -253,7 +254,6 @@ void conf_on_comment(struct conf_load *load, const char *text)
 void conf_on_more(struct conf_load *load, const char *text)
 {
 	const bool is_list = load->row && load->row->type->writing == CONF_LIST;
-	char *joined;
 	struct conf_given *given;
 
 	if (!load->row)
@@ -279,9 +279,8 @@ void conf_on_more(struct conf_load *load, const char *text)
 			  "(line %d); comment it out if this is unintended",
 			  load->row->key, given->at.line);
 	load->key_left_out = false;
-	joined = xasprintf("%s\n%s", given->text, text);
-	free(given->text);
-	given->text = joined;
+	given->text = xrealloc(given->text, load->value_len + strlen("\n") + strlen(text) + 1, 1);
+	load->value_len += (size_t)sprintf(given->text + load->value_len, "\n%s", text);
 }
 
 void conf_on_error(struct conf_load *load, const char *text)

@@ -87,6 +87,7 @@ struct conf_load {
 	bool exposed; /* every user may read the file, and no warning has said so yet */
 	/* The key whose value may continue on the next line; NULL: none. */
 	const struct conf_row *row;
+	size_t value_len;		   /* of the text of `row` so far */
 	bool refused;			   /* a continuation of `row` was refused: report no more */
 	bool key_left_out;		   /* a commented-out key has followed the line of `row` */
 	bool url_inherited;		   /* a mutex has its url from [defaults] */

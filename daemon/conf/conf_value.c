@@ -51,15 +51,18 @@ static char *find_comment(char *text)
 /* Removes the comment of each line. */
 static void cut_comments(char *text)
 {
-	char *comment;
+	char *out = text, *rest = text, *comment;
 
-	while ((comment = find_comment(text))) {
-		const char *rest = comment + strcspn(comment, "\n");
+	while ((comment = find_comment(rest))) {
+		char *end = comment;
 
-		while (comment > text && strchr(" \t", comment[-1]))
-			comment--;
-		memmove(comment, rest, strlen(rest) + 1);
+		while (end > rest && strchr(" \t", end[-1]))
+			end--;
+		memmove(out, rest, (size_t)(end - rest));
+		out += end - rest;
+		rest = comment + strcspn(comment, "\n");
 	}
+	memmove(out, rest, strlen(rest) + 1);
 }
 
 void conf_cut_quotes(char *text)
