@@ -97,8 +97,18 @@ static void print_names(FILE *out, const char *what, const char *names)
 	}
 }
 
+/* As print_names(), unless the list equals *@last, as it does in sections that inherit it. */
+static void print_new_names(FILE *out, const char *what, const char *names, const char **last)
+{
+	if (!names || (*last && strcmp(names, *last) == 0))
+		return;
+	print_names(out, what, names);
+	*last = names;
+}
+
 char *conf_unknown_names(const struct conf *conf)
 {
+	const char *users = NULL, *groups = NULL, *priority = NULL;
 	char *names = NULL;
 	size_t len = 0;
 	FILE *out = open_memstream(&names, &len);
@@ -108,9 +118,11 @@ char *conf_unknown_names(const struct conf *conf)
 	print_names(out, "group", conf->socket_group.unknown);
 	print_names(out, "group", conf->admin_group.unknown);
 	for (size_t i = 0; i < conf->n_mutexes; i++) {
-		print_names(out, "user", conf->mutexes[i].access.users.unknown);
-		print_names(out, "group", conf->mutexes[i].access.groups.unknown);
-		print_names(out, "group", conf->mutexes[i].priority_group.unknown);
+		const struct conf_mutex *mutex = &conf->mutexes[i];
+
+		print_new_names(out, "user", mutex->access.users.unknown, &users);
+		print_new_names(out, "group", mutex->access.groups.unknown, &groups);
+		print_new_names(out, "group", mutex->priority_group.unknown, &priority);
 	}
 	if (fclose(out) == 0 && len > 0)
 		return names;

@@ -16,6 +16,7 @@
 
 #include "conf/conf.h"
 #include "util/alloc.h"
+#include "util/keyed_hash.h"
 #include "util/text.h"
 
 #ifdef __GLIBC__
@@ -31,7 +32,7 @@ static const char user[] = "user", group[] = "group";
  * Finds the id for a name or a number.
  * Return: 0, ENOENT if there is no such name, or the lookup's errno.
  */
-static int id_read(const char *what, const char *text, int64_t *id)
+static int id_look_up(const char *what, const char *text, int64_t *id)
 {
 	const struct passwd *found_user;
 	const struct group *found_group;
@@ -47,6 +48,54 @@ static int id_read(const char *what, const char *text, int64_t *id)
 		return errno == 0 || errno == ESRCH || errno == EBADF || errno == EPERM ? ENOENT
 											: errno;
 	return 0;
+}
+
+/* The result of id_look_up() for one name. */
+struct lookup {
+	char *name;
+	int error;
+	int64_t id;
+	UT_hash_handle hh;
+};
+
+/*
+ * The lookups of the current load, as hash tables. Thousands of sections may share one list, and
+ * each lookup may go to a directory service.
+ */
+static struct lookup *users_seen, *groups_seen;
+
+/* As id_look_up(), but asks the system only once for each name. */
+static int id_read(const char *what, const char *text, int64_t *id)
+{
+	struct lookup **seen = what == user ? &users_seen : &groups_seen;
+	struct lookup *lookup;
+
+	HASH_FIND_STR(*seen, text, lookup);
+	if (!lookup) {
+		lookup = xcalloc(1, sizeof(*lookup));
+		lookup->name = xstrdup(text);
+		lookup->error = id_look_up(what, text, &lookup->id);
+		HASH_ADD_KEYPTR(hh, *seen, lookup->name, strlen(lookup->name), lookup);
+	}
+	*id = lookup->id;
+	return lookup->error;
+}
+
+static void lookups_free(struct lookup **seen)
+{
+	struct lookup *lookup, *next;
+
+	HASH_ITER (hh, *seen, lookup, next) {
+		HASH_DEL(*seen, lookup);
+		free(lookup->name);
+		free(lookup);
+	}
+}
+
+void conf_ids_forget(void)
+{
+	lookups_free(&users_seen);
+	lookups_free(&groups_seen);
 }
 
 /* @error: of id_read(). Return: always false. */

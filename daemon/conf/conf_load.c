@@ -44,6 +44,7 @@ static struct conf *finish(struct conf_load *load, conf_error_fn *on_error, void
 	struct conf *conf = load->conf;
 
 	conf_check(load);
+	conf_ids_forget();
 	hand_over(load);
 	conf_notes_end(load, on_error, arg);
 	if (load->n_errors > 0) {

@@ -57,7 +57,11 @@ extern const struct conf_type conf_type_file;	  /* a file that exists and can be
 extern const struct conf_type conf_type_password; /* a file with a password */
 extern const struct conf_type conf_type_listen;	  /* an address, a path, or off */
 extern const struct conf_type conf_type_include, conf_type_url; /* lists */
+
+/* In conf_ids.c. */
 extern const struct conf_type conf_type_group, conf_type_users, conf_type_groups;
+/* Forgets the names that these types have looked up. Call it at the end of each load. */
+void conf_ids_forget(void);
 
 struct conf_row {
 	enum conf_kind kind;

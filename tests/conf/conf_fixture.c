@@ -34,12 +34,15 @@ bool store_settings_check(const struct store_settings *settings, char *why, size
 	return false;
 }
 
+unsigned n_group_lookups;
+
 struct group *getgrnam(const char *name)
 {
 	static struct group group = {.gr_gid = DOMAIN_USERS}, *found;
 	static char buffer[65536];
 	static struct group other;
 
+	n_group_lookups++;
 	if (strcmp(name, "domain users") == 0)
 		return &group;
 	return getgrnam_r(name, &other, buffer, sizeof(buffer), &found) == 0 ? found : NULL;

@@ -13,6 +13,7 @@
 /* The gid of the group "domain users". It exists only in these tests, which replace getgrnam(3). */
 enum { DOMAIN_USERS = 70000 };
 
+extern unsigned n_group_lookups; /* calls of getgrnam(3) */
 extern char dir[];
 extern char main_path[64]; /* the file r.ini in `dir` */
 extern char faults[65536]; /* of the last load; each line is FILE:LINE: TEXT */
