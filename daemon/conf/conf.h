@@ -118,7 +118,7 @@ struct conf {
 typedef void conf_error_fn(void *arg, const char *file, int line, const char *text);
 
 /*
- * conf_load - read a whole file, and report every error in it
+ * conf_load - read a whole file, and report its errors, up to a screenful
  *
  * Return: the configuration, to be freed; NULL when there was any error.
  */

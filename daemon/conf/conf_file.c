@@ -161,7 +161,7 @@ static char *read_next(char *out, int size, void *stream)
 	char *line;
 
 	check_taken(r);
-	line = next_line(r);
+	line = r->load->has_stopped ? NULL : next_line(r);
 	if (!line)
 		return NULL;
 	if (strchr(line, '\r'))

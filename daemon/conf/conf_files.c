@@ -24,6 +24,8 @@
 /* Expanding them would add sections to a file that loads without them, and so change its keys. */
 #define NOT_EXPANDED "; '~' and variables are not expanded here, so write the full path"
 
+enum { FILE_MAX_MIB = 64 };
+
 static struct conf_location include_location(const struct conf_load *load)
 {
 	return conf_given_find(load->top, "include")->at;
@@ -86,7 +88,13 @@ static void read_file(struct conf_load *load, const char *path)
 	file = open_file(load, path);
 	if (!file)
 		return;
-	if (fstat(fileno(file), &st) == 0 && (S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode))) {
+	if (fstat(fileno(file), &st) < 0 || !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode))) {
+		report_unopened(load, "expected a file, found ",
+				S_ISDIR(st.st_mode) ? "a directory" : "a device or socket", "");
+	} else if (st.st_size > FILE_MAX_MIB << 20 && !load->is_dump) {
+		conf_error(load, whole, "the file is too large for a configuration (limit %d MiB)",
+			   FILE_MAX_MIB);
+	} else {
 		/*
 		 * The mode exposes no passwords if the file has no name, like the memfd of an
 		 * upgrade: other users can't open it.
@@ -95,9 +103,6 @@ static void read_file(struct conf_load *load, const char *path)
 		error = conf_file_read(load, file);
 		if (error)
 			conf_error(load, whole, "cannot read: %s", strerror(error));
-	} else {
-		report_unopened(load, "expected a file, found ",
-				S_ISDIR(st.st_mode) ? "a directory" : "a device or socket", "");
 	}
 	fclose(file);
 }
@@ -180,7 +185,7 @@ static bool note_inode(struct conf_load *load, const char *path)
 /* Patterns may overlap, and may match the main file. */
 static void read_once(struct conf_load *load, const char *path)
 {
-	if (note_inode(load, path))
+	if (!load->has_stopped && note_inode(load, path))
 		read_file(load, path);
 }
 

@@ -43,7 +43,8 @@ static struct conf *finish(struct conf_load *load, conf_error_fn *on_error, void
 {
 	struct conf *conf = load->conf;
 
-	conf_check(load);
+	if (!load->has_stopped)
+		conf_check(load);
 	conf_ids_forget();
 	hand_over(load);
 	conf_notes_end(load, on_error, arg);
@@ -97,6 +98,7 @@ struct conf *conf_load_text(const char *text, conf_error_fn *on_error)
 {
 	const size_t len = strlen(text);
 	const int fd = memfd_create("redmutexd.ini", MFD_CLOEXEC);
+	struct conf_load load = {.files_may_be_late = true, .is_dump = true};
 	struct conf *conf = NULL;
 	char path[32];
 
@@ -104,7 +106,7 @@ struct conf *conf_load_text(const char *text, conf_error_fn *on_error)
 		return NULL;
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
 	if (write(fd, text, len) == (ssize_t)len)
-		conf = conf_load_early(path, on_error, NULL);
+		conf = load_file(path, &load, on_error, NULL);
 	close(fd);
 	return conf;
 }

@@ -30,6 +30,10 @@ void conf_note_add(struct conf_load *load, enum conf_severity severity, struct c
 	char text[CONF_ERROR_MAX], visible[2 * CONF_ERROR_MAX];
 	va_list args;
 
+	if (severity == SEVERITY_ERROR && load->n_errors == CONF_ERRORS_MAX)
+		load->has_stopped = true;
+	if (load->has_stopped)
+		return;
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
@@ -80,5 +84,7 @@ void conf_notes_end(struct conf_load *load, conf_error_fn *on_error, void *arg)
 		free(text);
 		free(note->text);
 	}
+	if (load->has_stopped)
+		on_error(arg, conf->path, 0, "too many errors; the rest was not checked");
 	free(load->notes);
 }

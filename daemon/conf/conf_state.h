@@ -17,6 +17,9 @@
 #include "conf/conf_table.h"
 #include "util/keyed_hash.h"
 
+/* A load stops after this number of errors, since the file is probably no configuration at all. */
+enum { CONF_ERRORS_MAX = 20 };
+
 struct conf_location {
 	size_t file; /* index in conf->files; 0: the main file */
 	int line;    /* 0: the file as a whole */
@@ -72,10 +75,11 @@ struct conf_inode {
 /* A configuration that is being loaded. */
 struct conf_load {
 	struct conf *conf;
-	bool files_may_be_late;		     /* as in conf_load_early() */
-	bool refuses_planted;		     /* as in conf_load_trusted() */
-	struct conf_location now;	     /* the line being read */
-	struct conf_inode *inodes;	     /* a hash table, while conf_read() runs */
+	bool files_may_be_late;	   /* as in conf_load_early() */
+	bool is_dump;		   /* as in conf_load_text(): it may be larger than any file */
+	bool refuses_planted;	   /* as in conf_load_trusted() */
+	struct conf_location now;  /* the line being read */
+	struct conf_inode *inodes; /* a hash table, while conf_read() runs */
 	struct conf_section *top, *defaults; /* [redmutexd], [defaults]; or NULL */
 	struct conf_section **mutexes;
 	size_t n_mutexes;
@@ -94,6 +98,7 @@ struct conf_load {
 	bool defaults_to_blame[N_ASPECTS]; /* for each aspect: keys of [defaults] have an error */
 	struct conf_note *notes;
 	size_t n_notes, n_errors;
+	bool has_stopped; /* there are more than CONF_ERRORS_MAX errors: read and check no more */
 };
 
 /*
