@@ -206,6 +206,20 @@ static void warn_of_comma(const struct value *v, const char *text)
 		      text);
 }
 
+/*
+ * A blank in a Redis key usually begins a comment in the syntax of another language. It may be
+ * intended, though, and a key is hard to change. So only `//` fails --strict.
+ */
+static void warn_of_blank(const struct value *v, const char *text)
+{
+	const bool has_comment = strstr(text, " //") || strstr(text, "\t//");
+
+	conf_note_add(v->load, has_comment ? SEVERITY_WARNING : SEVERITY_ADVISORY, v->at,
+		      "key: all of \"%s\" is treated as the key, including the text after the "
+		      "space; use ';' for inline comments",
+		      text);
+}
+
 static void check_literal(const struct value *v, char *text)
 {
 	const char last = *text ? text[strlen(text) - 1] : 'x';
@@ -221,6 +235,8 @@ static void check_literal(const struct value *v, char *text)
 		warn(v,
 		     "'#' in \"%s\" is treated as part of the value; use ';' for inline comments",
 		     text);
+	else if (strcmp(v->key, "key") == 0 && strpbrk(text, " \t"))
+		warn_of_blank(v, text);
 	else if (last == ',')
 		warn_of_comma(v, text);
 }
