@@ -159,10 +159,6 @@ class Work(Deployment):
         self.deploy("$R run --children db -c 'setsid -f ./app; ./migrate'", "inside")
         self.deploy("$R run -F db -c 'setsid -f ./app; ./migrate'", "inside")
 
-    def test_the_token_decides_under_an_older_command(self) -> None:
-        old = f"{releases.prefix('0.5.0')}/bin/redmutex"
-        self.deploy(f"{old} --user run db -c 'setsid -f ./app; ./migrate'", "inside")
-
     def test_the_token_decides_in_another_pid_namespace(self) -> None:
         if not works("unshare --pid --fork true"):
             self.skipTest("pid namespaces are not allowed here")
@@ -217,8 +213,8 @@ class SystemService(Deployment):
             self.deploy(f"touch migrating; $R run {command}", "Deadlock")
 
     def test_the_command_of_an_older_job_fails_at_once(self) -> None:
-        for version in "0.5.0", "0.6.0":
-            self.deploy(f"touch migrating; {releases.prefix(version)}/bin/redmutex run db ./app wait=600", "Deadlock")
+        old = f"{releases.prefix(releases.last())}/bin/redmutex"
+        self.deploy(f"touch migrating; {old} run db ./app wait=600", "Deadlock")
 
     def test_untimed_call_and_the_command_fail_at_once(self) -> None:
         self.deploy("touch migrating; $R run db ./app", "Deadlock")

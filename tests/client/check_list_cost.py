@@ -4,7 +4,6 @@
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import unittest
@@ -236,7 +235,7 @@ class Surroundings(Hosts):
 
 
 class OldDaemon(Hosts):
-    daemon_release = "0.9.0"
+    daemon_release = releases.last()
 
     def test_nothing_is_missing(self) -> None:
         self.assert_complete()
@@ -244,36 +243,4 @@ class OldDaemon(Hosts):
 
 class OldCommand(OldDaemon):
     daemon_release = ""
-    command_release = "0.9.0"
-
-
-class LastDaemon(OldDaemon):
-    daemon_release = releases.last()
-
-
-class LastCommand(OldCommand):
     command_release = releases.last()
-
-
-class ScanOfRelease100(Hosts):
-    def test_upgrade_during_the_scan_misses_no_waiter(self) -> None:
-        stalled = network.start_store("one")
-        program = os.path.join(stalled.servers[0].directory, "redmutexd")
-        shutil.copy(f"{releases.prefix('1.0.0')}/sbin/redmutexd", program)
-        defaults = "[defaults]\nkey = lock:{name}\nannounce = yes\n"
-        sections = f"[mutex first-*]\nurl = {stalled.url}\n[mutex *]\nurl = {self.store.url}\n"
-        daemon = world.Daemon(defaults + sections, program=program)
-        client = self.connect(daemon)
-        client.leave_marks([f"job-{n}" for n in range(200)])
-        self.wait_on(self.other, "job-150")
-        self.wait_on(daemon, "job-199")
-        os.remove(program)
-        shutil.copy(world.DAEMON, program)
-
-        with world.paused(stalled.servers[0].process.pid):
-            client.say("LIST * only=contended")
-            self.assertRegex(client.hear(), "^ITEM job-199 ")
-            daemon.signal(signal.SIGUSR2)
-            daemon.until_it_logs("took over")
-            self.assertCountEqual([client.hear().split()[1] for _ in range(2)], ["job-150", "job-199"])
-            self.assertEqual(client.hear(), "OK 3")

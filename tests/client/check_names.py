@@ -3,13 +3,11 @@
 
 import json
 import os
-import shutil
 import signal
 import socket
 import subprocess
 import unittest
 
-import releases
 import world
 
 import redmutex
@@ -135,25 +133,3 @@ class Names(unittest.TestCase):
             peer.connect(self.metrics)
             peer.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
             self.assertIn('{mutex="Karten für *"}', peer.recv(1 << 20, socket.MSG_WAITALL).decode())
-
-    @unittest.skipUnless(releases.has("0.3.0"), releases.REASON)
-    def test_way_back_to_an_older_release_loses_no_lock(self) -> None:
-        program = os.path.join(self.daemon.directory, "redmutexd")
-        self.daemon.stop()
-        self.daemon.configure(f"[mutex *]\nurl = {self.redis.url}\n")
-        self.daemon.before = ["sh", "-c", 'shift; exec "$0" "$@"', shutil.copy(world.DAEMON, program)]
-        self.daemon.start()
-        lock = self.hold("a b")
-        os.rename(shutil.copy(f"{releases.prefix('0.3.0')}/sbin/redmutexd", program + ".old"), program)
-        self.daemon.signal(signal.SIGUSR2)
-        self.daemon.until_it_logs("a mutex has no name")
-        self.redmutex("release", "a b", lock)
-
-        def is_old() -> bool:
-            self.daemon.signal(signal.SIGUSR2)
-            return "after a pause of" in self.daemon.log_text()
-
-        world.until("the older release", is_old)
-        self.assertIn("the daemon is older than 0.4.0", self.redmutex("info", "a b", status=64))
-        with redmutex.Client(self.daemon.path) as client, self.assertRaisesRegex(redmutex.Error, "older than"):
-            client.info("a b")

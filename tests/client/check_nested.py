@@ -346,15 +346,8 @@ class Service(Base):
                 "renewed\nlate\n",
             )
 
-    def test_an_old_daemon_runs_plain_commands_and_says_how_to_upgrade(self) -> None:
-        self.serve(f"{releases.prefix('0.4.0')}/sbin/redmutexd")
-        self.check(
-            "$R run --nested a echo plain; $R run a -- $R run --nested a true 2>&1",
-            "plain\n.*too old for nested locks\nhint: upgrade .*\n",
-        )
-
     def test_old_and_new_commands_nest_in_each_other(self) -> None:
-        old = f"{releases.prefix('0.4.0')}/bin/redmutex"
+        old = f"{releases.prefix(releases.last())}/bin/redmutex"
         self.check(
             f"""
             $R run a -- {old} --user run a echo old inside new

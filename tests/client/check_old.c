@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Programs that were built with the header of an older release. Its structs are smaller. OLD_HEADER
- * names the header, and there is one program for each.
- */
+/* Programs that were built with OLD_HEADER, the header of the last release. Structs may grow. */
 #include "config.h"
 
 #include <check.h>

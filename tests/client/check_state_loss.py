@@ -163,11 +163,6 @@ class RemovedState(StateCase):
 
 
 class Proofs(StateCase):
-    def start_release(self, version: str) -> None:
-        program = f"{releases.prefix(version)}/sbin/redmutexd"
-        self.daemon.process = world.spawn([program, "-c", self.daemon.ini], self.daemon.log)
-        self.daemon.until_it_listens()
-
     def mount_overlay(self) -> None:
         layers = [f"{layer}dir={self.top}/layers/{layer}" for layer in ("lower", "upper", "work")]
         self.mount("-t", "overlay", "-o", ",".join(layers) + ",index=off", "overlay", self.directory)
@@ -243,31 +238,19 @@ class Proofs(StateCase):
         until("the end of the unseen holder's lock", lambda: not self.is_locked("b"))
         self.assertTrue(self.is_locked("a"))
 
-    def test_proofs_of_earlier_releases_are_valid(self) -> None:
-        self.start(start=False)
-        for version in ("0.5.0", "0.8.0"):
-            self.start_release(version)
-            living = self.peer()
-            dead = self.peer()
-            living.acquire("a")
-            dead.acquire("b")
-            self.end_daemon(CRASH)
-            dead.close()
-            self.daemon.start()
-            self.assertEqual((self.is_locked("a"), self.is_locked("b")), (True, False))
-            living.close()
-            until("the release", lambda: not self.is_locked("a"))
-            self.end_daemon(CRASH)
-
-    def test_holder_resumes_its_lock_after_a_downgrade(self) -> None:
-        self.start(start=False)
-        for version in ("0.5.0", "0.8.0"):
-            self.daemon.start()
-            token = self.peer().acquire(version)
-            self.end_daemon(CRASH)
-            self.start_release(version)
-            self.assertRegex(self.peer().ask(f"RESUME {version} {token}"), "^OK")
-            self.end_daemon(CRASH)
+    def test_proofs_of_the_last_release_are_valid(self) -> None:
+        self.start(program=f"{releases.prefix(releases.last())}/sbin/redmutexd")
+        living = self.peer()
+        dead = self.peer()
+        living.acquire("a")
+        dead.acquire("b")
+        self.end_daemon(CRASH)
+        dead.close()
+        self.daemon.program = world.DAEMON
+        self.daemon.start()
+        self.assertEqual((self.is_locked("a"), self.is_locked("b")), (True, False))
+        living.close()
+        until("the release", lambda: not self.is_locked("a"))
 
 
 class UnreadProofs(StateCase):

@@ -10,7 +10,6 @@ import subprocess
 import unittest
 from typing import Any
 
-import releases
 import terminal
 import world
 from timeouts import default_timeouts
@@ -163,16 +162,6 @@ class Status(Case):
         os.chown(daemon.path, 0, 54321)
         self.assertIn("SupplementaryGroups=redmutex\n", errors_of(private_users + ping))
         self.assertEqual(errors_of(private_users + ping, 54321), "")
-
-    def test_an_older_service_is_running_too(self) -> None:
-        prefix = releases.prefix("0.5.0")
-        self.daemon = world.Daemon("[mutex *]\nurl = local:\n", start=False)
-        self.addCleanup(self.daemon.end)
-        self.daemon.process = world.spawn([f"{prefix}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)
-        self.daemon.until_it_listens()
-        self.assertIn("too old", self.says("status"))
-        self.assertEqual(self.says("info", "a"), "a: free\n")
-        self.assertEqual(self.says("list"), "No locks are held.\n")
 
 
 class Locks(Case):

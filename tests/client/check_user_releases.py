@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""redmutex --user while an earlier release is running, has run, or comes back."""
+"""redmutex --user while the last release is running, or after an earlier one has run."""
 
 import os
+import shutil
 import signal
 import socket
 from pathlib import Path
@@ -16,12 +17,12 @@ UNUSUAL = {**LOGIN, "XDG_RUNTIME_DIR": "/tmp/runtime-me"}
 SOCKET = f"/tmp/redmutexd-{UID}/redmutexd.sock"
 
 
-class Release:
-    """The cases that apply to every earlier release with --user. That release is installed first."""
+class LastRelease(User):
+    """That release is installed first."""
 
     def setUp(self):
         super().setUp()
-        self.prefix = releases.prefix(self.RELEASE)
+        self.prefix = releases.prefix(releases.last())
         self.version = self.run_command(REDMUTEXD, "--version")[0].split()[1]
         os.mkdir(UNUSUAL["XDG_RUNTIME_DIR"], mode=0o700)
         self.install_old()
@@ -70,7 +71,6 @@ class Release:
             other.connect(SOCKET)
             self.assert_busy("gpu")
             self.assertEqual(daemons(), before)
-            self.assertIn("too old", self.user("stop", status=70)[1])
         self.assert_busy("gpu")
         self.assert_current()
 
@@ -97,125 +97,49 @@ class Release:
         end_daemons()
         self.assertEqual(self.user("slots", "gpu")[0], "4\n")
 
-    def test_upgrade_keeps_the_file_in_xdg_config_home(self):
-        env = {**LOGIN, "XDG_CONFIG_HOME": "/tmp/rmx/xdg"}
-        self.write_conf("[mutex *]\nurl = local:\n")
-        self.write_conf("[mutex *]\nurl = local:\nslots = 3\n", env["XDG_CONFIG_HOME"])
-        self.installed("ping", env=env)
-        self.install(REDMUTEX, REDMUTEXD)
-        for _ in ("upgrades the daemon", "starts the next one"):
-            self.assertEqual(self.installed("slots", "gpu", env=env)[0], "3\n")
-            end_daemons()
 
-    def test_old_release_works_again_after_stop(self):
-        self.user("ping", env=UNUSUAL)
-        self.user("stop")
-        for env in (LOGIN, UNUSUAL):
-            self.installed("run", "gpu", "--", "true", env=env)
-            end_daemons()
+class FilesBesideSocket(User):
+    """Releases 0.3.0 and 0.4.0 kept their files there. tests/compat reads the formats that they wrote."""
 
-
-class Release030(Release, User):
-    RELEASE = "0.3.0"
-
-    def setUp(self):
-        if UID != 0:
-            self.skipTest("needs root: release 0.3.0 takes the uid in the test's user namespace for the real one")
+    def setUp(self) -> None:
         super().setUp()
+        self.user("ping")
+        end_daemons(signal.SIGTERM)
 
-    def test_old_daemon_is_upgraded_even_without_a_reachable_socket(self):
-        self.hold_with_old(env=UNUSUAL)
-        self.install(REDMUTEX, REDMUTEXD)
-        self.assert_busy("gpu")
+    def test_locks_are_adopted(self) -> None:
+        holder = self.popen("/bin/sleep", "600")
+        for name, directory in ("gpu", os.path.dirname(SOCKET)), ("db", f"{LOGIN['XDG_RUNTIME_DIR']}/redmutexd"):
+            os.makedirs(directory, mode=0o700, exist_ok=True)
+            self.write_conf(f"[redmutexd]\nstate_file = {directory}/redmutexd.sock.held\n[mutex *]\nurl = local:\n")
+            self.user("acquire", "--pid", str(holder.pid), name)
+            end_daemons()
+            self.write_conf("[mutex *]\nurl = local:\n")
+            self.assert_busy(name)
+            self.assertFalse(os.path.exists(f"{directory}/redmutexd.sock.held"))
+            end_daemons()
         self.assert_busy("gpu", before=PRIVATE_TMP)
-        self.assert_current()
+        holder.kill()
+        self.user("run", "gpu,db", "--", "true")
 
-    def test_old_command_finds_the_new_daemon_that_it_starts(self):
-        self.hold("gpu")
-        self.install(REDMUTEXD)
-        self.installed("run", "-n", "gpu", "--", "true", env=UNUSUAL, status=1)
-
-    def test_going_back_in_place_is_refused(self):
-        self.install(REDMUTEXD)
-        daemon = self.popen("/tmp/rmx/bin/redmutexd", "--user")
-        self.assertIn("is listening", daemon.stderr.readline())
-        self.user("acquire", "--detach", "gpu")
-        self.install_old()
-        daemon.send_signal(signal.SIGUSR2)
-        refusal = next(line for line in daemon.stderr if not line.startswith("info: "))
-        self.assertIn("cannot downgrade the user daemon below 0.4.0", refusal)
-        self.installed("run", "-n", "gpu", "--", "true", status=1)
-
-    def test_going_back_after_a_crash_is_refused(self):
-        self.user("acquire", "--detach", "gpu", env=UNUSUAL)
-        end_daemons()
-        self.assertIn(f"{SOCKET}.start", self.installed("run", "-n", "gpu", "--", "true", status=69)[1])
-        self.assertIn("0.3.0 cannot see", Path(f"{SOCKET}.start/README").read_text("utf-8"))
-        self.installed("run", "-n", "gpu", "--", "true", env=UNUSUAL, status=69)
-        self.assertEqual(daemons(), [])
-
-
-class Release040(Release, User):
-    RELEASE = "0.4.0"
-
-    def test_going_back_in_place(self):
-        self.install(REDMUTEX, REDMUTEXD)
-        self.installed("acquire", "--detach", "gpu")
-        self.install_old()
-        os.kill(daemons()[0], signal.SIGUSR2)
-        until("the downgrade", lambda: "redmutexd 0.4.0," in self.user("status")[0])
-        self.installed("run", "-n", "gpu", "--", "true", status=1)
-
-    def test_going_back_after_a_crash(self):
-        self.user("acquire", "--detach", "gpu")
-        end_daemons()
-        self.installed("run", "-n", "gpu", "--", "true", status=1)
-
-
-class Release050(User):
-    RELEASE = "0.5.0"
-
-    def test_a_job_survives_going_back_and_forth(self):
-        prefix = releases.prefix(self.RELEASE)
-        self.install(REDMUTEXD)
-        self.run_command("/tmp/rmx/bin/redmutexd", "--user", "--background")
-        job = self.hold("gpu")
-        self.install(f"{prefix}/bin/redmutex", f"{prefix}/sbin/redmutexd")
-        os.kill(daemons()[0], signal.SIGUSR2)
-        until("the downgrade", lambda: self.RELEASE in self.run_command(INSTALLED, "--user", "status")[0])
-        self.run_command(INSTALLED, "--user", "run", "-n", "gpu", "--", "true", status=1)
-        self.install(REDMUTEX, REDMUTEXD)
-        self.assert_busy("gpu")
-        self.assertNotIn(self.RELEASE, self.user("status")[0])
-        self.assertIsNone(job.poll())
-
-    def test_going_back_after_a_crash(self):
-        prefix = releases.prefix(self.RELEASE)
-        self.user("acquire", "--detach", "gpu")
-        end_daemons()
-        self.run_command(f"{prefix}/bin/redmutex", "--user", "run", "-n", "gpu", "--", "true", status=1)
-
-
-class LastRelease(Release050):
-    """Its version may differ from this one only in the patch number."""
-
-    RELEASE = releases.last()
+    def test_slots_are_kept(self) -> None:
+        shutil.copy(f"{SRCDIR}/tests/data/stored-0.6.0/saved.slots", f"{SOCKET}.held.slots")
+        self.assertEqual(self.user("slots", "gpu")[0], "3\n")
 
 
 class FailedUpgrade(User):
-    """Release 0.8.0 includes a stranger's file from /tmp, which later releases refuse."""
+    """The configuration includes a file that a stranger has taken over since the last release read it."""
 
     INCLUDED = "/tmp/rmx-included.ini"
 
     def setUp(self) -> None:
         super().setUp()
         self.need_root()
-        prefix = releases.prefix("0.8.0")
+        prefix = releases.prefix(releases.last())
         self.install(f"{prefix}/bin/redmutex", f"{prefix}/sbin/redmutexd")
         self.write_conf(f"[redmutexd]\ninclude = {self.INCLUDED}\n")
         Path(self.INCLUDED).write_text("[mutex *]\nurl = local:\n", "utf-8")
-        os.chown(self.INCLUDED, ALICE, ALICE)
         self.run_command(INSTALLED, "--user", "acquire", "--detach", "gpu")
+        os.chown(self.INCLUDED, ALICE, ALICE)
         self.install(REDMUTEX, REDMUTEXD)
 
     def try_lock(self, *options: str) -> str:
@@ -227,7 +151,7 @@ class FailedUpgrade(User):
         self.assertEqual(self.try_lock("--quiet"), "")
         os.chown(self.INCLUDED, 0, 0)
         self.assertEqual(self.try_lock(), "")
-        self.assertNotIn("0.8.0", self.user("status")[0])
+        self.assertNotIn(releases.last(), self.user("status")[0])
         self.assertFalse(os.path.lexists(f"{STATE}/upgrade-failure"))
 
     def test_concurrent_commands_all_get_the_reason(self) -> None:

@@ -41,18 +41,8 @@ tests_client_check_service_LINK = $(libtool_link)
 tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_threads_LINK = $(libtool_link)
 
-# The same program, built with each released header. As check_PROGRAMS, each would need four variables of its own.
-old_header_tests = \
-	tests/client/check_old_0.1.0 \
-	tests/client/check_old_0.2.0 \
-	tests/client/check_old_0.3.0 \
-	tests/client/check_old_0.4.0 \
-	tests/client/check_old_0.5.0 \
-	tests/client/check_old_0.6.0 \
-	tests/client/check_old_0.7.0 \
-	tests/client/check_old_0.8.0 \
-	tests/client/check_old_0.9.0 \
-	tests/client/check_old_1.0.0
+# Built with the header of the last release, which its name selects.
+old_header_tests = tests/client/check_old_1.0.8
 check_SCRIPTS = $(old_header_tests)
 TESTS += $(old_header_tests)
 CLEANFILES += $(old_header_tests)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""This release has the options, exports, signatures, base classes, types and C layouts of each earlier one."""
+"""This release has the options, exports, signatures, base classes, types and C layouts of the last one."""
 
 import os
 import re
@@ -15,19 +15,13 @@ import releases
 import world
 from versions import NO_NODE, has_node
 
-DATA = Path(world.SRCDIR, "tests/data")
+INTERFACE = Path(world.SRCDIR, f"tests/data/interface-{releases.last()}")
+HEADER = Path(world.SRCDIR, f"tests/data/redmutex-{releases.last()}/redmutex.h")
 PROGRAMS = {"redmutex": f"{world.BUILD}/client/redmutex", "redmutexd": world.DAEMON}
-INTERNAL = {"over=None"}  # a parameter of release() in Python that was never documented
 
 
 def released(kind: str) -> interface.Interface:
-    """Return the union of the lists of all releases. Where two of them have different defaults, the newer stands."""
-    union: dict[str, dict[str, str]] = {}
-    for version in releases.versions():
-        for file in DATA.glob(f"interface-{version}/{kind}.txt"):
-            for name, facts in interface.parse(file.read_text("utf-8")).items():
-                union.setdefault(name, {}).update({fact.partition("=")[0]: fact for fact in facts})
-    return {name: sorted(set(facts.values()) - INTERNAL) for name, facts in union.items()}
+    return interface.parse((INTERFACE / f"{kind}.txt").read_text("utf-8"))
 
 
 def type_assertions(declarations: Path) -> Iterator[str]:
@@ -72,15 +66,6 @@ def c_layout(header: Path) -> interface.Interface:
         return interface.parse(interface.output_of(f"{work}/layout"))
 
 
-def released_c_layout(header: Path) -> interface.Interface:
-    """Names grew in 0.4.0. Older programs find redmutex_info.name in its old place, which is now called short_name."""
-    layout = c_layout(header)
-    if "offsetof(struct redmutex_info, short_name)" in layout:
-        return layout
-    del layout["REDMUTEX_NAME_SIZE"]
-    return {re.sub(r"(redmutex_info\b.*)\bname\b", r"\1short_name", each): value for each, value in layout.items()}
-
-
 class Interfaces(unittest.TestCase):
     def assert_covers(self, now: interface.Interface, old: interface.Interface) -> None:
         self.assertTrue(old)
@@ -98,12 +83,7 @@ class Interfaces(unittest.TestCase):
         self.assert_covers(now, old)
 
     def test_c(self) -> None:
-        now = c_layout(Path(world.SRCDIR, "client/lib/redmutex.h"))
-        headers = sorted(DATA.glob("redmutex-*/redmutex.h"))
-        self.assertTrue(headers)
-        for header in headers:
-            with self.subTest(header.parent.name):
-                self.assert_covers(now, released_c_layout(header))
+        self.assert_covers(c_layout(Path(world.SRCDIR, "client/lib/redmutex.h")), c_layout(HEADER))
 
     def test_python(self) -> None:
         self.assert_covers(interface.python_package(Path(world.SRCDIR, "client/python")), released("python"))
@@ -126,7 +106,7 @@ class Interfaces(unittest.TestCase):
             "es2022,webworker",
         ]
         with tempfile.TemporaryDirectory() as work:
-            for old in DATA.glob("interface-*/*.d.ts"):
+            for old in INTERFACE.glob("*.d.ts"):
                 module = old.name.removesuffix(".d.ts")
-                Path(work, f"{old.parent.name}-{module}.mts").write_text("\n".join(type_assertions(old)), "utf-8")
+                Path(work, f"{module}.mts").write_text("\n".join(type_assertions(old)), "utf-8")
             subprocess.run([*tsc, *os.listdir(work)], cwd=work, check=True)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Programs that were written against a release print the same with this one. See CONTRIBUTING.md."""
+"""
+Programs that were written against the last release print the same with this one, and so do those that read the files
+which any release has stored. See CONTRIBUTING.md.
+"""
 
 import difflib
 import json
@@ -52,8 +55,7 @@ SETUPS = {
     "old_packages_without_program": Setup(client=True, packages=False, daemon=True),
     "upgrade": Setup(client=False, packages=False, daemon=False, upgrade=True),
 }
-# 0.5.0's Python package turns wait=0.2 into a try, which does not nest, if it needs that long to connect.
-IN_A_HURRY = {"0.5.0/python_jobs.py"}
+ALWAYS_RUN = {"c_library", "json", "node_locks", "python_locks", "statuses", "stored_files", "url_jobs"}
 
 
 def stage_new() -> Path:
@@ -82,7 +84,7 @@ def stage_old(installation: str) -> Path:
 
 
 def stage_bundled(installation: Path, version: str) -> Path:
-    """Return a copy whose packages find their own program, as a wheel and an npm package do since 0.5.0."""
+    """Return a copy whose packages find their own program, as a wheel and an npm package do."""
     prefix = STAGE / f"bundled-{version}"
     if prefix.exists():
         return prefix
@@ -90,10 +92,6 @@ def stage_bundled(installation: Path, version: str) -> Path:
     for link in (prefix / "python/redmutex/bin/redmutex", prefix / f"node/bin/redmutex-linux-{os.uname().machine}"):
         link.parent.mkdir(parents=True, exist_ok=True)
         link.symlink_to(prefix / "bin/redmutex")
-    # Before 0.7.0, the Python package looked for its program in the wheel's list of files.
-    record = prefix / f"python/redmutex-{version}.dist-info/RECORD"
-    record.parent.mkdir()
-    record.write_text("../bin/redmutex,,\n", "utf-8")
     return prefix
 
 
@@ -126,8 +124,7 @@ def command_of(program: Path, version: str) -> list[str]:
     interpreter = interpreter or shutil.which(INTERPRETERS[program.suffix])
     if interpreter is None:
         raise unittest.SkipTest(f"{INTERPRETERS[program.suffix]} is not installed")
-    priority = ["nice", "-n", "-20"] if f"{version}/{program.name}" in IN_A_HURRY else []
-    return [*priority, interpreter, str(WORK / program.name)]
+    return [interpreter, str(WORK / program.name)]
 
 
 def extends(new: object, old: object) -> bool:
@@ -187,6 +184,8 @@ def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) ->
     if setup.upgrade:
         install(NEXT, new, new, new)
     shutil.copytree(program.parent, WORK, copy_function=shutil.copyfile)
+    if program.with_suffix(".ini").exists():
+        shutil.copyfile(program.with_suffix(".ini"), WORK / "service.ini")
     WORK.chmod(0o777)
     (WORK / "node_modules").mkdir()
     (WORK / "node_modules/redmutex").symlink_to(PREFIX / "node")
@@ -220,28 +219,30 @@ def case_of(program: Path, version: str, setup: Setup) -> Callable[[unittest.Tes
     return lambda test: check(test, program, version, setup)
 
 
-def is_selected(version: str) -> bool:
-    """These tests run alone, so scripts/test leaves most of them to CI. A patch release may have no programs."""
-    series = releases.last().rpartition(".")[0]
-    return world.TEST_ALL or version.startswith(f"{series}.")
+def is_selected(program: Path) -> bool:
+    """These tests run alone, so scripts/test leaves most of them to CI."""
+    return world.TEST_ALL or program.stem in ALWAYS_RUN
 
 
 def cases_of(directory: Path) -> type:
-    """Return a class with a test for each program and setup."""
-    version = directory.name.removeprefix("programs-")
+    """Return a class with a test for each program and setup. Stored files are read by this release alone."""
+    kind, _, version = directory.name.partition("-")
     exceptions = read_exceptions()
     cases = {}
     for output in sorted(directory.glob("*.out")):
-        (program,) = set(directory.glob(f"{output.stem}.*")) - {output}
+        (program,) = set(directory.glob(f"{output.stem}.*")) - {output, output.with_suffix(".ini")}
+        if kind == "stored":
+            cases[f"test_{output.stem}"] = case_of(program, version, SETUPS["both_new"])
+            continue
         for name, setup in SETUPS.items():
-            is_excepted = any((f"{version}/{program.name}", word) in exceptions for word in (name, "all"))
+            is_excepted = any((program.name, word) in exceptions for word in (name, "all"))
             if is_excepted or not makes_a_difference(name, program):
                 continue
-            if releases.has(version) or (name == "both_new" and is_selected(version)):
+            if releases.has(version) or (name == "both_new" and is_selected(program)):
                 cases[f"test_{output.stem}_{name}"] = case_of(program, version, setup)
             else:  # one skipped test stands for all of these
                 cases["test_with_parts_of_the_release"] = lambda test: test.skipTest(releases.REASON)
-    return type(f"Release_{version.replace('.', '_')}", (unittest.TestCase,), cases)
+    return type(f"{kind.title()}_{version.replace('.', '_')}", (unittest.TestCase,), cases)
 
 
 def setUpModule() -> None:
@@ -254,4 +255,5 @@ def setUpModule() -> None:
     (STAGE / "site/sitecustomize.py").write_text(choose_package, "utf-8")
 
 
-globals().update({cases.__name__: cases for cases in map(cases_of, sorted(DATA.glob("programs-*")))})
+DIRECTORIES = [DATA / f"programs-{releases.last()}", *sorted(DATA.glob("stored-*"))]
+globals().update({cases.__name__: cases for cases in map(cases_of, DIRECTORIES)})

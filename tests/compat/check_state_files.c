@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: MIT */
-/* The state file in each tests/data/state-VERSION/ still has the entries that are listed beside it.
+/*
+ * The state file in each tests/data/state-VERSION/ still has the entries that are listed beside it,
+ * and the proofs that such a file names are still valid.
  */
 #include "config.h"
 
+#include <fcntl.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "journal/journal.h"
 #include "journal/journal_space.h"
+#include "serve/holders/proof.h"
 #include "tests/support/suite.h"
 #include "util/alloc.h"
 
@@ -39,6 +45,8 @@ static void print_entry(FILE *out, const struct journal_entry *entry)
 	}
 	if (lock->period)
 		fprintf(out, " period=%" PRId64, lock->period);
+	if (entry->at_quorum)
+		fputs(" quorum", out);
 	if (entry->is_done)
 		fputs(" done", out);
 	fputc('\n', out);
@@ -87,6 +95,34 @@ START_TEST(state_files_of_releases_are_read_whole)
 }
 END_TEST
 
+/*
+ * A proof belongs to a running process and to an inode, so no stored file can stand for it. This
+ * one is made as in releases 0.5.0 to 0.8.0: 44 random bits, and then 16 of the inode number.
+ */
+START_TEST(proof_with_an_inode_number_tells_life_and_death)
+{
+	const uint64_t random = 0xab2c9147f17;
+	char work[] = "/tmp/redmutexd-state-XXXXXX", path[64];
+	struct flock byte = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_len = 1};
+	struct stat status;
+	uint64_t proof;
+	int fd;
+
+	ck_assert_ptr_nonnull(mkdtemp(work));
+	snprintf(path, sizeof(path), "%s/1000.%u", work, (unsigned)(random % 16));
+	fd = open(path, O_CREAT | O_RDONLY | O_CLOEXEC, 0400);
+	ck_assert_int_eq(fstat(fd, &status), 0);
+	proof = random | (uint64_t)(status.st_ino & 0xffff) << 44;
+	byte.l_start = (off_t)proof;
+	ck_assert_int_eq(fcntl(fd, F_OFD_SETLK, &byte), 0);
+	ck_assert_int_eq(proof_check(work, 1000, proof), HOLDER_ALIVE);
+	close(fd);
+	ck_assert_int_eq(proof_check(work, 1000, proof), HOLDER_DEAD);
+	remove(path);
+	ck_assert_int_eq(remove(work), 0);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("compat/state_files");
@@ -99,6 +135,7 @@ int main(void)
 		exit(77);
 	}
 	tcase_add_test(tcase, state_files_of_releases_are_read_whole);
+	tcase_add_test(tcase, proof_with_an_inode_number_tells_life_and_death);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

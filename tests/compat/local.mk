@@ -2,9 +2,7 @@
 compat_tests = \
 	tests/compat/check_frozen.sh \
 	tests/compat/check_interfaces.py \
-	tests/compat/check_long_lists.py \
 	tests/compat/check_mixed_hosts.py \
-	tests/compat/check_old_jobs.py \
 	tests/compat/check_programs.py
 TESTS += $(compat_tests)
 EXTRA_DIST += tests/compat/machine

@@ -6,7 +6,6 @@ import sys
 
 from url_case import CONTAINER, INITS, URL, UrlCase, environment, key_of, world
 
-import releases
 
 LOOP = "import asyncio, threading, redmutex.aio; loop = asyncio.new_event_loop()\n"
 
@@ -110,9 +109,3 @@ with redmutex.Client().lock("a"), socket.socket(socket.AF_UNIX) as redis:
 gc.collect()
 """
         self.assertIn("'a' may stay locked", self.contained(program))
-
-    def test_daemon_without_goodbyes_gets_a_quit(self) -> None:
-        program = f"{releases.prefix('0.6.0')}/bin/redmutex"
-        script = "import redmutex; redmutex.acquire('a'); redmutex.client().close()"
-        self.assertEqual(self.contained(script, REDMUTEX_PROGRAM=program), "")
-        self.assertFalse(self.is_held("a"))

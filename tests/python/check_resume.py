@@ -15,7 +15,6 @@ import time
 import unittest
 import unittest.mock
 
-import releases
 import world
 from world import SRCDIR, WAIT_S, until
 
@@ -268,27 +267,3 @@ class WithoutDaemon(Base):
         lock = self.client.acquire("a")
         self.daemon.kill()
         self.assertFalse(lock.lost.wait(0.3))
-
-
-@unittest.skipUnless(releases.has("0.4.0"), releases.REASON)
-class OlderDaemon(Base):
-    def start_older(self):
-        self.daemon.kill()
-        older = os.path.join(releases.prefix("0.4.0"), "sbin", "redmutexd")
-        self.daemon.process = world.spawn([older, "-c", self.daemon.ini], self.daemon.log)
-        self.daemon.until_it_listens()
-
-    def test_restart_ends_the_lock(self):
-        self.start_older()
-        lock = self.client.acquire("a", nested=False)
-        self.start_older()
-        self.assertEqual(lock.lost.reason, "disconnected")
-
-    def test_downgrade_ends_the_lock_and_the_waiter_continues(self):
-        lock = self.client.acquire("a")
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            waiter = pool.submit(self.other.acquire, "a", wait=WAIT_S)
-            until("the waiter", lambda: self.client.info("a").waiters == 1)
-            self.start_older()
-            self.assertTrue(lock.lost.wait(WAIT_S))
-            self.assertTrue(waiter.result(WAIT_S).held)

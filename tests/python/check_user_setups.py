@@ -7,9 +7,8 @@ import sys
 import unittest
 
 import own_machine
-import releases
 import world
-from own_machine import HOMES, PROGRAMS, daemons, end_daemons
+from own_machine import HOMES, PROGRAMS, end_daemons
 from timeouts import patient_ini
 from world import SRCDIR, WAIT_S
 
@@ -83,11 +82,6 @@ class Setups(unittest.TestCase):
         self.assertEqual(
             self.output([*READ_ONLY, "--unshare-pid", *python("print(redmutex.acquire('a').held)")]), "True\n"
         )
-
-    def test_daemon_of_an_older_release_is_upgraded(self):
-        self.assertEqual(run([f"{releases.prefix('0.3.0')}/bin/redmutex", "--user", "ping"]).returncode, 0)
-        self.assertEqual(run(python("print(redmutex.queue('a'))")).stdout, "[]\n")  # 0.3.0 has no QUEUE
-        self.assertEqual(len(daemons()), 1)
 
     def test_each_process_can_hold_1024_locks(self):
         program = """

@@ -9,7 +9,6 @@ import subprocess
 import tempfile
 import unittest
 
-import releases
 import world
 from connection import Connection
 
@@ -147,15 +146,4 @@ class FullDisk(Case):
     def test_first_restart_keeps_the_lock_of_a_plain_client(self) -> None:
         self.mount("ext4")
         with world.Daemon(SECTIONS, f"state_file = {self.disk}/state") as daemon:
-            self.check_restart(daemon)
-
-    def test_restart_keeps_that_lock_after_an_upgrade_from_1_0_2(self) -> None:
-        self.mount("ext4")
-        program = f"{self.disk}/redmutexd"
-        os.symlink(f"{releases.prefix('1.0.2')}/sbin/redmutexd", program)
-        with world.Daemon(SECTIONS, f"state_file = {self.disk}/state", program=program) as daemon:
-            os.unlink(program)
-            os.symlink(world.DAEMON, program)
-            daemon.signal(signal.SIGUSR2)
-            world.until("the upgrade", lambda: upgrades(daemon) == 1)
             self.check_restart(daemon)

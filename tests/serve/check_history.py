@@ -181,19 +181,8 @@ class History(unittest.TestCase):
         self.client.ok(f"RELEASE a {token}")
         self.assertEqual([(entry["result"], entry["status"]) for entry in self.client.log()], [("released", "3")])
 
-    def test_release_0_5_0_and_this_one_open_each_others_file(self) -> None:
-        self.share_the_file_with(releases.prefix("0.5.0"))
-
-    def test_release_0_6_0_and_this_one_open_each_others_file(self) -> None:
-        self.share_the_file_with(releases.prefix("0.6.0"))
-
-    def test_release_0_8_0_and_this_one_open_each_others_file(self) -> None:
-        self.share_the_file_with(releases.prefix("0.8.0"))
-
     def test_last_release_and_this_one_open_each_others_file(self) -> None:
-        self.share_the_file_with(releases.prefix(releases.last()))
-
-    def share_the_file_with(self, prefix: str) -> None:
+        prefix = releases.prefix(releases.last())
         self.client.run("a", "new")
         self.daemon.stop()
         self.file.write_text("LAST ITEM b start=1000 uid=0 held=0\n" + self.file.read_text())

@@ -45,11 +45,11 @@ END_TEST
 
 /* ------------------------------------------------------------------ the release before */
 
-/* A moment after the records of 0.1.0 were written. */
+/* A moment after the records of 1.0.8 were written. */
 static int64_t then_us(struct clock *clock)
 {
 	(void)clock;
-	return 16762000000;
+	return 802100000;
 }
 
 static void fill(struct entropy *entropy, void *buf, size_t size)
@@ -81,7 +81,7 @@ static struct server *new_server(void)
 	return server_new(&env, server_base_new(), conf);
 }
 
-/* Descriptors are others in each process. Those that release 0.1.0 wrote are all known still. */
+/* Descriptors are others in each process. Those that release 1.0.8 wrote are all known still. */
 static void compare(const struct record *before, const struct record *after)
 {
 	for (size_t i = 0; i < before->n_fields; i++) {
@@ -100,7 +100,7 @@ static void compare(const struct record *before, const struct record *after)
 	}
 }
 
-START_TEST(clients_saved_by_0_1_0_are_restored)
+START_TEST(clients_saved_by_the_last_release_are_restored)
 {
 	static const char *const types[] = {"store", "owner", "session", "call", NULL};
 	const char *srcdir = getenv("srcdir");
@@ -115,7 +115,7 @@ START_TEST(clients_saved_by_0_1_0_are_restored)
 	struct server *server = new_server();
 	struct event_base *base = server->base;
 
-	snprintf(path, sizeof(path), "%s/tests/data/upgrade-0.1.0/server.records",
+	snprintf(path, sizeof(path), "%s/tests/data/upgrade-1.0.8/server.records",
 		 srcdir ? srcdir : ".");
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	ck_assert_msg(fd >= 0, "%s", path);
@@ -191,7 +191,7 @@ int main(void)
 
 	tcase_add_test(tcase, settings_and_statistics_are_restored);
 	tcase_add_test(tcase, clients_and_their_requests_are_restored);
-	tcase_add_test(tcase, clients_saved_by_0_1_0_are_restored);
+	tcase_add_test(tcase, clients_saved_by_the_last_release_are_restored);
 	tcase_add_test(tcase, a_ping_is_answered_while_other_requests_wait);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);

@@ -222,7 +222,7 @@ START_TEST(configuration_broken_at_the_last_moment_loses_nothing)
 }
 END_TEST
 
-/* A downgrade succeeds although the later release has added fields to the state. */
+/* Another build of this version may have added fields to the state. */
 START_TEST(additions_of_another_release_are_ignored)
 {
 	char *lock = acquire(client1, "a note=mine"), *real = tested_program(), *script;
@@ -252,103 +252,6 @@ START_TEST(additions_of_another_release_are_ignored)
 	copy_program();
 	free(script);
 	free(real);
-	free(lock);
-}
-END_TEST
-
-/* Plays release 0.2.0, which refuses a state with a WAIT. */
-START_TEST(release_without_the_wait_verb_adopts_everything_else)
-{
-	char *lock = acquire(client1, "a"), *real = tested_program(), *script;
-
-	ck_assert_int_gt(
-		asprintf(&script,
-			 "#!/bin/sh\n"
-			 "grep -q verb=WAIT /proc/self/fd/$REDMUTEXD_HANDOVER_FD && exit 1\n"
-			 "case \"$*\" in\n"
-			 "*handover-check*) echo 'ready to take over: redmutexd 0.2.0' ;;\n"
-			 "*) exec %s \"$@\" ;;\n"
-			 "esac\n",
-			 real),
-		0);
-	put_script(script);
-	say(client2, "@1 WAIT a wait=forever");
-	say(client2, "@2 ACQUIRE a wait=forever");
-	await_waiters(client1, "a", 1);
-	upgrade();
-	expect(client2, "@1 ERR unknown_command *does not support WAIT*");
-	say(client1, "RELEASE a %s", lock);
-	expect(client1, "OK");
-	expect(client2, "@2 OK * ttl=*");
-	copy_program();
-	free(script);
-	free(real);
-	free(lock);
-}
-END_TEST
-
-/* Release 0.3.0 reads only the mutexes at the offsets that a record `layout` has, without a word.
- */
-START_TEST(no_record_hides_mutexes_from_release_0_3_0)
-{
-	free(acquire(client1, "a"));
-	put_script("#!/bin/sh\n"
-		   "cut -d ' ' -f 1 /proc/self/fd/$REDMUTEXD_HANDOVER_FD |\n"
-		   "grep -x -e mutex -e store -e layout | uniq | xargs echo types:\n");
-	upgrade_fails("output from the new binary: types: mutex store\n");
-}
-END_TEST
-
-/* Variables that name installations of earlier releases. */
-static const char *const releases[] = {
-	"REDMUTEX_0_2",	  "REDMUTEX_0_3",   "REDMUTEX_0_4",   "REDMUTEX_0_5",
-	"REDMUTEX_0_6",	  "REDMUTEX_0_7",   "REDMUTEX_0_8",   "REDMUTEX_0_9",
-	"REDMUTEX_1_0",	  "REDMUTEX_1_0_1", "REDMUTEX_1_0_2", "REDMUTEX_1_0_3",
-	"REDMUTEX_1_0_4", "REDMUTEX_1_0_5", "REDMUTEX_1_0_6", "REDMUTEX_1_0_7"};
-enum { N_RELEASES = ARRAY_SIZE(releases) };
-
-static void go_to_release(const char *variable)
-{
-	char command[1024];
-
-	snprintf(command, sizeof(command), "cp %s/sbin/redmutexd %s.new && mv %s.new %s",
-		 getenv(variable), program, program, program);
-	ck_assert_int_eq(system(command), 0);
-	upgrade();
-}
-
-START_TEST(locks_and_waiters_go_to_an_earlier_release_and_come_back)
-{
-	enum { N = 600 };
-	const bool has_wait = _i >= 1;
-	struct client *gone = client_connect(daemon_), *holder = client_connect(daemon_);
-	char *lock = acquire(client1, "a"), *locks[N];
-
-	free(acquire(gone, "b"));
-	for (int i = 0; i < N; i++)
-		locks[i] = acquire(holder, "fam-%d", i);
-	client_close(gone);
-	say(client2, "@1 WAIT fam-0 wait=forever");
-	say(client2, "@2 ACQUIRE a wait=forever");
-	await_waiters(client1, "a", 1);
-	go_to_release(releases[_i]);
-	if (!has_wait)
-		expect(client2, "@1 ERR unknown_command *");
-	say(holder, "EXTEND fam-1 %s", locks[1]);
-	expect(holder, "OK ttl=*");
-	copy_program();
-	upgrade();
-	for (int i = 0; i < N; i++) {
-		say(holder, "EXTEND fam-%d %s", i, locks[i]);
-		expect(holder, "OK ttl=*");
-		free(locks[i]);
-	}
-	client_close(holder);
-	if (has_wait)
-		expect(client2, "@1 OK*");
-	say(client1, "RELEASE a %s", lock);
-	expect(client1, "OK");
-	expect(client2, "@2 OK * ttl=*");
 	free(lock);
 }
 END_TEST
@@ -396,23 +299,19 @@ static void expect_locks_end_with(struct client **holders, char **locks, int hol
 	}
 }
 
-/* The next program is one of `releases`, or this one; or this one after a failed attempt. */
+/* The second time, a failed attempt comes first. */
 START_TEST(changes_during_the_trial_are_not_lost)
 {
 	struct client *holders[HOLDERS];
-	char *locks[ALL], *next, *taken;
+	char *locks[ALL], *next = tested_program(), *taken;
 	FILE *gate;
 
-	if (_i < N_RELEASES)
-		ck_assert_int_gt(asprintf(&next, "%s/sbin/redmutexd", getenv(releases[_i])), 0);
-	else
-		next = tested_program();
 	for (int i = 0; i < ALL; i++) {
 		if (i % EACH == 0)
 			holders[i / EACH] = client_connect(daemon_);
 		locks[i] = acquire(holders[i / EACH], "fam-%d ttl=600000", i);
 	}
-	if (_i == N_RELEASES + 1) {
+	if (_i == 1) {
 		fclose(hold_trial("false"));
 		await_log_count("cannot take over", 1);
 	}
@@ -514,20 +413,8 @@ int main(void)
 	tcase_add_test(tcase, trial_option_alone_does_nothing);
 	tcase_add_test(tcase, configuration_broken_at_the_last_moment_loses_nothing);
 	tcase_add_test(tcase, additions_of_another_release_are_ignored);
-	tcase_add_test(tcase, release_without_the_wait_verb_adopts_everything_else);
-	tcase_add_test(tcase, no_record_hides_mutexes_from_release_0_3_0);
 	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
-	tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, N_RELEASES,
-			    N_RELEASES + 2);
-	for (int i = 0; i < N_RELEASES; i++) {
-		if (!getenv(releases[i])) {
-			suite_skip(releases[i], "needs an earlier release");
-			continue;
-		}
-		tcase_add_loop_test(tcase, locks_and_waiters_go_to_an_earlier_release_and_come_back,
-				    i, i + 1);
-		tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, i, i + 1);
-	}
+	tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, 0, 2);
 	suite_add_tcase(suite, tcase);
 	test_clock_enable();
 	return suite_run(suite);

@@ -3,11 +3,9 @@
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import json
 import os
-import re
 import signal
 import subprocess
 import time
@@ -230,8 +228,6 @@ class Unused(LogCase):
             self.command("run", "-n", "-E", "0", "a,b", "--", "true", before=CONTAINER)
         self.assertEqual([json.loads(self.command("info", "--json", "a").stdout)["last_job"]], jobs)
         self.assertEqual((self.log("a"), self.log()), (jobs, jobs))
-        old = self.command("log", "--json", PATH=f"{releases.prefix('0.7.0')}/bin")
-        self.assertEqual(json.loads(old.stdout), jobs)
 
     def test_grant_is_removed_after_a_long_wait(self) -> None:
         job = subprocess.Popen(["redmutex", "run", "a,b", "--", "true"], env=environment(URL))
@@ -258,13 +254,6 @@ class Unused(LogCase):
         os.chmod(script.name, 0o755)
         self.command("run", "a,c", "--", script.name, status=127)
         self.assertEqual([entry["status"] for entry in self.log()], [127, 127])
-
-    def test_service_of_0_7_0_still_skips_the_cooldown(self) -> None:
-        old = ["sh", "-c", f'exec {releases.prefix("0.7.0")}/sbin/redmutexd "$@"']
-        service = world.Daemon(f"[mutex *]\nurl = {URL}\n", before=old)
-        self.command("-s", service.path, "run", "-n", "--hold", "1m", "a,b", "--", "true", status=1)
-        self.assertFalse(self.is_held("a"))
-        self.assertIn(" released ", self.command("-s", service.path, "log", "--since", "1h").stdout)
 
     def test_local_history_omits_it_after_a_restart_too(self) -> None:
         daemon = world.Daemon(f"[mutex *]\nurl = {URL}\nkey = red_mutex_lock:{{name}}\n")
@@ -391,26 +380,16 @@ class Size(LogCase):
         self.assertEqual(self.command("log", "--since", "1h", "-n", "3", "frequent-0").stderr, "")
         self.assertEqual(self.command("log", "--since", "1h", "other").stderr, "")
 
-    def without_ties(self, output: str) -> list[dict[str, Any]]:
-        """Omit the jobs with the same end, and the same last 16 bits of their ids. 0.7.0 skips one between pages."""
-        names_by_order = collections.defaultdict(set)
-        for line in self.redis.ask("ZRANGE", JOBS, 0, -1):
-            if match := re.match(r"(\w+) ITEM (\S+) .*start=(\d+).* held=(\d+)", line.decode()):
-                lock_id, name, start_ms, held_ms = match.groups()
-                names_by_order[int(start_ms) + int(held_ms), lock_id[-4:]].add(name)
-        tied = {name for names in names_by_order.values() if len(names) > 1 for name in names}
-        return [entry for entry in json.loads(output) if entry["name"] not in tied]
-
-    def test_0_7_0_reads_and_writes_the_same_history(self) -> None:
-        path = f"{releases.prefix('0.7.0')}/bin"
+    def test_last_release_reads_and_writes_the_same_history(self) -> None:
+        path = f"{releases.prefix(releases.last())}/bin"
         old = self.connect(PATH=path)
         new = self.connect()
-        self.assertIn("version=0.7.0", old.send("HELLO")[0])
+        self.assertIn(f"version={releases.last()}", old.send("HELLO")[0])
         for batch, client in enumerate([old] * 5 + [new, old] * 3):
             self.fill(client, f"job-{batch}", "job=yes", n_names=110)
             done = self.command("log", "--json", "--since", "1h")
             old_output = self.command("log", "--json", PATH=path).stdout
-            self.assertEqual(self.without_ties(done.stdout), self.without_ties(old_output))
+            self.assertEqual(json.loads(done.stdout), json.loads(old_output))
             self.assertEqual(done.stdout.count(f'"job-{batch}-'), 110)
             if batch >= 4:
                 self.assertIn("may be missing", done.stderr)
@@ -522,12 +501,10 @@ class Stores(LogCase):
         codes = [line.split()[2] for line in client.send(*(f"@{n} LOG" for n in range(20)))]
         self.assertEqual(set(codes), {"limit", "unavailable"})
 
-    def test_0_6_0_does_not_list_history_as_a_lock(self) -> None:
+    def test_history_is_not_listed_as_a_lock(self) -> None:
         url = f"{URL}?key={{name}}"
-        old = releases.prefix("0.6.0")
         self.command("run", "a", "--", "true", url=url)
         self.assertEqual(self.results("a", url), ["released"])
-        self.assertEqual(self.command("list", "--names", url=url, PATH=f"{old}/bin").stdout, "")
         self.assertEqual(self.command("list", "--names", url=url).stdout, "")
 
     def test_entries_that_tie_are_ordered_by_their_id_across_pages(self) -> None:

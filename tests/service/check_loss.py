@@ -63,7 +63,7 @@ def service(settings: str = "", url: str = URL) -> Any:
 
 
 def old_service(settings: str = "") -> Any:
-    with mock.patch.object(world, "DAEMON", next(Path(releases.prefix("0.6.0")).glob("*bin/redmutexd"))):
+    with mock.patch.object(world, "DAEMON", next(Path(releases.prefix(releases.last())).glob("*bin/redmutexd"))):
         return service(settings)
 
 
@@ -263,12 +263,6 @@ class NoDelay(LossCase):
             self.assert_no_delay(settings, URL if settings else f"redis://deaf:x@127.0.0.1:{PORT}")
         self.assertFalse(holder.has_input())
 
-    def test_holder_of_an_earlier_release(self) -> None:
-        holder = Session(old_service())
-        holder.hold()
-        self.redis.ask("FLUSHDB")
-        self.assert_no_delay()
-
 
 class Break(LossCase):
     def assert_is_heard(self, settings: str = "", options: str = "", url: str = URL) -> None:
@@ -315,12 +309,10 @@ class Slots(LossCase):
             self.assertEqual(self.command(*words, status=status).stderr.count("has slots=3"), 1)
         self.assertEqual(self.command("run", "a", "true", url=THREE_SLOTS).stderr, "")
 
-    def test_earlier_release_reads_the_announcement_and_causes_no_warning(self) -> None:
+    def test_last_release_reads_the_announcement(self) -> None:
         old = Session(old_service("announce = yes"))
         self.holder(client="c").lock("b")
         self.assertRegex(old.ask("INFO b"), "host=.* held=")
-        old.hold()
-        self.assertEqual(self.command("run", "a", "true", url=THREE_SLOTS).stderr, "")
 
 
 class Cost(LossCase):

@@ -9,7 +9,6 @@ from pathlib import Path
 
 from url_case import CONTAINER, PORT, URL, key_of, world
 from check_log import ACL, ACL_URL, READER, Client, LogCase
-import releases
 from timeouts import default_timeouts
 
 SUCCESSES = "{red_mutex_lock:\x1f}:successes"
@@ -107,16 +106,6 @@ class Shared(LogCase):
         self.check(OK, url=ACL_URL)
         self.redis.ask("ACL", "SETUSER", "locker", "-zadd")
         self.assertIn("cannot write the shared history", self.check(UNKNOWN, url=ACL_URL))
-
-    def test_job_of_0_7_0_does_not_count(self) -> None:
-        self.command("run", "a", "--", "/bin/true", PATH=f"{releases.prefix('0.7.0')}/bin")
-        self.check(CRITICAL)
-
-    def test_service_of_0_7_0_cannot_answer(self) -> None:
-        old = ["sh", "-c", f'exec {releases.prefix("0.7.0")}/sbin/redmutexd "$@"']
-        service = world.Daemon("[mutex *]\nurl = local:\n", before=old)
-        done = self.command("-s", service.path, "check", "--max-age", "1h", "a", status=UNKNOWN)
-        self.assertIn("too old", done.stdout)
 
     def test_any_name_is_found_and_other_limits_still_apply(self) -> None:
         name = "a=b %é"

@@ -31,9 +31,9 @@ class NewUrlCase(RestartCase):
         self.restart(program)
 
     def hold_through_change(
-        self, old_url: str, new_url: str, old_program: Optional[str] = None, new_program: Optional[str] = None
+        self, old_url: str, new_url: str, new_program: Optional[str] = None
     ) -> dict[str, PlainClient]:
-        self.restart_with(old_url, old_program)
+        self.restart_with(old_url)
         kinds = {**REDIS_KINDS, "process": f"owner=pid:{os.getpid()}"}
         clients = {name: self.take(f"{name} {options}") for name, options in kinds.items()}
         self.restart_with(new_url, new_program)
@@ -114,10 +114,6 @@ class FromQuorum(NewUrlCase):
         quorum = self.start_quorum()
         self.assert_adopted(self.hold_through_change(quorum, quorum))
 
-    def test_locks_that_1_0_3_recorded_are_adopted_with_one_server(self) -> None:
-        old = f"{releases.prefix('1.0.3')}/sbin/redmutexd"
-        self.assert_adopted(self.hold_through_change(self.start_quorum(), self.url, old_program=old))
-
     def test_last_release_adopts_each_kind_of_lock_and_hands_it_back(self) -> None:
         old, quorum = f"{releases.prefix(releases.last())}/sbin/redmutexd", self.start_quorum()
         clients = self.hold_through_change(quorum, quorum, new_program=old)
@@ -126,7 +122,7 @@ class FromQuorum(NewUrlCase):
         self.assert_adopted(clients)
 
     def test_state_file_opens_in_both_directions_with_each_release(self) -> None:
-        programs = [f"{releases.prefix(version)}/sbin/redmutexd" for version in releases.versions()[1:]]
+        programs = [f"{releases.prefix(version)}/sbin/redmutexd" for version in releases.versions()]
         self.host.configure(f"[mutex *]\nurl = {self.start_quorum()}\nkey = lock:{{name}}\n")
         self.restart()
         for old in programs:

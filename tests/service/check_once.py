@@ -5,14 +5,11 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import signal
 from typing import Any
-from unittest import mock
 
-from once_case import ONCE, WORK, OnceCase, crash, host, old_program, section, upgrade
+from once_case import ONCE, WORK, OnceCase, crash, host, section, upgrade
 from url_case import AS_ANY_USER, CONTAINER, URL, Holder, environment, key_of, world
-from connection import Connection
 import own_machine
 import url_case
 
@@ -31,11 +28,6 @@ require("redmutex").lock("a", { once: 3_600_000 }, async () => {
     if (status) throw status;
 }).then(() => process.exit(), (error) => process.exit(error.code === "already_done" ? 0 : error));
 """
-
-
-def old_host() -> Any:
-    with mock.patch.object(world, "DAEMON", old_program("0.7.0")):
-        return host()
 
 
 class Success(OnceCase):
@@ -305,50 +297,3 @@ class Refusals(OnceCase):
         daemon.configure(section(settings="slots = 2"))
         daemon.signal(signal.SIGHUP)
         self.assert_exits(waiter, 70)
-
-
-class OlderRelease(OnceCase):
-    def test_old_release_waits_first_in_line_until_the_mark_ends(self) -> None:
-        old = old_host()
-        job = self.running(host())
-        with Connection(old.path) as connection:
-            connection.say("ACQUIRE a wait=forever")
-            self.await_waiting_hosts(1)
-            waiter = self.waiting(host())
-            self.finish(job)
-            self.assert_skips(waiter)
-            self.assertEqual(json.loads(self.at(old, "info", "--json", "a").stdout)["waiters"], 1)
-            self.at(old, "break", "a")
-            self.assertRegex(connection.hear(), "^OK ")
-
-    def test_hold_of_an_old_release_is_no_success(self) -> None:
-        self.at(old_host(), "run", "--hold", "1h", "a", "true")
-        self.assert_exits(self.job(host(), "-n"), 1)
-
-    def test_old_release_refuses_the_option_and_sees_a_cooldown(self) -> None:
-        old = old_host()
-        self.assertIn("too old", self.at(old, *ONCE, "a", "true", status=70).stderr)
-        self.finish(self.running(host()))
-        self.assertIn("a: cooling down", self.at(old, "info", "a").stdout)
-
-    def test_old_release_starts_while_the_job_runs(self) -> None:
-        daemon = host()
-        job = self.running(daemon)
-        with mock.patch.object(world, "DAEMON", old_program("0.7.0")):
-            crash(daemon)
-        self.finish(job)
-        self.assertIn("may be repeated", job.errors())
-        self.running(host())
-
-    def test_a_downgrade_waits_for_the_job(self) -> None:
-        program = shutil.copy(world.DAEMON, self.redis.directory)
-        with mock.patch.object(world, "DAEMON", program):
-            daemon = host("local:")
-        job = self.running(daemon)
-        os.unlink(program)
-        shutil.copy(old_program("0.7.0"), program)
-        daemon.signal(signal.SIGUSR2)
-        daemon.until_it_logs("cannot take over while")
-        self.finish(job)
-        upgrade(daemon)
-        self.assertIn("a: cooling down", self.at(daemon, "info", "a").stdout)

@@ -4,14 +4,11 @@
 from __future__ import annotations
 
 import json
-import os
-import shutil
 import signal
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
-from once_case import crash, old_program, upgrade
+from once_case import crash, upgrade
 from once_per_case import DAY, HOUR, OncePerCase
 from url_case import AS_ANY_USER, CONTAINER, PASSWORD, PORT, URL, Holder, world
 import own_machine
@@ -393,27 +390,3 @@ class Refusals(OncePerCase):
     def test_slots_and_nesting(self) -> None:
         self.assert_fails(self.job(f"{URL}?slots.a=2"), 70, "slots")
         self.assert_fails(self.job(URL, before=["redmutex", "run", "a", "--"]), 70, "inside a lock")
-
-
-class OlderRelease(OncePerCase):
-    def test_old_release_refuses_the_option_and_respects_the_mark(self) -> None:
-        with mock.patch.object(world, "DAEMON", old_program("0.8.0")):
-            old = self.host()
-        self.assert_fails(self.job(old), 70, "too old")
-        self.assert_runs(self.job(URL))
-        self.at(old, "run", "--once", "1h", "a", "false")
-        self.at(old, "run", "-n", "a", "true", status=1)
-
-    def test_a_downgrade_waits_for_the_job(self) -> None:
-        old = old_program("0.8.0")
-        program = shutil.copy(world.DAEMON, self.redis.directory)
-        with mock.patch.object(world, "DAEMON", program):
-            daemon = self.host("local:")
-        job = self.running(daemon)
-        os.unlink(program)
-        shutil.copy(old, program)
-        daemon.signal(signal.SIGUSR2)
-        daemon.until_it_logs("cannot take over while a job with --once-per")
-        self.finish(job)
-        upgrade(daemon)
-        self.assertIn("a: done", self.at(daemon, "info", "a").stdout)

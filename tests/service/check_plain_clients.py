@@ -203,10 +203,10 @@ class PlainClients(RestartCase):
             self.host.start()
             self.assert_kept(*clients)
 
-    def test_release_1_0_1_keeps_the_locks_too(self) -> None:
+    def test_last_release_keeps_the_locks_too(self) -> None:
         clients = self.take_each_kind()
         for _ in range(2):
-            self.restart(f"{releases.prefix('1.0.1')}/sbin/redmutexd")
+            self.restart(f"{releases.prefix(releases.last())}/sbin/redmutexd")
             self.assert_kept(*clients)
         for client in clients.values():
             client.close()

@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 from typing import Any, ContextManager, Iterator, Sequence
 
+import releases
 from connection import Connection
 from holders import Holder
 from resp import ServerError
@@ -100,10 +101,8 @@ class Locks(OutageCase):
         self.addCleanup(peer.close)
         return str(peer.socket.getpeername())
 
-    def release_1_0(self) -> str:
-        if "REDMUTEX_1_0" not in os.environ:
-            self.skipTest("REDMUTEX_1_0 is not set")
-        return f"{os.environ['REDMUTEX_1_0']}/sbin/redmutexd"
+    def last_release(self) -> str:
+        return f"{releases.prefix(releases.last())}/sbin/redmutexd"
 
     def lock_keys(self) -> list[bytes]:
         keys = self.redis.ask("KEYS", "*")
@@ -167,8 +166,8 @@ class Locks(OutageCase):
     def test_waiters_of_a_url_daemon_let_other_hosts_in(self) -> None:
         self.check_waiters_let_others_in(self.url_daemon())
 
-    def test_waiters_let_a_host_with_1_0_in(self) -> None:
-        self.check_waiters_let_others_in(self.service().path, self.release_1_0())
+    def test_waiters_let_a_host_with_the_last_release_in(self) -> None:
+        self.check_waiters_let_others_in(self.service().path, self.last_release())
 
     def test_older_waiters_on_several_hosts_let_another_host_in(self) -> None:
         services = [self.service() for _ in range(3)]
@@ -233,8 +232,8 @@ class Locks(OutageCase):
     def test_upgrade_keeps_the_waiters(self) -> None:
         self.check_upgrade_from(DAEMON)
 
-    def test_upgrade_from_1_0_ends_its_repeated_commands(self) -> None:
-        self.check_upgrade_from(self.release_1_0())
+    def test_upgrade_from_the_last_release_keeps_the_waiters(self) -> None:
+        self.check_upgrade_from(self.last_release())
 
 
 class Answers(OutageCase):

@@ -11,8 +11,7 @@ import zoneinfo
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
-import releases
-from url_case import OTHER_HOST, URL, UrlCase, environment, key_of
+from url_case import URL, UrlCase, environment, key_of
 
 WITHOUT_TZDATA = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /usr/share && exec "$@"', "-"]
 
@@ -85,16 +84,6 @@ class Mistakes(OptionCase):
         for typed in ("day +3h", "'day +3h'", "day + 3h", "day+ 3h"):
             self.assert_hint(typed, "day+3h")
         self.command("run", "--once-per", "day", "+3h", "--", "true")  # the name of a lock
-
-
-class OlderHosts(OptionCase):
-    def test_1_0_0_shares_a_step_only_as_a_range(self) -> None:
-        old = {"PATH": f"{releases.prefix('1.0.0')}/bin:{releases.prefix('1.0.0')}/sbin:/usr/bin:/bin"}
-        month = 3 if datetime.now().month % 6 in (0, 1) else 1  # no tick is near
-        step = f"0 0 1 {month}/6 *"
-        self.command("run", "--once-per", step, "a", "true", status=64, **old)
-        self.command("run", "--once-per", step, "a", "true")
-        self.command("run", "--once-per", step.replace("/", "-12/"), "-n", "a", "false", url=OTHER_HOST, **old)
 
 
 class TimeZones(OptionCase):

@@ -5,12 +5,10 @@ from __future__ import annotations
 
 import contextlib
 import signal
-from pathlib import Path
 from typing import Any, Iterator, Sequence
 
 from url_case import PORT, URL, Holder, UrlCase, environment, key_of, world
 from connection import Connection
-import releases
 
 ONCE = ("run", "--once", "1h")
 # Runs until it reads its exit status. A signal makes it exit with 0.
@@ -23,10 +21,6 @@ def section(url: str = URL, settings: str = "") -> str:
 
 def host(url: str = URL, settings: str = "", before: Sequence[str] = ()) -> Any:
     return world.Daemon(section(url, settings), before=before)
-
-
-def old_program(release: str) -> Path:
-    return next(Path(releases.prefix(release)).glob("*bin/redmutexd"))
 
 
 def crash(daemon: Any) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Installations of earlier releases, which variables such as REDMUTEX_0_4 name. `.ci/run` builds them."""
+"""Installations of earlier releases, which variables such as REDMUTEX_1_0_8 name. `.ci/run` builds them."""
 
 import os
 import re
@@ -10,7 +10,7 @@ REASON = "needs an earlier release"  # summary.sh looks for these words
 
 
 def versions() -> list[str]:
-    """Return the versions of all releases, oldest first."""
+    """Return the versions in tests/compat/releases.txt, oldest first."""
     lines = (Path(__file__).resolve().parents[1] / "compat/releases.txt").read_text("utf-8").splitlines()
     return [line.split()[0] for line in lines if not line.startswith("#")]
 
@@ -20,7 +20,7 @@ def last() -> str:
 
 
 def variable(version: str) -> str:
-    """Return REDMUTEX_1_0 for 1.0.0, and REDMUTEX_1_0_1 for 1.0.1."""
+    """Return REDMUTEX_1_0_8 for 1.0.8, and REDMUTEX_1_1 for 1.1.0."""
     return "REDMUTEX_" + version.removesuffix(".0").replace(".", "_")
 
 
@@ -29,7 +29,7 @@ def has(version: str) -> bool:
 
 
 def prefix(version: str) -> str:
-    """Return the prefix of a release such as "0.4.0", or skip the test."""
+    """Return the prefix of a release such as "1.0.8", or skip the test."""
     if not has(version):
         raise unittest.SkipTest(REASON)
     return os.environ[variable(version)]

@@ -6,7 +6,6 @@ import subprocess
 import sys
 
 from url_case import URL, WAIT_MS, UrlCase, daemons, environment, for_clients, not_with, url_only, world
-import releases
 from timeouts import patient_url
 
 # The same locks through other daemons.
@@ -75,10 +74,6 @@ class Nesting(AcrossCase):
 
     def test_command_nests_without_the_variables_of_its_job(self) -> None:
         self.command(*RUN[1:], "env", "-u", "REDMUTEX_HELD", "-u", "REDMUTEX_SOCKET", *RUN, "true")
-
-    def test_client_of_0_5_0_uses_the_daemon_of_its_job(self) -> None:
-        old = f"{releases.prefix('0.5.0')}/bin/redmutex"
-        self.command(*RUN[1:], old, "run", "a,b", "--", "redmutex", "--url", patient_url(self.redis.url), "exists", "b")
 
     def test_other_daemon_waits_for_a_slot_outside_the_job(self) -> None:
         url = f"{URL}?slots=2"

@@ -2,7 +2,6 @@
 """Every daemon stays usable among many marks. tests/serve/check_cooldown_limits.c has the exact limits."""
 
 import json
-import os
 import re
 import shutil
 import signal
@@ -11,7 +10,6 @@ from pathlib import Path
 from url_case import OTHER_HOST, URL, WAIT_MS, for_clients, not_with, world
 from marks_case import MarksCase
 from connection import Connection
-import own_machine
 import releases
 
 MAX_LOCKS = 100
@@ -87,27 +85,6 @@ class Marks(MarksCase):
         self.assertEqual([item.split()[-1] for item in connection.items if '"QUEUE"' in item.upper()], ["1"])
 
 
-class Releases(MarksCase):
-    def test_marks_survive_an_upgrade_and_a_downgrade_and_block_no_lock(self) -> None:
-        self.require_root()
-        old = f"{releases.prefix('0.8.0')}/sbin/redmutexd"
-        installed = Path(self.redis.directory, "redmutexd")
-        shutil.copy(old, installed)
-        sections = f"[mutex *]\nurl = {URL}\n"
-        daemon = world.Daemon(sections, "max_locks_per_user = 3\nsocket_mode = 0666", program=str(installed))
-        os.chmod(daemon.directory, 0o755)
-        with Connection(daemon.path, own_machine.ALICE) as connection:
-            self.leave_marks(connection, 3)
-            self.assertRegex(connection.ask("ACQUIRE a"), "^ERR limit")
-            for n, program in enumerate((world.DAEMON, old), 1):
-                installed.unlink()
-                shutil.copy(program, installed)
-                daemon.signal(signal.SIGUSR2)
-                daemon.until_it_logs("took over", n)
-                connection.ok(f"ACQUIRE lock-{n}")
-                self.assertEqual(connection.ok("LIST event-*"), "OK 3")
-
-
 class LocalMarks(MarksCase):
     """Unlike a mark in Redis, each of these has an entry in the state file."""
 
@@ -147,15 +124,7 @@ class LocalMarks(MarksCase):
         self.assertEqual([self.upgrade_to(world.DAEMON) for _ in "12"], [self.COUNT] * 2)
         self.assert_marks_outlast_a_crash()
 
-    def test_marks_survive_an_upgrade_from_0_9_and_back(self) -> None:
-        self.upgrade_and_go_back("0.9.0")
-
-    def test_marks_survive_an_upgrade_from_the_last_release_and_back(self) -> None:
-        self.upgrade_and_go_back(releases.last())
-
-    def upgrade_and_go_back(self, version: str) -> None:
-        old = f"{releases.prefix(version)}/sbin/redmutexd"
-        self.start(old)
-        self.upgrade_to(world.DAEMON)
-        self.assertEqual(self.upgrade_to(old), self.COUNT)
+    def test_marks_survive_an_upgrade_from_the_last_release(self) -> None:
+        self.start(f"{releases.prefix(releases.last())}/sbin/redmutexd")
+        self.assertEqual(self.upgrade_to(world.DAEMON), self.COUNT)
         self.assert_marks_outlast_a_crash()

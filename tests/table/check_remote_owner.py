@@ -8,7 +8,6 @@ from typing import Any
 
 from url_case import DAEMON, URL, Holder, for_clients, key_of, not_with, own_machine, world
 
-import releases
 from bad_days import CRASH, RESTART, UPGRADE, BadDayCase
 from table_daemons import Service
 
@@ -104,18 +103,3 @@ class OrdinaryLock(OwnerCase):
     def test_announcement_has_no_owner(self) -> None:
         self.holder().lock("a")
         self.assertNotIn("owner=", self.announcement())
-
-
-class BesideRelease104(OwnerCase):
-    def test_old_daemon_shows_the_commands_pid(self) -> None:
-        self.start_other_host(f"{releases.prefix('1.0.4')}/sbin/redmutexd")
-        _, command_pid = self.holding_script()
-        self.assert_holder_is_shown_as(command_pid)
-        self.assertEqual(self.shown_json("log --all-hosts a"), [])
-
-    def test_old_daemon_announces_the_commands_pid(self) -> None:
-        old = Service(URL, (), f"{releases.prefix('1.0.4')}/sbin/redmutexd")
-        _, command_pid = self.holding_script(**old.variables)
-        self.start_other_host()
-        self.assert_holder_is_shown_as(command_pid)
-        self.assertEqual(self.shown_json("log --all-hosts a"), [])

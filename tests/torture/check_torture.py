@@ -286,7 +286,7 @@ class Rows(unittest.TestCase):
 
 
 class AtRest(unittest.TestCase):
-    def setUp(self) -> None:
+    def start(self, program: str = world.DAEMON) -> None:
         url = "local:"
         if world.REDIS:
             redis = world.Redis()
@@ -296,30 +296,28 @@ class AtRest(unittest.TestCase):
         daemon = world.Daemon(sections, start=False)
         self.addCleanup(daemon.end)
         self.program = os.path.join(daemon.directory, "redmutexd")
-        os.symlink(os.path.abspath(world.DAEMON), self.program)
+        os.symlink(os.path.abspath(program), self.program)
         daemon.process = world.spawn([self.program, "-c", daemon.ini], daemon.log)
         daemon.until_it_listens()
         self.stock = at_rest.Stock(daemon, random.Random(1))
         self.addCleanup(self.stock.close)
 
     def test_locks_of_all_kinds_are_written_ahead_and_kept(self) -> None:
+        self.start()
         for _ in range(2):
             self.assertGreater(self.stock.upgrade(), at_rest.N_MUTEXES * 0.7)
         self.stock.check()
 
-    def test_locks_of_all_kinds_go_to_earlier_releases_and_come_back(self) -> None:
-        directories = [releases.prefix(version) for version in ("0.2.0", "0.3.0") if releases.has(version)]
-        if not directories:
-            self.skipTest(releases.REASON)
-        for directory in directories:
-            for program in (f"{directory}/sbin/redmutexd", world.DAEMON):
-                os.unlink(self.program)
-                os.symlink(os.path.abspath(program), self.program)
-                self.stock.upgrade()
-        self.assertRegex(self.stock.daemon.log_text(), r"took over from redmutexd 0\.[23]\.")
+    def test_locks_of_all_kinds_come_from_the_last_release(self) -> None:
+        self.start(f"{releases.prefix(releases.last())}/sbin/redmutexd")
+        os.unlink(self.program)
+        os.symlink(os.path.abspath(world.DAEMON), self.program)
+        self.stock.upgrade()
+        self.assertIn(f"took over from redmutexd {releases.last()}", self.stock.daemon.log_text())
         self.stock.check()
 
     def test_locks_of_all_kinds_are_adopted_or_removed_after_a_crash(self) -> None:
+        self.start()
         self.stock.upgrade()
         self.stock.crash()
         self.stock.check()

@@ -21,14 +21,16 @@ for file in client/python/redmutex/_version.py NEWS.md debian/changelog package.
 	cp "$srcdir/$file" "$file"
 done
 version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' client/python/redmutex/_version.py)
-printf '## %s (2026-12-01)\n\n## 0.0.1 (2026-11-01)\n\n### Breaking\n' "$version" >NEWS.md
+printf '## %s (2026-12-01)\n\n## 0.0.1 (2026-11-01)\n\n### Upgrading\n' "$version" >NEWS.md
 sed -i '1s/UNRELEASED/unstable/' debian/changelog
 git init -q .
 git add -A
 git commit -q -m "The previous release"
-mkdir -p tests/compat tests/data/{conf,interface,programs,redmutex,state,upgrade}-0.0.0
+mkdir -p tests/compat tests/data/{conf,interface,programs,redmutex,state,upgrade}-0.0.1
 echo "0.0.1 $(git rev-parse --short HEAD)" >tests/compat/releases.txt
-echo true >tests/data/programs-0.0.0/program.sh
+echo true >tests/data/programs-0.0.1/program.sh
+echo old >tests/data/state-0.0.1/state
+echo "# None." >tests/compat/exceptions.txt
 git add -A
 git commit -q -m "A release"
 failed=0
@@ -79,10 +81,12 @@ echo "0.0.2 1234567" >>tests/compat/releases.txt
 refuses "a shallow clone" "is not in this clone"
 
 # Compared with the previous release.
-echo false >tests/data/programs-0.0.0/program.sh
+echo false >tests/data/programs-0.0.1/program.sh
 refuses "a released program that was edited" "programs above were edited"
-sed -i "s/^## $version .*/&\n\n### Breaking/" NEWS.md
-refuses "news of a break" "must not break programs"
+echo new >tests/data/state-0.0.1/state
+refuses "a stored file that was edited" "stored files above were edited"
+echo "program.sh all it is broken" >>tests/compat/exceptions.txt
+refuses "a break without a step" "no step under 'Upgrading'"
 echo "/* more */" >>client/lib/calls.c
 refuses "a library that changed under the same version" "its version-info has not"
 sed -i '/redmutex_break;/d' client/lib/libredmutex.sym

@@ -131,8 +131,8 @@ class Cluster(UrlCase):
         world.until("six maps", lambda: statistic(self.node, r"cmdstat_cluster\S*?:calls=") >= 6)
         self.assertLess(statistic(self.node, "cmdstat_auth:calls="), 4)
 
-    def test_waiters_of_0_7_0_are_woken(self) -> None:
-        old = releases.prefix("0.7.0")
+    def test_waiters_of_the_last_release_are_woken(self) -> None:
+        old = releases.prefix(releases.last())
         for verb, name, *rest in (["wait", "a"], ["run", "b", "--", "true"]):
             token = self.lock(name)
             waiter = subprocess.Popen([f"{old}/bin/redmutex", verb, name, *rest], env=environment(self.URL))

@@ -101,7 +101,7 @@ class FirstLogin(UrlCase):
         world.until("the end of the daemon", lambda: not daemons())
 
     def test_starter_and_daemon_may_be_of_different_releases(self) -> None:
-        old = releases.prefix("0.6.0")
+        old = releases.prefix(releases.last())
         pairs = [(f"{old}/bin/redmutex", f"{TOOLS}/bin/redmutexd")]
         if not os.path.samefile(f"{world.BUILD}/client/redmutex", world.DAEMON):  # the static file is its own daemon
             pairs.append((f"{TOOLS}/bin/redmutex", f"{old}/sbin/redmutexd"))

@@ -19,8 +19,7 @@ NODE_APP = "require(process.argv[1]).lock('db', { wait: 10000 }, () => {})"
 
 
 def old_prefixes() -> list[str]:
-    versions = releases.versions()
-    return [releases.prefix(version) for version in versions[versions.index("0.6.0") :]]
+    return [releases.prefix(version) for version in releases.versions()]
 
 
 def old_commands() -> list[str]:
