@@ -70,6 +70,14 @@ static struct addresses *addresses_new(size_t n)
 	return xcalloc(1, sizeof(struct addresses) + n * sizeof(struct sockaddr_storage));
 }
 
+static bool addresses_contain(const struct addresses *all, const struct addrinfo *info)
+{
+	for (size_t i = 0; i < all->n; i++)
+		if (memcmp(&all->at[i], info->ai_addr, info->ai_addrlen) == 0)
+			return true;
+	return false;
+}
+
 /* Appends the host's addresses. @flags, and the result: as for getaddrinfo(3) */
 static int addresses_add(struct addresses *all, size_t n_max, const char *host, int flags)
 {
@@ -79,8 +87,11 @@ static int addresses_add(struct addresses *all, size_t n_max, const char *host, 
 
 	if (error)
 		return error;
-	for (const struct addrinfo *info = list; info && all->n < n_max; info = info->ai_next)
-		memcpy(&all->at[all->n++], info->ai_addr, info->ai_addrlen);
+	for (const struct addrinfo *info = list; info && all->n < n_max; info = info->ai_next) {
+		/* The hosts file may list an address twice. */
+		if (!addresses_contain(all, info))
+			memcpy(&all->at[all->n++], info->ai_addr, info->ai_addrlen);
+	}
 	freeaddrinfo(list);
 	return 0;
 }

@@ -16,7 +16,7 @@ struct resolver;
 /* Stays below TasksMax= of the systemd unit. While this many look-ups hang, further ones fail. */
 enum { LOOKUPS_MAX = 48 };
 
-/* The addresses of a host. Unused bytes are 0, so memcmp() can compare addresses. */
+/* The distinct addresses of a host. Unused bytes are 0, so memcmp() can compare addresses. */
 struct addresses {
 	size_t n;
 	struct sockaddr_storage at[];
