@@ -35,6 +35,10 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/script.c \
 	daemon/store/redis/script_reply.c \
 	daemon/store/redis/sentinel.c \
+	daemon/store/redis/sentinel_choice.c \
+	daemon/store/redis/sentinel_opinion.c \
+	daemon/store/redis/sentinel_peer.c \
+	daemon/store/redis/sentinel_vouch.c \
 	daemon/store/redis/server_error.c \
 	daemon/store/redis/to_cluster.c \
 	daemon/store/redis/topology.c \

@@ -10,6 +10,7 @@
 #include "serve/report/elsewhere.h"
 #include "store/cluster/cluster.h"
 #include "store/redis/script.h"
+#include "store/redis/sentinel_opinion.h"
 #include "store/redis/server_error.h"
 #include "store/redis/topology.h"
 
@@ -85,18 +86,31 @@ static void check_server(const struct named_server *server)
 	CHECK(server->port >= 1 && server->port <= 65535);
 }
 
+static void try_opinion(const redisReply *reply)
+{
+	struct opinion opinion = {0};
+
+	opinion_read_sentinels(&opinion, reply);
+	opinion_read_replicas(&opinion, reply);
+	opinion_read_address(&opinion, reply);
+	opinion_read_master(&opinion, reply);
+	if (opinion.state == OPINION_GIVEN) {
+		check_server(&opinion.master);
+		CHECK(opinion.master.host[0] != '\0');
+	}
+	CHECK(opinion.epoch == 0 || reply->elements >= 2);
+	CHECK(opinion.n_sentinels > 0);
+	CHECK(opinion.view.n_replicas_alive <= opinion.view.n_replicas_shown);
+}
+
 /* The same reply from a sentinel, and from a node of a cluster. */
 static void try_topology(const redisReply *reply)
 {
 	struct hash_slot_range range;
 	struct named_server server;
 
-	if (topology_read_master(reply, &server)) {
-		check_server(&server);
-		CHECK(server.host[0] != '\0');
-	}
+	try_opinion(reply);
 	CHECK(!topology_is_announcement(reply) || reply->elements == 3);
-	CHECK(topology_read_epoch(reply) == 0 || reply->elements >= 2);
 	if (reply->type == REDIS_REPLY_ERROR && topology_read_redirection(reply->str, &server))
 		check_server(&server);
 	for (size_t i = 0; i < reply->elements; i++) {

@@ -23,6 +23,7 @@ store_tests = \
 	tests/store/check_resolve \
 	tests/store/check_restricted \
 	tests/store/check_sentinel \
+	tests/store/check_sentinel_rules \
 	tests/store/check_server \
 	tests/store/check_stale \
 	tests/store/check_tls \
@@ -60,6 +61,7 @@ tests_store_check_resolve_LDADD = $(store_fixture_libs) -ldl
 tests_store_check_restricted_LDADD = $(store_fixture_libs)
 tests_store_check_tls_LDADD = $(store_fixture_libs)
 tests_store_check_sentinel_LDADD = $(store_fixture_libs)
+tests_store_check_sentinel_rules_LDADD = $(store_fixture_libs)
 
 quorum_tests = \
 	tests/store/check_fences \

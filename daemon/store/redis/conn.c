@@ -360,17 +360,29 @@ static void conn_note_error(struct conn *conn, int error)
 		conn->connect_error = error;
 }
 
+/* A probe skips the same addresses as the connection that owns it. */
+static bool conn_skips(struct conn *conn, const struct sockaddr_storage *address)
+{
+	struct conn *owner = conn->probed ? conn->probed : conn;
+
+	return owner->class->skips && owner->class->skips(owner, address);
+}
+
 /* Tries the host's remaining addresses one after the other. */
 static void conn_connect_next(struct conn *conn)
 {
 	conn->state = CONN_CONNECTING;
 	while (conn->n_untried > 0) {
+		const struct sockaddr_storage *next =
+			&conn->addresses->at[conn->next_address++ % conn->addresses->n];
 		const struct sockaddr *peer = (struct sockaddr *)&conn->peer;
 		char number[ADDRESS_SIZE], port[8];
 		int error;
 
 		conn->n_untried--;
-		conn->peer = conn->addresses->at[conn->next_address++ % conn->addresses->n];
+		if (conn_skips(conn, next))
+			continue;
+		conn->peer = *next;
 		if (getnameinfo(peer, sizeof(conn->peer), number, sizeof(number), port,
 				sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
 			conn_note_error(conn, EAFNOSUPPORT);
@@ -385,7 +397,9 @@ static void conn_connect_next(struct conn *conn)
 		conn_note_error(conn, error);
 		conn_free_context(conn);
 	}
-	conn_fail(conn, "%s", strerror(conn->connect_error));
+	conn->has_skipped_all = !conn->connect_error;
+	conn_fail(conn, "%s",
+		  conn->has_skipped_all ? "no address to try" : strerror(conn->connect_error));
 }
 
 static void conn_resolved(struct resolver *resolver, struct addresses *all, const char *error)
@@ -439,6 +453,7 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 	conn->n_steps = 0;
 	conn->is_overdue = false;
 	conn->lasting = false;
+	conn->has_skipped_all = false;
 	conn->first = address->first ? *address->first : (struct sockaddr_storage){0};
 	if (conn->was_overtaken) {
 		conn->first = conn->peer;

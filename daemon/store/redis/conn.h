@@ -64,6 +64,8 @@ struct conn_class {
 	bool (*gives_up)(struct conn *conn);
 	/* May change the address of the next probe, to try another server. May be NULL. */
 	void (*aim_probe)(struct conn *conn, struct conn_address *address);
+	/* Return: true if this IP address of the host must not be tried. May be NULL. */
+	bool (*skips)(struct conn *conn, const struct sockaddr_storage *address);
 	/* Adds what the owner knows to @facts. May be NULL. */
 	void (*add_facts)(struct conn *conn, struct patience_facts *facts);
 	int64_t first_pause_ms, max_pause_ms; /* for conn_next_pause_ms() */
@@ -121,6 +123,7 @@ struct conn {
 	struct error_reply error;
 	bool masks_host; /* set by the owner: a server has named the host, so it may be a secret */
 	bool lasting;	 /* read in closed(): the failure lasts until an administrator acts */
+	bool has_skipped_all; /* read in closed(): skips() has left no address to try */
 };
 
 /* @login: borrowed; its members may change */

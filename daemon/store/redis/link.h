@@ -83,6 +83,8 @@ struct link_class {
 	 * case @why is set to the reason, or to NULL if the address will be known in a moment.
 	 */
 	const struct conn_address *(*where)(const struct link_setup *setup, const char **why);
+	/* Return: why the server of link->shake must not be used, or NULL. May be NULL. */
+	const char *(*check)(struct link *link);
 	/* Is any link to the server up? */
 	bool (*is_up)(const struct link_setup *setup);
 	/* The connection can be used. link->shake describes the server. */

@@ -157,6 +157,20 @@ static const struct conn_address *redis_where(const struct link_setup *setup, co
 	return redis->sentinel ? sentinel_where(redis->sentinel, why) : &redis->address;
 }
 
+static const char *redis_check(struct link *link)
+{
+	struct sentinel *sentinel = redis_of_link(link)->sentinel;
+
+	return sentinel ? sentinel_check_server(sentinel, link->shake.run_id) : NULL;
+}
+
+static bool redis_master_is_up(void *arg)
+{
+	const struct redis *redis = arg;
+
+	return redis_is_up(&redis->store);
+}
+
 static bool redis_setup_is_up(const struct link_setup *setup)
 {
 	return redis_is_up(&redis_of_setup(setup)->store);
@@ -454,6 +468,7 @@ static enum link_listens redis_listens(struct link *link, const struct store_key
 static const struct link_class redis_link_class = {
 	.done = redis_done,
 	.where = redis_where,
+	.check = redis_check,
 	.is_up = redis_setup_is_up,
 	.up = redis_up,
 	.idled = redis_idled,
@@ -580,6 +595,7 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 {
 	const struct redis *redis = container_of(store, const struct redis, store);
 	const struct link *link = &redis->links[redis->current];
+	const char *denial = redis->sentinel ? sentinel_denial(redis->sentinel) : NULL;
 
 	if (redis->is_one_of_several && redis_is_down(store))
 		warning_report(store, fn, arg, STORE_WARNING_DOWN, "%s", link->last_failure);
@@ -587,6 +603,8 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", redis->replicas.failure);
 	if (redis->was_up)
 		warnings_of_server(store, &redis->shake, fn, arg);
+	if (denial)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", denial);
 	if (redis_lacks_pubsub(redis))
 		warning_report(store, fn, arg, STORE_WARNING_NO_PUBSUB, WARNING_NO_PUBSUB);
 	if (redis->denies[LINK_REPORT_LOSS] || redis->denies[LINK_LISTEN_FOR_LOSS])
@@ -676,6 +694,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 			.tls = redis->own_tls,
 			.connect_timeout_ms = settings->connect_timeout_ms,
 			.moved = redis_moved,
+			.is_up = redis_master_is_up,
 			.arg = redis,
 		});
 	event_assign(&redis->cluster_timer, env->base, -1, 0, redis_cluster_cb, redis);

@@ -2,74 +2,51 @@
 /*
  * Follows the master that Redis Sentinel names.
  *
- * There are two connections to each sentinel. One asks for the master's address every
- * ASK_INTERVAL_MS, and when the known master can't be used. The other subscribes to the messages of
- * a failover. A message may be late or about another master, so it only triggers new questions.
- *
- * Sentinels may disagree. The answer with the highest configuration epoch belongs to the latest
- * failover and is followed. A lower epoch is followed only if most sentinels answer it, since they
- * may have been set up anew. The link that connects to the named server checks that it is a master.
- *
- * A question has two commands. GET-MASTER-ADDR-BY-NAME answers the address, and MASTER the epoch.
- * MASTER has an address, too, but that is not used: during a failover, the leading sentinel
- * reports the old address there, together with the new epoch.
+ * Each address of a host name counts as a sentinel, and gets a peer (sentinel_peer.h) that keeps
+ * its opinion up to date. This file owns the peers and the opinions. The decisions are made
+ * elsewhere: sentinel_choice.h chooses the master, and sentinel_vouch.h says whether the sentinels
+ * stand by it. The link that connects to the chosen server checks that it is a master.
  */
 #include "config.h"
 
 #include "store/redis/sentinel.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/message.h"
-#include "store/redis/log_throttle.h"
+#include "store/redis/sentinel_choice.h"
+#include "store/redis/sentinel_peer.h"
+#include "store/redis/sentinel_vouch.h"
 #include "store/redis/server_error.h"
-#include "store/redis/topology.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
+#define WARNING_NO_VIEW                                                                            \
+	"the sentinels refuse SENTINEL REPLICAS or SENTINEL SENTINELS, so a network split may go " \
+	"unnoticed; hint: add +sentinel|replicas +sentinel|sentinels to their ACL rule, see "      \
+	"redmutexd(8)"
+
 enum {
-	ASK_INTERVAL_MS = 2000, /* the questions also show whether the sentinel still answers */
-	ASK_SOON_MS = 100,	/* the least time between two questions */
-	RETRY_MIN_MS = 50,
-	RETRY_MAX_MS = 2000,
+	PEERS_MAX = 2 * URL_HOSTS_MAX,
+	VIEW_MS = 1000, /* once views are needed, the questions include them for this long */
 	WHY_SIZE = 256,
-};
-
-/* A sentinel's answer about the master. */
-struct opinion {
-	bool valid;
-	char host[TOPOLOGY_HOST_SIZE];
-	int port;
-	int64_t epoch;
-};
-
-/* One sentinel. */
-struct sentinel_peer {
-	struct sentinel *sentinel;
-	struct conn_address address;
-	struct conn ask;    /* asks for the master; its timer reconnects, asks, or times out */
-	struct conn ear;    /* subscribes to the messages */
-	unsigned n_answers; /* number of replies that are still to come */
-	int64_t asked_us;   /* when the last question was sent */
-	bool wanted;	    /* ask again after ASK_SOON_MS */
-	bool tried;	    /* the sentinel has answered, or could not be reached */
-	bool deaf_told;	    /* it was logged that the sentinel refuses SUBSCRIBE */
-	struct log_throttle log_throttle;
-	struct opinion answer;	/* the answer that is being read */
-	struct opinion opinion; /* the last complete answer */
 };
 
 struct sentinel {
 	struct sentinel_setup setup;
-	const char *name;
-	struct opinion current;	     /* the master that the daemon uses */
-	struct conn_address address; /* of that master, for connecting to it */
-	char why[WHY_SIZE];
+	struct peer_setup peer_setup;
+	struct choice choice;
+	struct conn_address address;	/* of the chosen master, for connecting to it */
+	char server_id[SERVER_ID_SIZE]; /* of the server that was last met there; empty: none */
+	bool is_checked;		/* a server there has had choice.run_id */
+	int64_t view_until_us;
+	bool denial_told;
+	char why[WHY_SIZE]; /* the last failure of a peer */
 	unsigned n_peers;
-	struct sentinel_peer peers[];
+	struct sentinel_peer *peers[PEERS_MAX]; /* owned */
+	struct opinion opinions[PEERS_MAX];	/* one for each peer */
 };
 
 static int64_t sentinel_now_us(const struct sentinel *sentinel)
@@ -77,359 +54,255 @@ static int64_t sentinel_now_us(const struct sentinel *sentinel)
 	return clock_now_us(sentinel->setup.env->clock);
 }
 
-/* ------------------------------------------------------------------ opinions */
-
-static bool opinion_same_address(const struct opinion *a, const struct opinion *b)
+static struct sentinel *sentinel_of(const struct sentinel_peer *peer)
 {
-	return a->port == b->port && strcmp(a->host, b->host) == 0;
+	return container_of(peer->setup, struct sentinel, peer_setup);
 }
 
-static unsigned sentinel_count_for(const struct sentinel *sentinel, const struct opinion *wanted)
+void sentinel_ask(struct sentinel *sentinel)
 {
-	unsigned n = 0;
+	for (unsigned i = 0; i < sentinel->n_peers; i++)
+		peer_ask_soon(sentinel->peers[i]);
+}
+
+/* ------------------------------------------------------------------ addresses */
+
+static void sentinel_add_peer(struct sentinel *sentinel, const struct conn_address *address,
+			      bool is_further)
+{
+	const unsigned i = sentinel->n_peers++;
+
+	sentinel->peers[i] =
+		peer_new(&sentinel->peer_setup, address, is_further, &sentinel->opinions[i]);
+}
+
+/* Do both serve the same entry of the url? */
+static bool are_siblings(const struct sentinel_peer *a, const struct sentinel_peer *b)
+{
+	return a->address.host == b->address.host;
+}
+
+/*
+ * Does a sibling use this address? An address of another family counts as used, since it is likely
+ * to lead to one of the same sentinels.
+ */
+static bool sentinel_skips(struct sentinel_peer *peer, const struct sockaddr_storage *address)
+{
+	const struct sentinel *sentinel = sentinel_of(peer);
 
 	for (unsigned i = 0; i < sentinel->n_peers; i++) {
-		const struct opinion *opinion = &sentinel->peers[i].opinion;
+		const struct conn *other = &sentinel->peers[i]->ask;
 
-		n += opinion->valid && opinion_same_address(opinion, wanted);
+		if (other == &peer->ask || !are_siblings(sentinel->peers[i], peer))
+			continue;
+		if (other->state > CONN_RESOLVING &&
+		    memcmp(&other->peer, address, sizeof(*address)) == 0)
+			return true;
+		if (other->established && other->peer.ss_family != address->ss_family)
+			return true;
 	}
-	return n;
+	return false;
 }
 
-/* May the best answer replace the current master? */
-static bool sentinel_may_follow(const struct sentinel *sentinel, const struct opinion *best)
+/* Adds peers until the host name of this connected one has as many peers as addresses. */
+static void sentinel_add_siblings(struct sentinel_peer *peer)
 {
-	const struct opinion *current = &sentinel->current;
+	struct sentinel *sentinel = sentinel_of(peer);
+	const struct addresses *all = peer->ask.addresses;
+	int n_missing = 0;
 
-	if (!current->valid || best->epoch > current->epoch)
-		return true;
-	/* With equal epochs, keep the current master as long as any sentinel still names it. */
-	if (best->epoch == current->epoch)
-		return sentinel_count_for(sentinel, current) == 0;
-	return sentinel_count_for(sentinel, best) > sentinel->n_peers / 2;
+	for (size_t i = 0; i < all->n; i++)
+		n_missing += all->at[i].ss_family == peer->ask.peer.ss_family;
+	for (unsigned i = 0; i < sentinel->n_peers; i++)
+		n_missing -= are_siblings(sentinel->peers[i], peer);
+	while (n_missing-- > 0 && sentinel->n_peers < PEERS_MAX)
+		sentinel_add_peer(sentinel, &peer->address, true);
 }
 
-/* Switches to the master named with the highest epoch, if sentinel_may_follow() allows it. */
+/* ------------------------------------------------------------------ vouching */
+
+static void sentinel_ask_views(struct sentinel *sentinel)
+{
+	sentinel->view_until_us = sentinel_now_us(sentinel) + VIEW_MS * MS_US;
+	sentinel_ask(sentinel);
+}
+
+/* A new daemon may need the views for its first lock, and has to report if they are refused. */
+static bool sentinel_wants_view(struct sentinel_peer *peer)
+{
+	const struct sentinel *sentinel = sentinel_of(peer);
+
+	if (!sentinel->setup.counts_replicas)
+		return false;
+	return !peer->ask.established || !sentinel->choice.is_made ||
+	       sentinel_now_us(sentinel) < sentinel->view_until_us;
+}
+
+unsigned sentinel_n_replicas(const struct sentinel *sentinel)
+{
+	return opinions_count_replicas(sentinel->opinions, sentinel->n_peers);
+}
+
+bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_listed,
+		    unsigned *n_alive)
+{
+	if (opinions_vouch(sentinel->opinions, sentinel->n_peers, &sentinel->choice.master,
+			   since_us, n_listed, n_alive))
+		return true;
+	sentinel_ask_views(sentinel);
+	return false;
+}
+
+static bool sentinel_is_denied(const struct sentinel *sentinel)
+{
+	for (unsigned i = 0; i < sentinel->n_peers; i++)
+		if (sentinel->opinions[i].state == OPINION_GIVEN && sentinel->peers[i]->denies_view)
+			return true;
+	return false;
+}
+
+const char *sentinel_denial(struct sentinel *sentinel)
+{
+	if (!sentinel_is_denied(sentinel))
+		return NULL;
+	sentinel_ask_views(sentinel);
+	return WARNING_NO_VIEW;
+}
+
+/* ------------------------------------------------------------------ the master */
+
+const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why)
+{
+	const bool is_open = choice_awaits_opinion(sentinel->opinions, sentinel->n_peers);
+
+	if (sentinel->choice.is_made)
+		return &sentinel->address;
+	*why = is_open || !*sentinel->why ? NULL : sentinel->why;
+	return NULL;
+}
+
+/* One match is enough: after a restart of the master, the sentinels have its old id for 10 s. */
+static bool sentinel_accepts_server(struct sentinel *sentinel)
+{
+	if (sentinel->is_checked || !*sentinel->server_id || !*sentinel->choice.run_id)
+		return true;
+	sentinel->is_checked = strcmp(sentinel->server_id, sentinel->choice.run_id) == 0;
+	*sentinel->server_id = '\0';
+	return sentinel->is_checked;
+}
+
+const char *sentinel_check_server(struct sentinel *sentinel, const char *run_id)
+{
+	snprintf(sentinel->server_id, sizeof(sentinel->server_id), "%s", run_id);
+	if (sentinel_accepts_server(sentinel))
+		return NULL;
+	return "the sentinels name a loopback address, where this host has another "
+	       "server; " HINT_MONITOR;
+}
+
 static void sentinel_decide(struct sentinel *sentinel)
 {
-	const struct opinion *best = NULL;
-	struct opinion *current = &sentinel->current;
+	struct choice *choice = &sentinel->choice;
+	const struct choice before = *choice;
 
-	for (unsigned i = 0; i < sentinel->n_peers; i++) {
-		const struct opinion *opinion = &sentinel->peers[i].opinion;
-
-		if (opinion->valid && (!best || opinion->epoch > best->epoch))
-			best = opinion;
+	if (choice_update(choice, sentinel->opinions, sentinel->n_peers,
+			  sentinel_now_us(sentinel))) {
+		if (before.is_made)
+			log_info("sentinel: the master %s moved to %s:%d from %s:%d",
+				 sentinel->peer_setup.name, choice->master.host,
+				 choice->master.port, before.master.host, before.master.port);
+		sentinel->address.port = choice->master.port;
+		sentinel->is_checked = false;
+		*sentinel->server_id = '\0';
+		sentinel->setup.moved(sentinel->setup.arg);
+	} else if (!sentinel_accepts_server(sentinel)) {
+		/* The sentinels have learned the master's id only after the daemon connected. */
+		sentinel->setup.moved(sentinel->setup.arg);
 	}
-	if (!best)
-		return;
-	if (current->valid && opinion_same_address(current, best)) {
-		current->epoch = best->epoch;
-		return;
-	}
-	if (!sentinel_may_follow(sentinel, best))
-		return;
-	if (current->valid)
-		log_info("sentinel: the master %s moved to %s:%d from %s:%d", sentinel->name,
-			 best->host, best->port, current->host, current->port);
-	*current = *best;
-	sentinel->address.port = current->port;
-	sentinel->setup.moved(sentinel->setup.arg);
 }
 
-/* ------------------------------------------------------------------ asking */
+/* ------------------------------------------------------------------ callbacks of the peers */
 
-/* Notes the reason for which a sentinel does not name the master, and logs it once. */
-static void peer_log_failure(struct sentinel_peer *peer, const char *text)
+static bool sentinel_doubts(struct sentinel_peer *peer, const struct opinion *answer,
+			    const char **why)
 {
-	struct sentinel *sentinel = peer->sentinel;
+	struct sentinel *sentinel = sentinel_of(peer);
+
+	*why = sentinel->choice.is_made ? "it names another master, but seems cut off from the "
+					  "other sentinels"
+					: NULL;
+	return choice_doubts(&sentinel->choice, sentinel->opinions, sentinel->n_peers, answer,
+			     sentinel->setup.is_up(sentinel->setup.arg), sentinel_now_us(sentinel));
+}
+
+static void sentinel_note_failure(struct sentinel_peer *peer, const char *why)
+{
+	struct sentinel *sentinel = sentinel_of(peer);
 	const char *hint =
 		server_error_classify(peer->ask.error.raw) == SERVER_ERROR_LOGIN
 			? "; hint: check sentinel_password in the URL, or sentinel_password_file"
 			: "";
 
-	peer->tried = true;
 	message_format(sentinel->why, sizeof(sentinel->why),
 		       "cannot get the address of master %s from any sentinel; %s:%d: %s%s",
-		       sentinel->name, peer->address.host, peer->address.port, text, hint);
-	if (log_throttle_note(&peer->log_throttle, text, sentinel_now_us(sentinel)))
-		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
+		       sentinel->peer_setup.name, peer->address.host, peer->address.port, why,
+		       hint);
 }
 
-static void peer_ask(struct sentinel_peer *peer)
+static void sentinel_note_opinion(struct sentinel_peer *peer)
 {
-	peer->wanted = false;
-	peer->asked_us = sentinel_now_us(peer->sentinel);
-	peer->answer = (struct opinion){0};
-	resp_command(&peer->ask.out, "SENTINEL GET-MASTER-ADDR-BY-NAME", 1);
-	resp_text(&peer->ask.out, peer->sentinel->name);
-	resp_command(&peer->ask.out, "SENTINEL MASTER", 1);
-	resp_text(&peer->ask.out, peer->sentinel->name);
-	peer->n_answers = 2;
-	if (peer->ask.established)
-		conn_wake_in(&peer->ask, peer->sentinel->setup.connect_timeout_ms);
-	conn_flush(&peer->ask);
-}
+	struct sentinel *sentinel = sentinel_of(peer);
 
-/* Sets the timer for the next question: after ASK_SOON_MS if `wanted`, else ASK_INTERVAL_MS. */
-static void peer_ask_later(struct sentinel_peer *peer)
-{
-	const int64_t past_ms = (sentinel_now_us(peer->sentinel) - peer->asked_us) / MS_US;
-
-	conn_wake_in(&peer->ask, (peer->wanted ? ASK_SOON_MS : ASK_INTERVAL_MS) - past_ms);
-}
-
-void sentinel_ask(struct sentinel *sentinel)
-{
-	for (unsigned i = 0; i < sentinel->n_peers; i++) {
-		struct sentinel_peer *peer = &sentinel->peers[i];
-
-		if (peer->wanted || peer->ask.state != CONN_OPEN)
-			continue;
-		peer->wanted = true;
-		if (peer->n_answers == 0)
-			peer_ask_later(peer);
+	if (!sentinel->denial_told && sentinel_is_denied(sentinel)) {
+		sentinel->denial_told = true;
+		log_warning("%s: " WARNING_NO_VIEW, sentinel->setup.url->name);
 	}
+	sentinel_decide(sentinel);
+	/* There is no timer for the first choice. A later answer ends its wait. */
+	if (!sentinel->choice.is_made && peer->opinion->state == OPINION_GIVEN)
+		peer_ask_soon(peer);
 }
 
-static bool is_loopback(const char *host)
+static void sentinel_note_announcement(struct sentinel_peer *peer)
 {
-	struct in_addr address;
-
-	if (inet_pton(AF_INET, host, &address) == 1)
-		return ntohl(address.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
-	return strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0;
+	sentinel_ask(sentinel_of(peer));
 }
 
-/* Such an address is still followed, because it may lead into a tunnel to the master. */
-static void peer_warn_of_loopback(const struct sentinel_peer *peer)
-{
-	if (is_loopback(peer->answer.host) && !is_loopback(peer->address.host))
-		log_warning("sentinel %s:%d names the loopback address %s as the master, so hosts "
-			    "may not share their locks; hint: in 'sentinel monitor', use an "
-			    "address that the master listens on and all hosts can reach",
-			    peer->address.host, peer->address.port, peer->answer.host);
-}
-
-static void peer_read_address(struct sentinel_peer *peer, const redisReply *reply)
-{
-	struct opinion *answer = &peer->answer;
-	struct named_server master;
-
-	if (!topology_read_master(reply, &master))
-		return;
-	strcpy(answer->host, master.host);
-	answer->port = master.port;
-	answer->valid = true;
-	if (!opinion_same_address(answer, &peer->opinion))
-		peer_warn_of_loopback(peer);
-}
-
-/*
- * Plans the next question after an answer. Until the sentinel has answered in time, the questions
- * count as steps of the handshake, whose timeouts don't close the connection.
- */
-static void peer_continue(struct sentinel_peer *peer)
-{
-	const int64_t took_ms = (sentinel_now_us(peer->sentinel) - peer->asked_us) / MS_US;
-
-	if (!peer->ask.established && took_ms < peer->sentinel->setup.connect_timeout_ms)
-		conn_established(&peer->ask);
-	if (peer->ask.established)
-		peer_ask_later(peer);
-	else
-		peer_ask(peer);
-}
-
-static void ask_reply(struct conn *conn, const redisReply *reply)
-{
-	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
-
-	if (peer->n_answers == 0) {
-		conn_fail(conn, "unexpected reply");
-		return;
-	}
-	/* The sentinel may answer an error, such as "ERR No such master with that name". */
-	if (reply->type == REDIS_REPLY_ERROR)
-		peer_log_failure(peer, reply->str);
-	if (--peer->n_answers > 0) {
-		peer_read_address(peer, reply);
-		return;
-	}
-	peer->answer.epoch = topology_read_epoch(reply);
-	peer->tried = true;
-	if (peer->answer.valid && *peer->log_throttle.text) {
-		log_info("sentinel %s:%d: connection restored", peer->address.host,
-			 peer->address.port);
-		log_throttle_end(&peer->log_throttle);
-	}
-	peer->opinion = peer->answer;
-	peer_continue(peer);
-	sentinel_decide(peer->sentinel);
-}
-
-static void ask_opened(struct conn *conn)
-{
-	peer_ask(container_of(conn, struct sentinel_peer, ask));
-}
-
-/* To be called when `ask` is dead. Without traffic, a failure of `ear` would stay unnoticed. */
-static void peer_close_ear(struct sentinel_peer *peer)
-{
-	if (peer->ear.established)
-		conn_fail(&peer->ear, "not responding");
-}
-
-static void ask_late(struct conn *conn, const char *why)
-{
-	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
-
-	peer->opinion.valid = false;
-	peer_log_failure(peer, why);
-}
-
-static void ask_closed(struct conn *conn, const char *why)
-{
-	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
-
-	peer->n_answers = 0;
-	peer->wanted = false;
-	peer->opinion.valid = false; /* not valid until the sentinel answers again */
-	peer_log_failure(peer, why);
-	conn_wake_in(conn, conn_next_pause_ms(conn));
-	if (conn->was_overtaken)
-		peer_close_ear(peer);
-}
-
-static void ask_woken(struct conn *conn)
-{
-	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
-
-	if (conn->state == CONN_CLOSED) {
-		conn_open(conn, &peer->address, peer->sentinel->setup.connect_timeout_ms);
-	} else if (peer->n_answers == 0) {
-		peer_ask(peer);
-	} else if (conn_poll(conn) && peer->n_answers > 0) {
-		conn_fail(conn, "not responding");
-		peer_close_ear(peer);
-	}
-}
-
-static const struct conn_class ask_class = {
-	.opened = ask_opened,
-	.reply = ask_reply,
-	.closed = ask_closed,
-	.woken = ask_woken,
-	.late = ask_late,
-	.first_pause_ms = RETRY_MIN_MS,
-	.max_pause_ms = RETRY_MAX_MS,
+static const struct peer_class sentinel_peer_class = {
+	.skips = sentinel_skips,
+	.opened = sentinel_add_siblings,
+	.wants_view = sentinel_wants_view,
+	.doubts = sentinel_doubts,
+	.failed = sentinel_note_failure,
+	.changed = sentinel_note_opinion,
+	.announced = sentinel_note_announcement,
 };
 
-/* ------------------------------------------------------------------ listening */
-
-/* Subscribes to the messages by which a sentinel announces another master. */
-static void ear_subscribe(struct conn *conn)
-{
-	resp_command(&conn->out, "SUBSCRIBE +switch-master", 0);
-	resp_command(&conn->out, "SUBSCRIBE +promoted-slave", 0);
-}
-
-static void ear_opened(struct conn *conn)
-{
-	conn_established(conn);
-	ear_subscribe(conn);
-}
-
-/* The connection stays open. A new one would only repeat the refused SUBSCRIBE. */
-static void ear_refused(struct sentinel_peer *peer, const struct error_reply *error)
-{
-	if (!server_error_is_lasting(error->raw)) {
-		conn_wake_in(&peer->ear, conn_next_pause_ms(&peer->ear));
-	} else if (!peer->deaf_told) {
-		peer->deaf_told = true;
-		log_warning("sentinel %s:%d rejected SUBSCRIBE; failover detection may be delayed "
-			    "by up to %d s: %s",
-			    peer->address.host, peer->address.port, ASK_INTERVAL_MS / 1000,
-			    error->shown);
-	}
-}
-
-/* On a failover message, asks all sentinels for the master's address. */
-static void ear_reply(struct conn *conn, const redisReply *reply)
-{
-	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ear);
-
-	if (reply->type == REDIS_REPLY_ERROR)
-		ear_refused(peer, &conn->error);
-	else if (topology_is_announcement(reply))
-		sentinel_ask(peer->sentinel);
-}
-
-static void ear_closed(struct conn *conn, const char *why)
-{
-	(void)why; /* ask_closed() logs the reason */
-	conn_wake_in(conn, conn_next_pause_ms(conn));
-}
-
-static void ear_woken(struct conn *conn)
-{
-	const struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ear);
-
-	if (conn->established) {
-		ear_subscribe(conn);
-		conn_flush(conn);
-	} else {
-		conn_open(conn, &peer->address, peer->sentinel->setup.connect_timeout_ms);
-	}
-}
-
-static const struct conn_class ear_class = {
-	.opened = ear_opened,
-	.reply = ear_reply,
-	.closed = ear_closed,
-	.woken = ear_woken,
-	.first_pause_ms = RETRY_MIN_MS,
-	.max_pause_ms = RETRY_MAX_MS,
-};
-
-/* ------------------------------------------------------------------ all sentinels */
-
-const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why)
-{
-	bool all_tried = true;
-
-	if (sentinel->current.valid)
-		return &sentinel->address;
-	for (unsigned i = 0; i < sentinel->n_peers; i++)
-		all_tried = all_tried && sentinel->peers[i].tried;
-	*why = all_tried ? sentinel->why : NULL;
-	return NULL;
-}
+/* ------------------------------------------------------------------ creation and end */
 
 struct sentinel *sentinel_new(const struct sentinel_setup *setup)
 {
 	const struct url *url = setup->url;
-	struct sentinel *sentinel =
-		xcalloc(1, sizeof(*sentinel) + url->n_hosts * sizeof(*sentinel->peers));
+	struct sentinel *sentinel = xcalloc(1, sizeof(*sentinel));
 
 	sentinel->setup = *setup;
-	sentinel->name = url->master;
-	sentinel->address.host = sentinel->current.host;
+	sentinel->peer_setup = (struct peer_setup){
+		.class = &sentinel_peer_class,
+		.env = setup->env,
+		.login = setup->login,
+		.name = url->master,
+		.timeout_ms = setup->connect_timeout_ms,
+	};
+	sentinel->address.host = sentinel->choice.master.host;
 	sentinel->address.tls = setup->tls;
-	sentinel->n_peers = url->n_hosts;
-	for (unsigned i = 0; i < sentinel->n_peers; i++) {
-		struct sentinel_peer *peer = &sentinel->peers[i];
-
-		peer->sentinel = sentinel;
-		peer->address = (struct conn_address){
+	for (unsigned i = 0; i < url->n_hosts; i++) {
+		const struct conn_address address = {
 			.host = url->hosts[i].host,
 			.port = url->hosts[i].port,
 			.tls = url->sentinel_tls ? setup->tls : NULL,
 		};
-		conn_init(&peer->ask, setup->env, setup->login, &ask_class);
-		conn_init(&peer->ear, setup->env, setup->login, &ear_class);
-		conn_wake_in(&peer->ask, 0);
-		conn_wake_in(&peer->ear, 0);
+
+		sentinel_add_peer(sentinel, &address, false);
 	}
 	return sentinel;
 }
@@ -438,9 +311,7 @@ void sentinel_free(struct sentinel *sentinel)
 {
 	if (!sentinel)
 		return;
-	for (unsigned i = 0; i < sentinel->n_peers; i++) {
-		conn_deinit(&sentinel->peers[i].ask);
-		conn_deinit(&sentinel->peers[i].ear);
-	}
+	for (unsigned i = 0; i < sentinel->n_peers; i++)
+		peer_free(sentinel->peers[i]);
 	free(sentinel);
 }

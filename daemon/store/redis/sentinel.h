@@ -19,8 +19,11 @@ struct sentinel_setup {
 	/* TLS for the master, and for the sentinels if url->sentinel_tls is set; NULL: no TLS. */
 	struct tls *tls;
 	int64_t connect_timeout_ms;
+	bool counts_replicas; /* sentinel_vouch() will be called */
 	/* The master's address has changed. Never called from inside a function of this header. */
 	void (*moved)(void *arg);
+	/* Is the daemon connected to the master? */
+	bool (*is_up)(void *arg);
 	void *arg;
 };
 
@@ -36,7 +39,31 @@ void sentinel_free(struct sentinel *sentinel);
  */
 const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why);
 
+/*
+ * sentinel_check_server - is the server at that address the one that the sentinels mean?
+ * @run_id: from the server's INFO; empty: not known
+ *
+ * Return: NULL if it is, or may be; otherwise the reason, a static text.
+ */
+const char *sentinel_check_server(struct sentinel *sentinel, const char *run_id);
+
 /* Asks the sentinels at once, since the master that they named can't be used. */
 void sentinel_ask(struct sentinel *sentinel);
+
+/* Return: how many replicas the sentinels know, dead or alive. */
+unsigned sentinel_n_replicas(const struct sentinel *sentinel);
+
+/*
+ * Have the sentinels vouched for the master since @since_us? If not, they are asked, and the caller
+ * tries again later. The parameters are those of opinions_vouch() in sentinel_vouch.h.
+ */
+bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_listed,
+		    unsigned *n_alive);
+
+/*
+ * Return: a static warning if a sentinel refuses the commands that vouching needs; otherwise NULL.
+ * Each warning tries them again, so that it does not outlast its cause.
+ */
+const char *sentinel_denial(struct sentinel *sentinel);
 
 #endif

@@ -37,6 +37,11 @@ static bool set_server(struct named_server *server, const char *host, size_t len
 	return true;
 }
 
+bool named_server_equals(const struct named_server *a, const struct named_server *b)
+{
+	return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
 bool topology_read_master(const redisReply *reply, struct named_server *master)
 {
 	const char *host;
@@ -50,12 +55,12 @@ bool topology_read_master(const redisReply *reply, struct named_server *master)
 			  strtoll(text_of(reply->element[1]), NULL, 10));
 }
 
-int64_t topology_read_epoch(const redisReply *reply)
+const char *topology_read_field(const redisReply *reply, const char *name)
 {
 	for (size_t i = 0; i + 1 < count_elements(reply); i += 2)
-		if (strcmp(text_of(reply->element[i]), "config-epoch") == 0)
-			return strtoll(text_of(reply->element[i + 1]), NULL, 10);
-	return 0;
+		if (strcmp(text_of(reply->element[i]), name) == 0)
+			return text_of(reply->element[i + 1]);
+	return "";
 }
 
 bool topology_is_announcement(const redisReply *reply)

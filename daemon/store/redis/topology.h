@@ -19,10 +19,12 @@ struct hash_slot_range {
 	bool has_replicas;
 };
 
+bool named_server_equals(const struct named_server *a, const struct named_server *b);
+
 /* The reply to SENTINEL GET-MASTER-ADDR-BY-NAME. Return: false if it names no server. */
 bool topology_read_master(const redisReply *reply, struct named_server *master);
-/* The reply to SENTINEL MASTER. Return: the configuration epoch, or 0 if it has none. */
-int64_t topology_read_epoch(const redisReply *reply);
+/* A sentinel's description of a server. Return: the value of a field, or "" if it has none. */
+const char *topology_read_field(const redisReply *reply, const char *name);
 /* True for a message on a sentinel's subscribed connection. */
 bool topology_is_announcement(const redisReply *reply);
 

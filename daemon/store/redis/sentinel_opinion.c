@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: MIT */
+/* Reads a sentinel's replies. addReplySentinelRedisInstance() in Redis writes their fields. */
+#include "config.h"
+
+#include "store/redis/sentinel_opinion.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/basics.h"
+#include "util/keyed_hash.h"
+
+enum {
+	SILENCE_MS = 2000,	   /* a sentinel sends a PING every second */
+	REPLICA_SILENCE_MS = 5000, /* after this, a sentinel does not promote the replica */
+	SAME_AGE_MS = 20,	   /* less than any pause between a reply and the next PING */
+};
+
+/* Return: the value of a field, from 0 to INT32_MAX. */
+static unsigned read_number(const redisReply *server, const char *name)
+{
+	const long long n = strtoll(topology_read_field(server, name), NULL, 10);
+
+	return (unsigned)min_i64(max_i64(n, 0), INT32_MAX);
+}
+
+static bool has_flag(const redisReply *server, const char *flag)
+{
+	return strstr(topology_read_field(server, "flags"), flag) != NULL;
+}
+
+/* Has the server answered the sentinel within the last @silence_ms? */
+static bool is_reached(const redisReply *server, unsigned silence_ms)
+{
+	const unsigned ping_ms = read_number(server, "last-ping-sent");
+	const unsigned reply_ms = read_number(server, "last-ok-ping-reply");
+
+	if (!*topology_read_field(server, "flags") || has_flag(server, "s_down") ||
+	    has_flag(server, "o_down") || has_flag(server, "disconnected"))
+		return false;
+	/* A sentinel starts as if each server had just replied, but with an open PING as old. */
+	if (ping_ms > 0 && ping_ms + SAME_AGE_MS >= reply_ms)
+		return false;
+	return reply_ms <= silence_ms;
+}
+
+/* The reply lists all sentinels but its sender, so their ids identify the sender. */
+void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
+{
+	struct sentinel_view *view = &opinion->view;
+
+	if (reply->type != REDIS_REPLY_ARRAY) {
+		view->is_refused = true;
+		return;
+	}
+	view->sender = 1;
+	view->n_sentinels_alive = 1;
+	for (size_t i = 0; i < reply->elements; i++) {
+		const char *id = topology_read_field(reply->element[i], "runid");
+
+		view->sender += keyed_hash(id, strlen(id));
+		view->n_sentinels_alive += is_reached(reply->element[i], SILENCE_MS);
+	}
+}
+
+void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
+{
+	struct sentinel_view *view = &opinion->view;
+
+	if (reply->type != REDIS_REPLY_ARRAY) {
+		view->is_refused = true;
+		return;
+	}
+	for (size_t i = 0; i < reply->elements; i++) {
+		const redisReply *replica = reply->element[i];
+		const char *link = topology_read_field(replica, "master-link-status");
+
+		view->n_replicas_shown++;
+		if (is_reached(replica, REPLICA_SILENCE_MS) && strcmp(link, "ok") == 0)
+			view->n_replicas_alive++;
+	}
+}
+
+void opinion_read_address(struct opinion *opinion, const redisReply *reply)
+{
+	opinion->state =
+		topology_read_master(reply, &opinion->master) ? OPINION_GIVEN : OPINION_MISSING;
+}
+
+/*
+ * This reply has an address, too, but that is not used: the leader of a failover reports the old
+ * master's address and id here, together with the new epoch.
+ */
+void opinion_read_master(struct opinion *opinion, const redisReply *reply)
+{
+	opinion->epoch = strtoll(topology_read_field(reply, "config-epoch"), NULL, 10);
+	opinion->quorum = read_number(reply, "quorum");
+	opinion->n_sentinels = 1 + read_number(reply, "num-other-sentinels");
+	opinion->n_replicas = read_number(reply, "num-slaves");
+	opinion->is_alone = opinion->n_sentinels < opinion->quorum;
+	opinion->reaches_master = is_reached(reply, SILENCE_MS);
+	opinion->leads_failover = has_flag(reply, "failover_in_progress");
+	opinion->silence_ms = read_number(reply, "last-ok-ping-reply");
+	snprintf(opinion->run_id, sizeof(opinion->run_id), "%s",
+		 opinion->leads_failover ? "" : topology_read_field(reply, "runid"));
+}
+
+void opinion_update(struct opinion *opinion, const struct opinion *answer)
+{
+	const unsigned n_before = opinion->n_sentinels;
+
+	*opinion = *answer;
+	/* The sentinels that this one has forgotten can still replace the master. */
+	if (opinion->is_alone && opinion->n_sentinels < n_before)
+		opinion->n_sentinels = n_before;
+}

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: MIT */
+/* Decides whether the sentinels vouch for a master. */
+#include "config.h"
+
+#include "store/redis/sentinel_vouch.h"
+
+#include "core/clock.h"
+#include "proto/basics.h"
+
+/* Numbers of sentinels. Each counts once, even if several addresses lead to it. */
+struct turnout {
+	unsigned n_addressed; /* that the daemon tries to ask */
+	unsigned n_heard;     /* that have given an opinion */
+	unsigned n_all;	      /* that there are, as far as anybody knows */
+};
+
+/* Has the sentinel of opinions[i] also given one of the opinions before it? */
+static bool is_repeat(const struct opinion *opinions, unsigned i)
+{
+	const uint64_t sender = opinions[i].view.sender;
+
+	if (opinions[i].state != OPINION_GIVEN || !sender)
+		return false;
+	for (unsigned k = 0; k < i; k++)
+		if (opinions[k].state == OPINION_GIVEN && opinions[k].view.sender == sender)
+			return true;
+	return false;
+}
+
+static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
+{
+	struct turnout turnout = {0};
+
+	for (unsigned i = 0; i < n; i++) {
+		if (opinions[i].state == OPINION_SPARE || is_repeat(opinions, i))
+			continue;
+		turnout.n_addressed++;
+		turnout.n_heard += opinions[i].state == OPINION_GIVEN;
+		turnout.n_all = (unsigned)max_i64(turnout.n_all, opinions[i].n_sentinels);
+	}
+	turnout.n_all = (unsigned)max_i64(turnout.n_all, turnout.n_addressed);
+	return turnout;
+}
+
+unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n)
+{
+	const struct turnout turnout = count_turnout(opinions, n);
+	unsigned n_replicas = 0;
+	bool is_informed = false;
+
+	/* The last answer of a sentinel that is out of reach counts, too. */
+	for (unsigned i = 0; i < n; i++) {
+		n_replicas = (unsigned)max_i64(n_replicas, opinions[i].n_replicas);
+		is_informed |= opinions[i].n_sentinels > 0 && !opinions[i].is_alone;
+	}
+	/* A sentinel that lost its state in a split has forgotten the replicas beyond the split. */
+	if (n_replicas == 0 && !is_informed && turnout.n_heard > 0 &&
+	    2 * turnout.n_heard < turnout.n_all)
+		return 1;
+	return n_replicas;
+}
+
+static bool opinion_supports(const struct opinion *opinion, const struct named_server *master,
+			     int64_t since_us)
+{
+	const int64_t reached_us = opinion->view.asked_us - opinion->silence_ms * MS_US;
+
+	/* Without a view, only a later answer of the master shows that it is not cut off. */
+	if (opinion->view.is_refused && reached_us < since_us)
+		return false;
+	return opinion->reaches_master && named_server_equals(&opinion->master, master);
+}
+
+/* Is the sentinel in touch with half of all sentinels? Without a view, that is assumed. */
+static bool opinion_is_in_touch(const struct opinion *opinion, unsigned n_all)
+{
+	if (opinion->view.is_refused)
+		return !opinion->is_alone;
+	return 2 * opinion->view.n_sentinels_alive >= n_all;
+}
+
+static unsigned opinion_count_alive(const struct opinion *opinion, unsigned n_listed)
+{
+	const struct sentinel_view *view = &opinion->view;
+
+	if (view->is_refused || view->n_replicas_shown < opinion->n_replicas)
+		return (unsigned)max_i64(view->n_replicas_alive, n_listed);
+	return view->n_replicas_alive;
+}
+
+bool opinions_vouch(const struct opinion *opinions, unsigned n, const struct named_server *master,
+		    int64_t since_us, unsigned n_listed, unsigned *n_alive)
+{
+	const struct turnout turnout = count_turnout(opinions, n);
+	unsigned n_for = 0, n_in_touch = 0, n_most_alive = 0;
+	unsigned n_compared = turnout.n_heard;
+
+	for (unsigned i = 0; i < n; i++) {
+		const struct opinion *opinion = &opinions[i];
+
+		if (opinion->state != OPINION_GIVEN)
+			continue;
+		/* One sentinel can force a failover, and the others learn of it only later. */
+		if (opinion->view.asked_us < since_us || opinion->leads_failover)
+			return false;
+		/* Without views, the silent sentinels may be the ones beyond a split. */
+		if (opinion->view.is_refused)
+			n_compared = turnout.n_addressed;
+		if (is_repeat(opinions, i) || !opinion_supports(opinion, master, since_us))
+			continue;
+		n_for++;
+		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all);
+		n_most_alive =
+			(unsigned)max_i64(n_most_alive, opinion_count_alive(opinion, n_listed));
+	}
+	/*
+	 * Half of all sentinels are enough, since the others cannot elect a leader. The daemon may
+	 * not reach that many, as behind a load balancer. Then most of those that it hears will do,
+	 * if they are in touch with the rest.
+	 */
+	if (n_for == 0 || (2 * n_for < turnout.n_all && 2 * n_in_touch <= n_compared))
+		return false;
+	*n_alive = n_most_alive;
+	return true;
+}

@@ -1,0 +1,343 @@
+/* SPDX-License-Identifier: MIT */
+/* How a sentinel's replies are read, which master is chosen, and when the sentinels vouch for it.
+ */
+#include "config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "core/clock.h"
+#include "proto/basics.h"
+#include "store/redis/sentinel_choice.h"
+#include "store/redis/sentinel_vouch.h"
+#include "tests/support/suite.h"
+
+enum { NONE, A, B }; /* masters, by their ports */
+enum { OPINIONS_MAX = 5 };
+
+#define START_US (1000 * SECOND_US)
+
+/* ------------------------------------------------------------------ replies */
+
+/* Return: an array of the words, to be freed. @is_nested: it is the only element of another one */
+static redisReply *reply_of(const char *words, bool is_nested)
+{
+	redisReader *reader = redisReaderCreate();
+	char *command;
+	const int len = redisFormatCommand(&command, words);
+	void *reply = NULL;
+
+	if (is_nested)
+		redisReaderFeed(reader, "*1\r\n", 4);
+	redisReaderFeed(reader, command, (size_t)len);
+	ck_assert_int_eq(redisReaderGetReply(reader, &reply), REDIS_OK);
+	redisFreeCommand(command);
+	redisReaderFree(reader);
+	return reply;
+}
+
+static struct opinion opinion_of(void (*read)(struct opinion *, const redisReply *),
+				 const char *words)
+{
+	redisReply *reply = reply_of(words, read != opinion_read_master);
+	struct opinion opinion = {0};
+
+	read(&opinion, reply);
+	freeReplyObject(reply);
+	return opinion;
+}
+
+static const struct {
+	const char *fields;
+	bool is_reached, is_reached_replica;
+} servers[] = {
+	{"flags x last-ping-sent 0 last-ok-ping-reply 900", true, true},
+	{"flags x last-ping-sent 30 last-ok-ping-reply 1100", true, true},
+	{"flags x last-ping-sent 2000 last-ok-ping-reply 3000", false, true},
+	{"flags x last-ping-sent 5000 last-ok-ping-reply 6000", false, false},
+	/* The sentinel has just started, and has never had a reply. */
+	{"flags x last-ping-sent 700 last-ok-ping-reply 700", false, false},
+	{"flags x,disconnected last-ping-sent 0 last-ok-ping-reply 100", false, false},
+	{"flags s_down,x last-ping-sent 0 last-ok-ping-reply 100", false, false},
+	/* Valkey keeps this flag after a failover. */
+	{"flags x,master_down last-ping-sent 0 last-ok-ping-reply 100", true, true},
+	{"name x", false, false},
+};
+
+START_TEST(server_is_reached_if_it_has_answered_lately)
+{
+	char words[256];
+
+	snprintf(words, sizeof(words), "%s master-link-status ok", servers[_i].fields);
+	ck_assert_int_eq(opinion_of(opinion_read_master, words).reaches_master,
+			 servers[_i].is_reached);
+	ck_assert_uint_eq(opinion_of(opinion_read_sentinels, words).view.n_sentinels_alive,
+			  1 + servers[_i].is_reached);
+	ck_assert_uint_eq(opinion_of(opinion_read_replicas, words).view.n_replicas_alive,
+			  servers[_i].is_reached_replica);
+}
+END_TEST
+
+START_TEST(replica_without_a_link_to_its_master_is_not_alive)
+{
+	const struct opinion opinion =
+		opinion_of(opinion_read_replicas, "flags slave master-link-status err");
+
+	ck_assert_uint_eq(opinion.view.n_replicas_shown, 1);
+	ck_assert_uint_eq(opinion.view.n_replicas_alive, 0);
+}
+END_TEST
+
+START_TEST(leader_of_a_failover_does_not_know_the_id_of_the_master)
+{
+	const struct opinion leader =
+		opinion_of(opinion_read_master, "runid abc flags master,failover_in_progress");
+	const struct opinion other = opinion_of(opinion_read_master, "runid abc flags master");
+
+	ck_assert(leader.leads_failover && !other.leads_failover);
+	ck_assert_str_eq(leader.run_id, "");
+	ck_assert_str_eq(other.run_id, "abc");
+}
+END_TEST
+
+START_TEST(sentinels_that_one_has_forgotten_still_count)
+{
+	struct opinion opinion = opinion_of(opinion_read_master, "quorum 2 num-other-sentinels 4");
+	const struct opinion fewer =
+		opinion_of(opinion_read_master, "quorum 2 num-other-sentinels 2");
+	const struct opinion emptied =
+		opinion_of(opinion_read_master, "quorum 2 num-other-sentinels 0");
+
+	opinion_update(&opinion, &fewer);
+	ck_assert(!opinion.is_alone);
+	opinion_update(&opinion, &emptied);
+	ck_assert(opinion.is_alone);
+	ck_assert_uint_eq(opinion.n_sentinels, 3);
+}
+END_TEST
+
+/* ------------------------------------------------------------------ the choice */
+
+#define NAMES(at) .state = OPINION_GIVEN, .master.port = (at)
+#define SAYS(at, at_epoch) NAMES(at), .epoch = (at_epoch), .quorum = 2
+#define EMPTIED(at) SAYS(at, 0), .is_alone = true, .n_sentinels = 1
+#define AWAITED .state = OPINION_AWAITED
+#define MISSING .state = OPINION_MISSING
+#define VACANT .state = OPINION_VACANT
+#define SPARE .state = OPINION_SPARE
+#define OPINIONS(...)                                                                              \
+	{__VA_ARGS__}, sizeof((struct opinion[]){__VA_ARGS__}) / sizeof(struct opinion)
+
+static struct choice choice_of(int master, int64_t epoch)
+{
+	return (struct choice){
+		.is_made = master != NONE,
+		.master.port = master,
+		.epoch = epoch,
+		.answered_us = START_US,
+	};
+}
+
+static const struct {
+	const char *name;
+	int before, epoch;
+	struct opinion opinions[OPINIONS_MAX];
+	unsigned n;
+	int past_ms; /* since the first answer */
+	int after;
+} choices[] = {
+	{"the only sentinel", NONE, 0, OPINIONS({SAYS(A, 0)}), 0, A},
+	{"the fastest of three", NONE, 0, OPINIONS({SAYS(A, 0)}, {AWAITED}, {AWAITED}), 399, NONE},
+	{"two hang", NONE, 0, OPINIONS({SAYS(A, 0)}, {AWAITED}, {AWAITED}), 400, A},
+	{"two are down", NONE, 0, OPINIONS({SAYS(A, 0)}, {MISSING}, {MISSING}), 0, A},
+	{"two agree", NONE, 0, OPINIONS({SAYS(B, 1)}, {SAYS(B, 1)}, {AWAITED}), 0, B},
+	{"two disagree", NONE, 0, OPINIONS({SAYS(A, 0)}, {SAYS(B, 1)}, {AWAITED}), 0, NONE},
+	{"two are stale", NONE, 0, OPINIONS({SAYS(A, 0)}, {SAYS(B, 1)}, {SAYS(A, 0)}), 0, B},
+	{"equal epochs", NONE, 0, OPINIONS({SAYS(A, 0)}, {SAYS(B, 0)}, {SAYS(B, 0)}), 0, B},
+	{"all are down", NONE, 0, OPINIONS({MISSING}, {MISSING}), 1000, NONE},
+	{"a failover", A, 1, OPINIONS({SAYS(A, 1)}, {SAYS(B, 2)}, {SAYS(A, 1)}), 0, B},
+	{"one is stale", B, 2, OPINIONS({SAYS(A, 1)}, {MISSING}, {MISSING}), 60000, B},
+	{"most are rebuilt", B, 2, OPINIONS({SAYS(A, 0)}, {SAYS(A, 0)}, {MISSING}), 0, A},
+	{"one is not rebuilt", B, 2, OPINIONS({SAYS(A, 0)}, {SAYS(A, 0)}, {SAYS(B, 2)}), 0, B},
+	{"unused addresses", B, 2, OPINIONS({SAYS(A, 0)}, {VACANT}, {SPARE}), 0, A},
+	{"a tie", B, 0, OPINIONS({SAYS(A, 0)}, {SAYS(B, 0)}, {MISSING}), 0, B},
+	{"the last voice", B, 0, OPINIONS({SAYS(A, 0)}, {MISSING}, {MISSING}), 0, A},
+	{"an emptied last voice", B, 0, OPINIONS({EMPTIED(A)}, {MISSING}, {MISSING}), 0, B},
+};
+
+START_TEST(master_is_chosen_by_epoch_and_votes)
+{
+	struct choice choice = choice_of(choices[_i].before, choices[_i].epoch);
+	const bool has_moved = choice_update(&choice, choices[_i].opinions, choices[_i].n,
+					     START_US + choices[_i].past_ms * MS_US);
+
+	ck_assert_msg(choice.master.port == choices[_i].after, "%s", choices[_i].name);
+	ck_assert_int_eq(has_moved, choices[_i].after != choices[_i].before);
+}
+END_TEST
+
+START_TEST(emptied_sentinel_does_not_make_an_old_failover_look_new)
+{
+	struct opinion opinions[] = {{EMPTIED(B)}, {MISSING}, {MISSING}};
+	struct choice choice = choice_of(B, 2);
+
+	ck_assert(!choice_update(&choice, opinions, 3, START_US));
+	opinions[1] = (struct opinion){SAYS(A, 1)};
+	ck_assert(!choice_update(&choice, opinions, 3, START_US));
+}
+END_TEST
+
+static const struct {
+	const char *name;
+	int master; /* chosen at epoch 2 */
+	bool is_up;
+	unsigned n_sentinels; /* that the daemon asks */
+	struct opinion answer;
+	int doubt_ms;
+} doubts[] = {
+	{"a first answer", NONE, false, 1, {SAYS(A, 0)}, 0},
+	{"an emptied first answer", NONE, false, 3, {EMPTIED(A)}, 400},
+	{"emptied", B, true, 3, {EMPTIED(A)}, 10000},
+	{"emptied, and the master is down", B, false, 1, {EMPTIED(A)}, 10000},
+	{"emptied, but right", B, true, 3, {EMPTIED(B)}, 0},
+	{"alone, with a later failover", B, true, 3, {SAYS(A, 3), .is_alone = true}, 0},
+	{"stale, and others can outvote it", B, true, 3, {SAYS(A, 1)}, 0},
+	{"stale, behind a load balancer", B, true, 1, {SAYS(A, 1)}, 10000},
+	{"the same, but the master is down", B, false, 1, {SAYS(A, 1)}, 0},
+};
+
+START_TEST(weak_answer_counts_only_after_a_while)
+{
+	const struct opinion opinions[OPINIONS_MAX] = {0};
+	struct choice choice = choice_of(doubts[_i].master, doubts[_i].master == NONE ? 0 : 2);
+	int past_ms = 0;
+
+	while (past_ms < 60000 &&
+	       choice_doubts(&choice, opinions, doubts[_i].n_sentinels, &doubts[_i].answer,
+			     doubts[_i].is_up, START_US + past_ms * MS_US))
+		past_ms += 100;
+	ck_assert_msg(past_ms == doubts[_i].doubt_ms, "%s: %d ms", doubts[_i].name, past_ms);
+}
+END_TEST
+
+START_TEST(weak_answer_never_counts_while_better_ones_come)
+{
+	const struct opinion opinions[] = {{EMPTIED(A)}, {SAYS(B, 2)}};
+	struct choice choice = choice_of(B, 2);
+
+	for (int64_t now_us = START_US; now_us < 2 * START_US; now_us += 2 * SECOND_US) {
+		ck_assert(choice_doubts(&choice, opinions, 2, &opinions[0], true, now_us));
+		ck_assert(!choice_doubts(&choice, opinions, 2, &opinions[1], true, now_us));
+	}
+}
+END_TEST
+
+/* ------------------------------------------------------------------ vouching */
+
+/* The master A has one replica and three sentinels. The views are wanted since START_US. */
+#define KNOWS_ALL .n_sentinels = 3, .n_replicas = 1
+#define VIEW(id, n_reached)                                                                        \
+	.view.asked_us = START_US, .view.sender = (id), .view.n_sentinels_alive = (n_reached)
+#define CUT_OFF(id, n_reached) NAMES(A), KNOWS_ALL, VIEW(id, n_reached), .view.n_replicas_shown = 1
+#define FOR(id, n_reached) CUT_OFF(id, n_reached), .reaches_master = true
+#define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
+#define BLIND                                                                                      \
+	NAMES(A), KNOWS_ALL, .reaches_master = true, .view.asked_us = START_US,                    \
+			     .view.is_refused = true
+
+enum { REFUSED = -1, N_LISTED = 7 };
+
+static const struct {
+	const char *name;
+	struct opinion opinions[OPINIONS_MAX];
+	unsigned n;
+	int n_alive;
+} vouchings[] = {
+	{"a dead replica", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3)}), 0},
+	{"one reaches it", OPINIONS({FOR(1, 3)}, {FOR(2, 3), .view.n_replicas_alive = 1}), 1},
+	{"one is down", OPINIONS({FOR(1, 2)}, {FOR(2, 2)}, {MISSING}), 0},
+	{"one is cut off", OPINIONS({FOR(1, 2)}, {FOR(2, 2)}, {CUT_OFF(3, 1)}), 0},
+	{"a load balancer", OPINIONS({FOR(1, 3)}), 0},
+	{"its three addresses", OPINIONS({FOR(1, 3)}, {FOR(1, 3)}, {FOR(1, 3)}), 0},
+	{"the daemon reaches one", OPINIONS({FOR(1, 3)}, {MISSING}, {MISSING}), 0},
+	{"a single one with quorum 2", OPINIONS({FORGETFUL}, {SPARE}, {SPARE}), 0},
+	{"all are down", OPINIONS({MISSING}, {MISSING}, {MISSING}), REFUSED},
+	{"a split", OPINIONS({FOR(1, 1)}, {MISSING}, {MISSING}), REFUSED},
+	{"a split and a load balancer", OPINIONS({FOR(1, 1)}), REFUSED},
+	{"a split and two addresses", OPINIONS({FOR(1, 1)}, {FOR(1, 1)}, {MISSING}), REFUSED},
+	{"a split and an emptied one", OPINIONS({FORGETFUL}, {VACANT}, {VACANT}), REFUSED},
+	{"both", OPINIONS({FORGETFUL}, {FORGETFUL}, {MISSING}, {MISSING}), REFUSED},
+	{"most lost the master", OPINIONS({FOR(1, 3)}, {CUT_OFF(2, 3)}, {CUT_OFF(3, 3)}), REFUSED},
+	{"a failover", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3), .leads_failover = true}),
+	 REFUSED},
+	{"one is still to be asked", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {NAMES(A)}), REFUSED},
+	{"another master", OPINIONS({NAMES(B), VIEW(1, 1), .reaches_master = true}), REFUSED},
+	{"a hidden replica", OPINIONS({NAMES(A), KNOWS_ALL, VIEW(1, 3), .reaches_master = true}),
+	 N_LISTED},
+	{"no views", OPINIONS({BLIND}, {BLIND}, {MISSING}), N_LISTED},
+	{"no views and a load balancer", OPINIONS({BLIND}), N_LISTED},
+	{"no views and a split", OPINIONS({BLIND}, {MISSING}, {MISSING}), REFUSED},
+	{"no views and a split name", OPINIONS({BLIND}, {VACANT}, {VACANT}), REFUSED},
+	{"no views and no news", OPINIONS({BLIND}, {BLIND, .silence_ms = 1}, {MISSING}), REFUSED},
+};
+
+START_TEST(sentinels_vouch_only_for_a_master_that_cannot_be_replaced)
+{
+	const struct named_server master = {.port = A};
+	unsigned n_alive;
+	const bool vouches = opinions_vouch(vouchings[_i].opinions, vouchings[_i].n, &master,
+					    START_US, N_LISTED, &n_alive);
+
+	ck_assert_msg((vouches ? (int)n_alive : REFUSED) == vouchings[_i].n_alive, "%s",
+		      vouchings[_i].name);
+}
+END_TEST
+
+static const struct {
+	const char *name;
+	struct opinion opinions[OPINIONS_MAX];
+	unsigned n;
+	unsigned n_replicas;
+} counts[] = {
+	{"nobody has answered", OPINIONS({AWAITED}, {MISSING}, {MISSING}), 0},
+	{"no replicas", OPINIONS({NAMES(A), .n_sentinels = 3}, {MISSING}, {MISSING}), 0},
+	{"the highest number", OPINIONS({FOR(1, 3)}, {NAMES(A), .n_replicas = 2}), 2},
+	{"an earlier answer", OPINIONS({FORGETFUL}, {MISSING, .n_replicas = 2}), 2},
+	{"a single one with quorum 2", OPINIONS({FORGETFUL}), 0},
+	{"a split and an emptied one", OPINIONS({FORGETFUL}, {MISSING}, {MISSING}), 1},
+};
+
+START_TEST(replicas_count_if_any_sentinel_may_know_them)
+{
+	ck_assert_msg(opinions_count_replicas(counts[_i].opinions, counts[_i].n) ==
+			      counts[_i].n_replicas,
+		      "%s", counts[_i].name);
+}
+END_TEST
+
+static Suite *sentinel_rules_suite(void)
+{
+	Suite *suite = suite_create("store/sentinel_rules");
+	TCase *tc = tcase_create("rules");
+
+	tcase_add_loop_test(tc, server_is_reached_if_it_has_answered_lately, 0,
+			    ARRAY_SIZE(servers));
+	tcase_add_test(tc, replica_without_a_link_to_its_master_is_not_alive);
+	tcase_add_test(tc, leader_of_a_failover_does_not_know_the_id_of_the_master);
+	tcase_add_test(tc, sentinels_that_one_has_forgotten_still_count);
+	tcase_add_loop_test(tc, master_is_chosen_by_epoch_and_votes, 0, ARRAY_SIZE(choices));
+	tcase_add_test(tc, emptied_sentinel_does_not_make_an_old_failover_look_new);
+	tcase_add_loop_test(tc, weak_answer_counts_only_after_a_while, 0, ARRAY_SIZE(doubts));
+	tcase_add_test(tc, weak_answer_never_counts_while_better_ones_come);
+	tcase_add_loop_test(tc, sentinels_vouch_only_for_a_master_that_cannot_be_replaced, 0,
+			    ARRAY_SIZE(vouchings));
+	tcase_add_loop_test(tc, replicas_count_if_any_sentinel_may_know_them, 0,
+			    ARRAY_SIZE(counts));
+	suite_add_tcase(suite, tc);
+	return suite;
+}
+
+int main(void)
+{
+	return suite_run(sentinel_rules_suite());
+}
