@@ -10,7 +10,7 @@
 #include "store/url.h"
 #include "util/alloc.h"
 
-/* After a downgrade, release 0.2.0 reads the dump. It cuts lines after 199 bytes, LF included. */
+/* A longer list gets a line for each item, since a whole list may not fit into a line of a file. */
 enum { LINE_MAX_LEN = 198 };
 
 /* The length of a list's first item. A name may contain spaces, so it ends with its comma. */
@@ -65,7 +65,7 @@ static void dump_rows(enum conf_kind kind, const void *base, bool for_loading, F
 			text = url_mask(((const struct conf_mutex *)base)->store.url);
 		else
 			text = conf_row_format(row, base);
-		if (text && !(row->dumps_no_default && strcmp(text, row->default_text) == 0))
+		if (text)
 			dump_value(row, text, out);
 		free(text);
 	}

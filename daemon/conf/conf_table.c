@@ -94,10 +94,9 @@ const struct conf_row conf_rows[] = {
 	 .max = 3600000},
 	{MUTEX(store.wait_replicas), "wait_replicas", &conf_type_number, "0", .max = 1000},
 	{MUTEX(settings.announce), "announce", &conf_type_enum, "no", .words = bool_words},
-	{MUTEX(shared_history), "shared_history", &conf_type_enum, "no", .words = bool_words,
-	 .dumps_no_default = true},
+	{MUTEX(shared_history), "shared_history", &conf_type_enum, "no", .words = bool_words},
 	{MUTEX(settings.listen_for_loss), "listen_for_loss", &conf_type_enum, "yes",
-	 .words = bool_words, .dumps_no_default = true},
+	 .words = bool_words},
 	{MUTEX(store.username), "username", &conf_type_text, .max = 512},
 	{MUTEX(store.password_file), "password_file", &conf_type_password, .max = 4096},
 	{MUTEX(store.sentinel_username), "sentinel_username", &conf_type_text, .max = 512},
@@ -108,7 +107,7 @@ const struct conf_row conf_rows[] = {
 	{MUTEX(store.tls_key), "tls_key", &conf_type_file, .max = 4096},
 	{MUTEX(store.tls_server_name), "tls_server_name", &conf_type_text, .max = 253},
 	{MUTEX(store.tls_skip_verify), "tls_verify", &conf_type_enum, "yes",
-	 .words = negated_bool_words, .dumps_no_default = true},
+	 .words = negated_bool_words},
 };
 const size_t conf_n_rows = ARRAY_SIZE(conf_rows);
 

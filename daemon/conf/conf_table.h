@@ -72,7 +72,6 @@ struct conf_row {
 	int64_t min, max;	  /* the range of a number; for a text, max is its most bytes */
 	const char *const *words; /* of an enum or a bool, see conf_table.c; NULL at the end */
 	bool frozen;		  /* a running daemon cannot change it */
-	bool dumps_no_default;	  /* the previous release, which may read a dump, lacks the key */
 };
 
 extern const struct conf_row conf_rows[];

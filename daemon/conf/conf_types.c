@@ -131,14 +131,8 @@ static bool optional_seconds_parse(const struct conf_row *row, const char *text,
 	return true;
 }
 
-/* A dump omits the value 0, so that releases without the key can read it after a downgrade. */
-static char *optional_seconds_format(const struct conf_row *row, const void *field)
-{
-	return integer_get(row, field) ? seconds_format(row, field) : NULL;
-}
-
 const struct conf_type conf_type_optional_seconds = {CONF_PLAIN, optional_seconds_parse,
-						     optional_seconds_format};
+						     seconds_format};
 
 static bool mode_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {

@@ -479,7 +479,7 @@ START_TEST(dump_keeps_the_names_of_a_long_list_whole)
 }
 END_TEST
 
-START_TEST(dump_shows_the_default_key)
+START_TEST(dump_shows_the_defaults)
 {
 	struct conf *conf = load_good("[defaults]\nurl = local:\n[mutex a]\nrenew = yes\n"
 				      "[mutex f-*]\nrenew = yes\n");
@@ -487,6 +487,8 @@ START_TEST(dump_shows_the_default_key)
 
 	ck_assert_ptr_nonnull(strstr(text, "\nkey = red_mutex_lock\n"));
 	ck_assert_ptr_nonnull(strstr(text, "\nkey = red_mutex_lock:{name}\n"));
+	ck_assert_ptr_nonnull(strstr(text, "\nlisten_for_loss = yes\n"));
+	ck_assert_ptr_nonnull(strstr(text, "\nhost_timeout_seconds = 0\n"));
 	free(text);
 	conf_free(conf);
 }
@@ -815,7 +817,7 @@ static Suite *conf_suite(void)
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, dump_loads_to_the_same_configuration);
 	tcase_add_loop_test(tcase, dump_keeps_the_names_of_a_long_list_whole, 0, 2);
-	tcase_add_test(tcase, dump_shows_the_default_key);
+	tcase_add_test(tcase, dump_shows_the_defaults);
 	tcase_add_test(tcase, a_dump_shows_no_password);
 	tcase_add_loop_test(tcase, the_text_for_reloading_accepts_no_further_risk, 0,
 			    ARRAY_SIZE(accepted_risks));
