@@ -10,23 +10,6 @@ lib_LTLIBRARIES += client/libredmutex.la
 #   3. Something was added, and nothing else: AGE + 1.
 #   4. Something was removed or changed: AGE = 0, and a new section in libredmutex.sym.
 # release	libredmutex	soname
-# 0.1.0		1:0:1		libredmutex.so.0
-# 0.2.0		2:0:2		libredmutex.so.0
-# 0.3.0		3:0:3		libredmutex.so.0
-# 0.4.0		4:0:4		libredmutex.so.0
-# 0.5.0		5:0:5		libredmutex.so.0
-# 0.6.0		6:0:6		libredmutex.so.0
-# 0.7.0		7:0:7		libredmutex.so.0
-# 0.8.0		8:0:8		libredmutex.so.0
-# 0.9.0		9:0:9		libredmutex.so.0
-# 1.0.0		10:0:10		libredmutex.so.0
-# 1.0.1		10:1:10		libredmutex.so.0
-# 1.0.2		10:2:10		libredmutex.so.0
-# 1.0.3		10:3:10		libredmutex.so.0
-# 1.0.4		10:4:10		libredmutex.so.0
-# 1.0.5		10:5:10		libredmutex.so.0
-# 1.0.6		10:6:10		libredmutex.so.0
-# 1.0.7		10:7:10		libredmutex.so.0
 # 1.0.8		10:8:10		libredmutex.so.0
 # 1.1.0		10:9:10		libredmutex.so.0
 REDMUTEX_VERSION_INFO = 10:9:10
@@ -51,6 +34,7 @@ library_sources = \
 	client/lib/loop.c \
 	client/lib/nesting.c \
 	client/lib/output.c \
+	client/lib/refusal.c \
 	client/lib/reply.c \
 	client/lib/request.c \
 	client/lib/resume.c \

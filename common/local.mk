@@ -3,6 +3,7 @@ noinst_LIBRARIES += common/libcommon.a
 common_libcommon_a_SOURCES = \
 	common/getent.c \
 	common/input.c \
+	common/old_daemon.c \
 	common/process.c \
 	common/secrets.c \
 	common/suggest.c \

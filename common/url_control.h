@@ -50,9 +50,7 @@ enum url_daemon_verdict {
 	URL_DAEMON_OTHER,   /* ask another daemon */
 	URL_DAEMON_INVALID, /* the URL has an error */
 	URL_DAEMON_FAILED,  /* the daemon could not log in, and exits */
-	/* The notices. Starters of 0.6.0 get none, but URL_DAEMON_FAILED when the usual time is
-	 * over.
-	 */
+	/* The notices. */
 	URL_DAEMON_TRYING,  /* the usual time for a login is not over yet */
 	URL_DAEMON_DELAYED, /* it is over, but a look-up is running, or the server has asked to wait
 			     */

@@ -29,9 +29,6 @@
 /* In front of that phrase, if the data is a string with an expiry, which force=yes would delete. */
 #define PROTO_TEXT_EXPIRING_STRING "string that may be data"
 
-/* ERR syntax from a daemon before 0.4.0: the name or pattern is valid only in later releases. */
-#define PROTO_TEXT_OLD_NAME_RULE " is 1 to 128 characters"
-
 /* Begins the last part of the hint in a URL daemon's notice that its first login is not over. */
 #define PROTO_TEXT_WAIT_LONGER "to wait longer"
 

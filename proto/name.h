@@ -9,7 +9,7 @@ bool name_valid(struct span name);
 
 enum { NAME_SIMPLE_MAX = 128 };
 
-/* 1 to NAME_SIMPLE_MAX of A-Z a-z 0-9 . _ - : /, the only names of releases before 0.4.0 */
+/* 1 to NAME_SIMPLE_MAX of A-Z a-z 0-9 . _ - : / */
 bool name_is_simple(struct span name);
 
 /*

@@ -26,6 +26,9 @@ enum {
 	PROTO_PARENTS_MAX = 8,	  /* tokens in parent= */
 };
 
+/* Clients refuse a daemon of an earlier release. */
+#define PROTO_OLDEST_RELEASE "1.0.8"
+
 #define PROTO_TTL_MIN_MS INT64_C(10)
 #define PROTO_TTL_MAX_MS INT64_C(315360000000) /* ten years */
 #define PROTO_WAIT_FOREVER INT64_MAX

@@ -416,8 +416,6 @@ static bool is_to_be_written(const struct request *request, enum option option)
 	const struct option_rule *rule = &option_rules[option];
 	const size_t at = rule->offset - offsetof(struct request, options);
 
-	if (request->omitted & OPTION_BIT(option))
-		return false;
 	return request_has(request, option) ||
 	       (at < sizeof(request->options) && !rule->words[true] &&
 		*(const int64_t *)((const char *)&request->options + at) != 0);

@@ -27,7 +27,6 @@ struct request {
 	struct span action;  /* DAEMON */
 	struct span pattern; /* LIST; empty: all */
 	uint64_t given;	     /* OPTION_BIT() of each option that stood in the line */
-	uint64_t omitted;    /* for request_format(): OPTION_BIT() of options never to write */
 	int64_t protocol;    /* HELLO */
 	int64_t wait_ms;     /* ACQUIRE, WAIT: 0 by default, or PROTO_WAIT_FOREVER */
 	/* ACQUIRE, EXTEND. `renew` and `hold_ms` are meaningful only if they were given. */
@@ -92,7 +91,7 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 /*
  * request_format - write a request line, with its LF
  * @request: an option is written if its bit is set in `given`. The numbers in `options` are also
- *	written whenever they are not 0. `omitted` overrides both.
+ *	written whenever they are not 0.
  * @why, @why_size: on failure, what is wrong, as for request_parse()
  *
  * Return: the length, or -1 when it does not fit into size or into PROTO_LINE_MAX, or when a field

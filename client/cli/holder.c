@@ -208,7 +208,6 @@ const char *store_refusal_text(const struct redmutex_info *info)
 
 struct text store_trouble(const struct redmutex_info *info)
 {
-	/* Daemons before 0.6.0 send neither the store's URL nor the reason of a failure. */
 	const struct text store = printable(info->url[0] != '\0' ? info->url : "store");
 
 	if (known_refusal(info->store) != NULL && info->locked != REDMUTEX_LOCKED_UNKNOWN)

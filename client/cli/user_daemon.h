@@ -7,7 +7,4 @@
 /* user_daemon_find - connect. Return: false if no daemon runs. Exits on any other failure. */
 bool user_daemon_find(struct user_client *client);
 
-/* user_daemon_report - report a failure of user_client_ask(). Return: the exit status. */
-int user_daemon_report(const struct user_client *client, enum proto_error error, const char *why);
-
 #endif

@@ -63,8 +63,7 @@ static bool ask_at_last(struct redmutex *rm, const char *token)
 			break;
 		until_us = min_i64(until_us, call->sent_us + RM_CHECK_WAIT_MS * 1000);
 		until_us = max_i64(until_us, lease->confirm_by_us);
-		/* The answer of daemon 0.1.0 may be about another lock: don't ask it again. */
-		if (rm_await(rm, call, &wait, until_us) < 0 || info.ttl_ms <= 0 || rm->old)
+		if (rm_await(rm, call, &wait, until_us) < 0 || info.ttl_ms <= 0)
 			return !wait.gone;
 	}
 	return true;

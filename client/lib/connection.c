@@ -87,8 +87,8 @@ static int connect_once(struct redmutex *rm, bool block)
 	if (error < 0)
 		return error;
 	rm->client = getpid();
-	rm->old = rm->silent = rm->ending = rm->out_broken = false;
-	rm->refuses_id = false;
+	rm->silent = rm->ending = rm->out_broken = false;
+	rm->refusal = (struct rm_refusal){.text = ""};
 	rm->last_request_id = random_request_id();
 	rm_drop_output(rm);
 	rm->in_start = rm->in_end = 0;

@@ -7,7 +7,10 @@
 /* The tags of requests that have no call. */
 #define RM_HELLO_TAG "hello"
 #define RM_PROOF_TAG "proof" /* of HELLO resume=yes */
-#define RM_JOB_TAG "job"     /* its replies are ignored: older daemons refuse JOB */
+#define RM_JOB_TAG "job"     /* its replies are ignored */
+
+/* Appends a request to the output. Return: 0 or an error. */
+int rm_append(struct redmutex *rm, const struct request *request);
 
 /* Appends rm->job_line to the output, if there is one and a connection. */
 int rm_send_job(struct redmutex *rm);
@@ -23,7 +26,7 @@ int rm_hello(struct redmutex *rm);
 int rm_ask_for_proof(struct redmutex *rm);
 
 /*
- * Writes the request of a call to the output, without the options in call->refused.
+ * Writes the request of a call to the output.
  * @send: false: only validate the request, and leave the output unchanged
  */
 int rm_call_write(struct redmutex *rm, struct rm_call *call, bool send);

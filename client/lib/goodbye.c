@@ -109,12 +109,8 @@ static int exchange(struct redmutex *rm, bool release, int64_t wait_ms)
 	snprintf(request, sizeof(request), "GOODBYE wait=%d release=%s", (int)wait_ms,
 		 release ? "yes" : "no");
 	error = ask(rm, request, wait_ms, &reply);
-	if (error == 0 && reply.kind == REPLY_ERR) {
-		if (reply.error == PROTO_E_UNKNOWN_COMMAND && release) /* daemon 0.6.0 */
-			error = ask(rm, "QUIT", wait_ms, &reply);
-		else if (reply.error == PROTO_E_UNAVAILABLE)
-			error = note_warning(rm, reply.text);
-	}
+	if (error == 0 && reply.kind == REPLY_ERR && reply.error == PROTO_E_UNAVAILABLE)
+		error = note_warning(rm, reply.text);
 	return error == REDMUTEX_ECLOSED ? 0 : error;
 }
 

@@ -83,18 +83,13 @@ void rm_nesting_add(const struct rm_call *call, struct request *request,
 	fit_parents(request);
 }
 
-bool rm_nesting_is_needed(const struct request *request)
-{
-	return request->parents.len > 0 && (request->nest || request->options.job);
-}
-
 void rm_nesting_name_job(struct redmutex *rm, struct request *request)
 {
-	const bool has_job = request->options.job && !(request->omitted & OPTION_BIT(OPTION_JOB));
 	int passed;
 
 	/* Otherwise the daemon knows the process already: as the owner, or as its client. */
-	if (!has_job || request->owner != REQUEST_OWNER_CONNECTION || rm->pid == rm->client)
+	if (!request->options.job || request->owner != REQUEST_OWNER_CONNECTION ||
+	    rm->pid == rm->client)
 		return;
 	passed = rm_pass_owner(rm, rm->pid);
 	if (passed >= 0)

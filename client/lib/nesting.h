@@ -6,17 +6,11 @@
 
 enum { RM_PARENTS_SIZE = PROTO_PARENTS_MAX * (PROTO_TOKEN_LEN + 1) };
 
-#define RM_NESTING_OPTIONS                                                                         \
-	(OPTION_BIT(OPTION_PARENT) | OPTION_BIT(OPTION_NEST) | OPTION_BIT(OPTION_JOB))
-
 /* Adds parent=, nest= and job= to a complete request. @parents: room for it */
 void rm_nesting_add(const struct rm_call *call, struct request *request,
 		    char parents[RM_PARENTS_SIZE]);
 
 /* Names this process in job= if necessary. The request is appended next. */
 void rm_nesting_name_job(struct redmutex *rm, struct request *request);
-
-/* True if the request might wait for its own enclosing lock without RM_NESTING_OPTIONS. */
-bool rm_nesting_is_needed(const struct request *request);
 
 #endif

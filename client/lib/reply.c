@@ -11,11 +11,10 @@
 #include "client/lib/decode.h"
 #include "client/lib/encode.h"
 #include "client/lib/lease.h"
-#include "client/lib/nesting.h"
 #include "client/lib/output.h"
+#include "client/lib/refusal.h"
 #include "client/lib/request.h"
 #include "client/lib/resume.h"
-#include "proto/error_texts.h"
 #include "proto/name.h"
 #include "proto/number.h"
 
@@ -55,10 +54,6 @@ static void read_release(struct redmutex *rm, const struct rm_call *call,
 	    rm_lease_has_lasted(rm, call->token))
 		*result = (struct redmutex_result){.text = ""};
 	rm_lease_released(rm, call->token, result->error);
-	if (result->error == 0 && (call->refused & OPTION_BIT(OPTION_DONE))) {
-		result->error = REDMUTEX_EUNSUPPORTED;
-		result->text = "the running daemon is too old to record a success";
-	}
 }
 
 static bool read_count(const struct reply *reply, struct redmutex_result *result)
@@ -136,95 +131,7 @@ static void item(struct redmutex *rm, const struct rm_call *call, const struct r
 	pthread_mutex_lock(&rm->mutex);
 }
 
-/* ---- older daemons ---- */
-
-static bool is_unknown_option(const struct redmutex_result *result)
-{
-	return result->error == REDMUTEX_ESYNTAX &&
-	       strstr(result->text, PROTO_TEXT_UNKNOWN_OPTION) == result->text;
-}
-
-/* The OPTION_BIT() of the option that the daemon says it does not know; 0: it says nothing such. */
-static uint64_t unknown_option(const struct redmutex_result *result)
-{
-	const char *quote = is_unknown_option(result) ? strchr(result->text, '"') : NULL;
-	const int option = quote != NULL
-				   ? option_find((struct span){quote + 1, strcspn(quote + 1, "\"")})
-				   : -1;
-
-	return option >= 0 ? OPTION_BIT(option) : 0;
-}
-
-/*
- * If the daemon does not know an option that the request can do without, notes that the option is
- * to be left out. A refused request has had no effect. Return: true if it is to be sent again.
- */
-static bool omit_unknown_option(struct redmutex *rm, struct rm_call *call,
-				const struct redmutex_result *result)
-{
-	const uint64_t option = unknown_option(result) & call->optional & ~call->refused;
-	const bool has_token = call->ask.verb == VERB_INFO && call->ask.token != NULL;
-
-	/* Daemon 0.1.0 takes the token in INFO for an option, since it ends in `=`. */
-	if (has_token && is_unknown_option(result) && !call->omits_token) {
-		rm->old = call->omits_token = true;
-		return true;
-	}
-	call->refused |= option;
-	rm->refuses_id |= option == OPTION_BIT(OPTION_ID);
-	return option != 0;
-}
-
-/* Replaces the text of a refusal that is due to the daemon's age. */
-static void explain_age(struct redmutex_result *result)
-{
-	const uint64_t option = unknown_option(result);
-
-	if (option & RM_NESTING_OPTIONS) {
-		result->error = REDMUTEX_EUNSUPPORTED;
-		result->text =
-			"the running daemon is too old for nested locks" PROTO_TEXT_HINT
-			"upgrade the system service with 'systemctl kill --kill-who=main "
-			"--signal=SIGUSR2 redmutexd'; with --user, retry when the daemon is idle";
-	} else if (option == OPTION_BIT(OPTION_ONCE)) {
-		result->error = REDMUTEX_EUNSUPPORTED;
-		result->text = "the running daemon is too old for the option 'once'" PROTO_TEXT_HINT
-			       "upgrade it; see UPGRADE in redmutexd(8)";
-	} else if (option == OPTION_BIT(OPTION_PERIOD)) {
-		result->error = REDMUTEX_EUNSUPPORTED;
-		result->text = "the running daemon is too old for --once-per" PROTO_TEXT_HINT
-			       "upgrade it; see UPGRADE in redmutexd(8)";
-	} else if (option == OPTION_BIT(OPTION_SUCCESS)) {
-		result->error = REDMUTEX_EUNSUPPORTED;
-		result->text = "the running daemon is too old to record successes" PROTO_TEXT_HINT
-			       "upgrade it; see UPGRADE in redmutexd(8)";
-	} else if (option == OPTION_BIT(OPTION_HOSTS)) {
-		result->text = "the daemon is too old to show this for other "
-			       "hosts; hint: upgrade it";
-	} else if (strstr(result->text, PROTO_TEXT_OLD_NAME_RULE) != NULL) {
-		result->text =
-			"the daemon is older than 0.4.0 and does not support this name; hint: "
-			"upgrade it, or use up to 128 characters of A-Z a-z 0-9 . _ - : /";
-	}
-}
-
 /* ---- lines ---- */
-
-/* Handles ERR syntax. Return: true if the request was sent again; otherwise @result is final. */
-static bool resend_to_older_daemon(struct redmutex *rm, struct rm_call *call,
-				   struct redmutex_result *result)
-{
-	if (!omit_unknown_option(rm, call, result)) {
-		explain_age(result);
-		return false;
-	}
-	/* The CANCEL has found no open request, and would not end the next one. */
-	if (call->cancelled) {
-		*result = (struct redmutex_result){.error = REDMUTEX_ECANCELLED, .text = ""};
-		return false;
-	}
-	return rm_call_write(rm, call, true) == 0;
-}
 
 /* Handles ERR shutting_down. Return: true if the call now waits for the next daemon. */
 static bool defer_to_next_daemon(struct redmutex *rm, struct rm_call *call)
@@ -248,8 +155,6 @@ static int final_reply(struct redmutex *rm, struct rm_call *call, const struct r
 	struct redmutex_info info;
 
 	rm_span_copy(reply->text, text, sizeof(text));
-	if (result.error == REDMUTEX_ESYNTAX && resend_to_older_daemon(rm, call, &result))
-		return 0;
 	if (result.error == REDMUTEX_ESHUTTING_DOWN && defer_to_next_daemon(rm, call))
 		return 0;
 	if (result.error == 0 && call->backlog_error != 0) {
@@ -375,6 +280,10 @@ int rm_line(struct redmutex *rm, struct span line)
 		return 0;
 	if (!reply_parse(line, &reply))
 		return -1;
+	if (rm_is_refusing(rm)) {
+		rm_refusal_continue(rm, &reply);
+		return 0;
+	}
 	if (reply.kind == REPLY_EVENT)
 		return span_equals(reply.words[0], "SCANNING") ? note_scanning(rm)
 							       : rm_lease_event(rm, &reply);
@@ -387,6 +296,8 @@ int rm_line(struct redmutex *rm, struct span line)
 	if (reply.tag.len == 0 || span_equals(reply.tag, RM_HELLO_TAG)) {
 		if (reply.kind == REPLY_ERR)
 			connection_refused(rm, &reply);
+		else
+			rm_refusal_check(rm, &reply);
 		return 0;
 	}
 

@@ -13,7 +13,6 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
-#include <sysexits.h>
 #include <unistd.h>
 
 #include "client/lib/spawn.h"
@@ -31,12 +30,6 @@ enum {
 	ROOM_MS = 10,	  /* between two tries to connect while the daemon's backlog is full */
 };
 
-/*
- * The daemons of these releases serve their own jobs only if the request names their release. Later
- * daemons accept any release from a job, so this list never grows.
- */
-static const char *const strict_releases[] = {"0.6.0", "0.7.0"};
-
 struct rm_search {
 	struct url_daemon_request request;
 	struct url_daemon_reply reply; /* URL_DAEMON_OTHER, or a notice: the search continues */
@@ -44,8 +37,6 @@ struct rm_search {
 	int fd;			  /* the connection to the daemon that was asked last; -1: none */
 	struct sockaddr_un asked; /* the address of that daemon */
 	bool awaits_room;	  /* its backlog is full, so the request has not been sent yet */
-	size_t n_releases_left;	  /* the strict_releases that it has not been asked with yet */
-	uint64_t scope;
 	int64_t give_up_us;
 	bool has_asked_job, has_started;
 	int next, first_free; /* numbers of control sockets; -1: none was free so far */
@@ -102,42 +93,15 @@ static bool connect_and_send(struct rm_search *search)
 	return send(search->fd, &search->request, sizeof(search->request), MSG_NOSIGNAL) > 0;
 }
 
-/* Sends the request to search->asked, now or in await_room(). Return: false with errno set. */
-static bool send_request(struct rm_search *search, const char *release, uint64_t scope)
+/* Sends the request to a control socket, now or in await_room(). Return: false with errno set. */
+static bool ask(struct rm_search *search, const struct sockaddr_un *address)
 {
-	struct url_target *target = &search->request.target;
-
-	strncpy(target->release, release, sizeof(target->release) - 1);
-	search->request.scope = scope;
+	search->asked = *address;
 	search->fd = control_socket();
 	search->give_up_us = rm_time_after(REPLY_MS);
 	if (search->fd >= 0 && connect_and_send(search))
 		return true;
 	rm_close_fd(&search->fd);
-	return false;
-}
-
-/* Sends the request to a control socket. Return: false with errno set. */
-static bool ask(struct rm_search *search, const struct sockaddr_un *address)
-{
-	search->asked = *address;
-	if (!send_request(search, PACKAGE_VERSION, search->scope))
-		return false;
-	if (search->request.held[0] != '\0')
-		search->n_releases_left = ARRAY_SIZE(strict_releases);
-	return true;
-}
-
-/*
- * Asks the daemon that has just declined again, with the next of the strict_releases. The scope is
- * wrong on purpose, so that the daemon agrees only if this process belongs to one of its jobs.
- */
-static bool ask_as_older_release(struct rm_search *search)
-{
-	while (search->n_releases_left > 0)
-		if (send_request(search, strict_releases[--search->n_releases_left],
-				 ~search->scope))
-			return true;
 	return false;
 }
 
@@ -157,8 +121,6 @@ static void leave_daemon(struct rm_search *search, bool is_silent)
 	search->reply = (struct url_daemon_reply){.verdict = URL_DAEMON_OTHER};
 	search->awaits_room = false;
 	rm_close_fd(&search->fd);
-	if (is_silent) /* don't wait for it again */
-		search->n_releases_left = 0;
 	if (search->has_started)
 		fail(search, URL_DAEMON_FAILED, "cannot start redmutexd: it %s",
 		     is_silent ? "does not reply" : "exited without a message");
@@ -277,7 +239,7 @@ static void run_daemon(struct rm_search *search, int listen_fd)
 {
 	char *const argv[] = {"redmutexd", "--" URL_DAEMON_OPTION, NULL};
 	char *variables[2] = {NULL, NULL}, why[256];
-	int error, status = 0;
+	int error;
 	pid_t pid;
 
 	/* The daemon gets no variable but the one that it may need for its libraries. */
@@ -290,13 +252,8 @@ static void run_daemon(struct rm_search *search, int listen_fd)
 		fail(search, URL_DAEMON_FAILED, "cannot start a daemon for the URL: %s", why);
 		return;
 	}
-	/* The caller may reap all of its children by itself. The status then stays 0. */
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+	while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
 		continue;
-	if (WIFEXITED(status) && WEXITSTATUS(status) == EX_USAGE)
-		fail(search, URL_DAEMON_FAILED,
-		     "the installed redmutexd is too old for a URL" PROTO_TEXT_HINT
-		     "install release 0.6.0 or later");
 	search->has_started = true;
 }
 
@@ -337,10 +294,11 @@ static bool ask_job(struct rm_search *search)
 /* Sends the request to the next daemon, which may be a new one, or fails. */
 static void ask_next(struct rm_search *search)
 {
-	if (ask_as_older_release(search) || ask_job(search))
+	if (ask_job(search))
 		return;
 	if (search->prefix[0] == '\0' &&
-	    !rm_url_daemon_prefix(search->scope, search->request.target.url, search->prefix)) {
+	    !rm_url_daemon_prefix(search->request.scope, search->request.target.url,
+				  search->prefix)) {
 		fail(search, URL_DAEMON_FAILED,
 		     "cannot create a socket: neither /tmp nor /dev/shm is writable" PROTO_TEXT_HINT
 		     "mount a tmpfs on one of them, or set TMPDIR to a short, writable path");
@@ -413,9 +371,10 @@ struct rm_search *rm_search_new(const char *url)
 		return NULL;
 	search->fd = search->first_free = -1;
 	search->reply.verdict = URL_DAEMON_OTHER;
-	search->scope = rm_url_daemon_scope();
+	search->request.scope = rm_url_daemon_scope();
 	copy_held(search->request.held, sizeof(search->request.held));
 	target = &search->request.target;
+	strcpy(target->release, PACKAGE_VERSION);
 	copy_path("SSL_CERT_FILE", target->cert_file, sizeof(target->cert_file));
 	copy_path("SSL_CERT_DIR", target->cert_dir, sizeof(target->cert_dir));
 	if (strlen(url) < sizeof(target->url))

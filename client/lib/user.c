@@ -15,6 +15,7 @@
 #include "client/lib/system.h"
 #include "client/lib/url.h"
 #include "client/lib/user_start.h"
+#include "common/old_daemon.h"
 #include "common/trusted_file.h"
 #include "common/user_alias.h"
 #include "common/user_client.h"
@@ -49,6 +50,15 @@ static int start_failed(const struct redmutex *rm, const char *why, int os_error
 {
 	errno = os_error;
 	return rm_error_note(rm, REDMUTEX_ECONNECT, "cannot start the user daemon: %s", why);
+}
+
+static int too_old(const struct redmutex *rm, const struct user_client *client)
+{
+	char text[RM_TEXT_SIZE];
+
+	old_daemon_explain(client->version, client->pid, text, sizeof(text));
+	errno = EPROTO;
+	return rm_error_note(rm, REDMUTEX_EUNSUPPORTED, "%s", text);
 }
 
 static const char *hint_for_two_configs(const char *used)
@@ -140,7 +150,7 @@ static int check_config_locally(const struct redmutex *rm)
 /* @client: its connection is taken over */
 static int use_daemon(struct redmutex *rm, const struct user_client *client)
 {
-	rm->fd = client->fd; /* rm_line() ignores the unread OK to HELLO, which has no tag */
+	rm->fd = client->fd; /* rm_line() gets the unread reply to HELLO, which has no tag */
 	rm->start_us = 0;
 	rm->has_warnings = client->has_warnings;
 	user_alias_add();
@@ -180,7 +190,7 @@ static int connect_nowait(struct redmutex *rm, bool is_first)
 	return rm_error_note(rm, REDMUTEX_ECONNECT, "the user daemon has not started yet");
 }
 
-/* If this fails, the old daemon still serves what it knows, so the caller only gets a warning. */
+/* If this fails, the outdated daemon may still be usable, so the caller only gets a warning. */
 static void upgrade_daemon(struct redmutex *rm)
 {
 	char why[WHY_SIZE];
@@ -213,6 +223,9 @@ static int connect_wait(struct redmutex *rm, bool is_first)
 			user_client_close(&client);
 			upgrade_daemon(rm);
 			may_upgrade = false;
+		} else if (old_daemon_is_refused(client.version)) {
+			user_client_close(&client);
+			return too_old(rm, &client);
 		} else if (is_first && sees_other_config(&client, seen)) {
 			user_client_close(&client);
 			if (check_config_owner(rm) < 0)

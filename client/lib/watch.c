@@ -19,15 +19,9 @@
 
 void rm_lease_expire(struct redmutex *rm, struct rm_lease *lease)
 {
-	struct rm_ask ask = {
+	const struct rm_ask ask = {
 		.verb = VERB_RELEASE, .name = lease->name, .token = lease->token, .is_lost = true};
 
-	/*
-	 * A daemon before 0.7.0 refuses lost=, and the program may not read that reply for a long
-	 * time. So a plain RELEASE follows at once.
-	 */
-	rm_start(rm, &ask, NULL);
-	ask.is_lost = false;
 	if (rm_start(rm, &ask, NULL) == 0)
 		rm_flush(rm);
 	/* `releasing` suppresses the callback: set it if redmutex_check() reports the loss. */

@@ -126,20 +126,14 @@ static void notice_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct starter *starter = arg;
 	const struct control *control = starter->control;
-	const bool knows_notices = strcmp(control->first.target.release, "0.6.0") != 0;
 	struct url_daemon_reply notice = {0};
 
 	server_tick(control->server);
 	first_login_describe(control->login, starter->since_us, &notice);
-	if (what & EV_READ) { /* it has given up */
+	if (what & EV_READ) /* it has given up */
 		starter_free(starter);
-	} else if (knows_notices && !has_unread_notice(starter)) {
+	else if (!has_unread_notice(starter))
 		send_reply(fd, &notice);
-	} else if (!knows_notices && notice.verdict != URL_DAEMON_TRYING) {
-		notice.verdict = URL_DAEMON_FAILED;
-		send_reply(fd, &notice);
-		starter_free(starter);
-	}
 }
 
 static void starter_wait(struct starter *starter)

@@ -170,8 +170,7 @@ START_TEST(lease_expires_locally_when_the_daemon_is_silent)
 	struct seen lost = {.n = 0};
 	redmutex_t *rm =
 		start(STEPS(SHORT_GRANT, "< INFO a " LOCK_A, "< RELEASE a " LOCK_A " lost=yes",
-			    "< RELEASE a " LOCK_A, "> $2 OK", "> $1 ERR unlock_fail not held",
-			    "> $3 OK ttl=40000 fence=7", "|"));
+			    "> $1 OK", "> $2 OK ttl=40000 fence=7", "|"));
 	int64_t left_ms = 1, began_us;
 
 	redmutex_on_lost(rm, on_event, &lost);

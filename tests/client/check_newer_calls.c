@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Functions that are newer than 0.1.0, with a scripted daemon that may be of 0.1.0. */
+/* Modes, slots, waits, nesting and several locks, with a scripted daemon. */
 #include "config.h"
 
 #include <check.h>
@@ -14,8 +14,6 @@
 #define LOCK_B "BBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBA="
 #define LOCK_C "CCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCA="
 #define STEPS(...) ((const char *const[]){__VA_ARGS__, NULL})
-/* The refusal of an option, as all releases word it. */
-#define UNKNOWN(key) "> $1 ERR syntax option not taken here: \"" key "\"; expected: ..."
 
 static struct script script;
 
@@ -109,10 +107,8 @@ START_TEST(the_tokens_of_enclosing_locks_go_over_the_wire)
 	redmutex_t *rm = start(STEPS(
 		"< ACQUIRE a%20b", "> $1 ERR already_locked",
 		"< WAIT a%20b wait=forever parent=" LOCK_C "," LOCK_A, "> $1 ERR deadlock",
-		"< ACQUIRE a%20b wait=forever parent=" LOCK_C "," LOCK_A, UNKNOWN("parent"),
-		"< ACQUIRE a%20b wait=forever", "> $1 ERR cancelled", "< ACQUIRE a%20b * nest=yes",
-		UNKNOWN("parent"), "< ACQUIRE other * nest=yes job=yes id=*",
-		"> $1 OK " LOCK_B " ttl=60000 depth=2"));
+		"< ACQUIRE a%20b wait=forever parent=" LOCK_C "," LOCK_A, "> $1 ERR cancelled",
+		"< ACQUIRE other * nest=yes job=yes id=*", "> $1 OK " LOCK_B " ttl=60000 depth=2"));
 
 	setenv("REDMUTEX_HELD", LOCK_A ":a%20b 12.34:x:user:a%20b " LOCK_B ":a  " LOCK_C ":a%20b x",
 	       1);
@@ -121,7 +117,6 @@ START_TEST(the_tokens_of_enclosing_locks_go_over_the_wire)
 	options.wait_ms = REDMUTEX_FOREVER;
 	ck_assert_int_eq(redmutex_acquire(rm, "a b", &options, &lock), REDMUTEX_ECANCELLED);
 	options.nest = REDMUTEX_NEST_YES;
-	ck_assert_int_eq(redmutex_acquire(rm, "a b", &options, &lock), REDMUTEX_EUNSUPPORTED);
 	options.job = 1;
 	ck_assert_int_eq(redmutex_acquire(rm, "other", &options, &lock), 0);
 	ck_assert_int_eq(lock.depth, 2);
@@ -180,96 +175,22 @@ START_TEST(several_locks_share_one_timeout)
 }
 END_TEST
 
-START_TEST(renewals_by_an_old_daemon_are_noticed)
-{
-	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-	redmutex_t *rm = start(
-		STEPS("< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=1500 fence=7", "< INFO a " LOCK_A,
-		      UNKNOWN("AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"), "< INFO a",
-		      "> $1 OK locked=true holder=here waiters=0 ttl=40000 fence=7", "|"));
-	int64_t left_ms;
-
-	ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
-	poll(NULL, 0, (int)lock.ttl_ms);
-	ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), 0);
-	ck_assert_int_gt(left_ms, 30000);
-	script_go(&script);
-	finish(rm);
-}
-END_TEST
-
-START_TEST(old_daemon_gets_no_cooldown_option)
+START_TEST(a_grant_after_the_timeout_is_released_without_a_cooldown)
 {
 	struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
-	struct redmutex_release_options unused = REDMUTEX_RELEASE_OPTIONS_INIT;
 	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 	struct pollfd poll_fd = {.events = POLLIN};
-	redmutex_t *rm = start(STEPS("< RELEASE a " LOCK_A " rest=no", UNKNOWN("rest"),
-				     "< RELEASE a " LOCK_A, "> $1 OK"));
+	redmutex_t *rm;
 
-	unused.no_rest = 1;
-	ck_assert_int_eq(redmutex_release_with(rm, "a", LOCK_A, &unused), 0);
-	finish(rm);
-
-	/* The same for the release of a lock that was granted after the timeout. */
-	script_start(&script,
-		     STEPS("< ACQUIRE a", "< CANCEL *", "> $2 OK " LOCK_A " ttl=900",
-			   "> $1 ERR syntax none is open", "< RELEASE a " LOCK_A " rest=no",
-			   UNKNOWN("rest"), "< RELEASE a " LOCK_A, "> $1 OK"));
+	script_start(&script, STEPS("< ACQUIRE a", "< CANCEL *", "> $2 OK " LOCK_A " ttl=900",
+				    "> $1 ERR syntax none is open",
+				    "< RELEASE a " LOCK_A " rest=no", "> $1 OK"));
 	options.timeout_ms = 50;
 	ck_assert_int_eq(redmutex_connect(&rm, script.path, &options), 0);
 	ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), REDMUTEX_ETIMEDOUT);
 	poll_fd.fd = redmutex_fd(rm);
 	while (redmutex_dispatch(rm) == 0)
 		ck_assert_int_eq(poll(&poll_fd, 1, 5000), 1);
-	finish(rm);
-}
-END_TEST
-
-START_TEST(only_options_unknown_to_the_daemon_are_omitted)
-{
-	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
-	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-	redmutex_t *rm = start(STEPS("< ACQUIRE a stoppable=no job=yes id=*",
-				     "> $1 ERR syntax the hold time exceeds the ttl",
-				     "< ACQUIRE b stoppable=no job=yes id=*", UNKNOWN("stoppable"),
-				     "< ACQUIRE b job=yes id=*", UNKNOWN("job"), "< ACQUIRE b id=*",
-				     UNKNOWN("id"), "< ACQUIRE b", UNKNOWN("job"),
-				     "< ACQUIRE c stoppable=no mode=shared job=yes",
-				     UNKNOWN("mode"), "< PING", "> $1 OK"));
-
-	options.stoppable = REDMUTEX_STOPPABLE_NO;
-	options.job = 1;
-	ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), REDMUTEX_ESYNTAX);
-	ck_assert_int_lt(redmutex_acquire(rm, "b", &options, &lock), 0);
-	options.mode = REDMUTEX_MODE_SHARED;
-	ck_assert_int_eq(redmutex_acquire(rm, "c", &options, &lock), REDMUTEX_ESYNTAX);
-	ck_assert_int_eq(redmutex_ping(rm), 0);
-	finish(rm);
-}
-END_TEST
-
-static void note_error(redmutex_t *rm, const struct redmutex_result *result, void *arg)
-{
-	(void)rm;
-	*(int *)arg = result->error;
-}
-
-START_TEST(a_cancelled_request_is_not_sent_again_without_an_option)
-{
-	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
-	redmutex_t *rm =
-		start(STEPS("< ACQUIRE a wait=forever stoppable=no", UNKNOWN("stoppable"),
-			    "< CANCEL *", "> $1 ERR syntax none is open", "< PING", "> $1 OK"));
-	uint64_t id;
-	int error = 0;
-
-	options.wait_ms = REDMUTEX_FOREVER;
-	options.stoppable = REDMUTEX_STOPPABLE_NO;
-	ck_assert_int_eq(redmutex_acquire_async(rm, "a", &options, note_error, &error, &id), 0);
-	ck_assert_int_eq(redmutex_cancel(rm, id), 0);
-	ck_assert_int_eq(redmutex_ping(rm), 0);
-	ck_assert_int_eq(error, REDMUTEX_ECANCELLED);
 	finish(rm);
 }
 END_TEST
@@ -284,10 +205,7 @@ int main(void)
 	tcase_add_test(growth, the_tokens_of_enclosing_locks_go_over_the_wire);
 	tcase_add_test(growth, locks_are_acquired_in_name_order_or_not_at_all);
 	tcase_add_test(growth, several_locks_share_one_timeout);
-	tcase_add_test(growth, renewals_by_an_old_daemon_are_noticed);
-	tcase_add_test(growth, old_daemon_gets_no_cooldown_option);
-	tcase_add_test(growth, only_options_unknown_to_the_daemon_are_omitted);
-	tcase_add_test(growth, a_cancelled_request_is_not_sent_again_without_an_option);
+	tcase_add_test(growth, a_grant_after_the_timeout_is_released_without_a_cooldown);
 	suite_add_tcase(suite, growth);
 
 	return suite_run(suite);

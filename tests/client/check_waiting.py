@@ -149,7 +149,7 @@ def its_own_new_lock_is_no_outer_one(daemon: Daemon) -> None:
         with listener.accept()[0] as peer, peer.makefile("r") as requests:
 
             def refuse_until(verb: str) -> str:
-                """Refuses the requests that an old daemon does not know, and returns the tag of the next `verb`."""
+                """Refuses other requests, and returns the tag of the next `verb`."""
                 while (words := requests.readline().split())[1] != verb:
                     peer.sendall(f"{words[0]} ERR syntax unknown verb\n".encode())
                 return words[0]

@@ -25,7 +25,6 @@ struct state {
 	char in[1 << 16];
 	size_t in_len;
 	char tags[TAGS][64]; /* the newest first */
-	bool has_refused_id;
 };
 
 static void script_fail(struct state *state, const char *step, const char *what)
@@ -105,6 +104,7 @@ static void remove_id(char *request)
 
 static void expect(struct state *state, const char *step)
 {
+	static const char hello[] = "@hello OK redmutexd version=1.0.8 protocol=1 pid=1\n";
 	char line[2048], what[256], *request;
 
 	for (;;) {
@@ -122,10 +122,10 @@ static void expect(struct state *state, const char *step)
 		}
 		if (strcmp(line, "@hello HELLO protocol=1") != 0 || strstr(step, "HELLO") != NULL)
 			break;
-		send_bytes(state, "@hello OK redmutexd version=0 protocol=1 pid=1\n", 47);
+		send_bytes(state, hello, strlen(hello));
 	}
 	request = take_tag(state, line);
-	if (strstr(step, " id=") == NULL && !state->has_refused_id)
+	if (strstr(step, " id=") == NULL)
 		remove_id(request);
 	if (fnmatch(step, request, 0) != 0) {
 		snprintf(what, sizeof(what), "the request was \"%.200s\"", request);
@@ -139,7 +139,6 @@ static void answer(struct state *state, const char *step)
 	char out[8192];
 	size_t len = 0;
 
-	state->has_refused_id |= strstr(step, "\"id\"") != NULL;
 	for (; *step != '\0'; step++) {
 		if (step[0] == '$' && step[1] >= '1' && step[1] <= '9') {
 			len += (size_t)sprintf(out + len, "%s", state->tags[step[1] - '1']);

@@ -574,22 +574,6 @@ START_TEST(an_invalid_request_is_not_written)
 }
 END_TEST
 
-START_TEST(an_omitted_option_is_not_written)
-{
-	const struct request request = {
-		.verb = VERB_ACQUIRE,
-		.name = S("a"),
-		.given = GIVEN(STOPPABLE),
-		.omitted = GIVEN(STOPPABLE) | GIVEN(SINCE),
-		.options = {.since_us = 7, .ttl_ms = 10},
-	};
-	char out[PROTO_LINE_MAX] = "";
-
-	ck_assert_int_gt(request_format(&request, out, sizeof(out), NULL, 0), 0);
-	ck_assert_str_eq(out, "ACQUIRE a ttl=10\n");
-}
-END_TEST
-
 START_TEST(longest_line_is_accepted_and_a_longer_one_refused)
 {
 	char bytes[PROTO_LINE_MAX + 1], why[WHY_SIZE];
@@ -649,7 +633,6 @@ int main(void)
 	tcase_add_test(reading, longest_line_is_accepted_and_a_longer_one_refused);
 	suite_add_tcase(suite, reading);
 
-	tcase_add_test(writing, an_omitted_option_is_not_written);
 	tcase_add_loop_test(writing, an_invalid_request_is_not_written, 0, ARRAY_SIZE(unwritable));
 	tcase_add_test(writing, the_largest_request_fits_into_a_line);
 	suite_add_tcase(suite, writing);

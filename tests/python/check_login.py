@@ -78,10 +78,6 @@ class Login(unittest.TestCase):
             self.client.ping()
         self.assertEqual(logs.output, ["WARNING:redmutex:Redis may evict locks"])
 
-    def test_program_that_knows_no_urls_is_explained(self) -> None:
-        (self.directory / "redmutex").write_text(f"#!/bin/sh\nexit {os.EX_USAGE}\n")
-        self.assertRaisesRegex(redmutex.ConnectFailed, "hint: .* 0.6.0 or later", self.client.ping)
-
     def test_threads_share_one_attempt(self) -> None:
         calls = [self.pool.submit(self.client.acquire, "a", wait=0.5) for _ in range(8)]
         until("all threads", lambda: n_connecting_threads() == 8)

@@ -910,8 +910,6 @@ class Alone(unittest.TestCase):
         call.new_lock = new_lock
         session.abandon(call)
         self.assertEqual(self.feed(session, f"@{call.tag} OK {lock} ttl=900000\n"), f"@4 RELEASE a {lock} rest=no\n")
-        # Daemons of 0.1.0 reject rest=.
-        self.assertEqual(self.feed(session, '@4 ERR syntax option not taken here: "rest"\n'), f"@5 RELEASE a {lock}\n")
 
     def session(self):
         session = _session.Session()
@@ -1010,10 +1008,6 @@ class Alone(unittest.TestCase):
             session.open()
             self.advance(session, 210, end_s=290)
             self.assertEqual(lock.gone is not None, is_lost)
-
-    def test_pickles_of_0_4_0_find_their_classes(self) -> None:
-        self.assertIs(pickle.loads(b"credmutex._wire\nWish\n."), _options.LockOptions)
-        self.assertIs(pickle.loads(b"credmutex._wire\nInfo\n."), _info.Info)
 
     def test_only_parents_of_the_same_name_that_fit_are_sent(self) -> None:
         token = "A" * 43 + "="

@@ -114,7 +114,7 @@ print(set(sys.modules) - before)
                 self.token = "token"
                 self.fence = 7
 
-        self.assertEqual(Fake("a").string, "token")
+        self.assertEqual(Fake("a").token, "token")
         with redmutex.Client() as client, client.lock("copied") as lock:
             copy.copy(lock).release()
             self.assertFalse(lock.held or client.exists("copied"))

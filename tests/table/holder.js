@@ -8,7 +8,9 @@ const fs = require("node:fs");
 const readline = require("node:readline");
 const { Client } = require("redmutex");
 
-const STATUSES = { already_locked: 1, deadlock: 64, invalid: 64, connect: 69, unavailable: 69, lost: 76, denied: 77 };
+const STATUSES = {
+    already_locked: 1, deadlock: 64, invalid: 64, connect: 69, unavailable: 69, lost: 76, denied: 77, unsupported: 70,
+};
 const client = new Client(process.argv.length > 2 ? { url: process.argv[2] } : {});
 let lock;
 

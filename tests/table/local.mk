@@ -20,6 +20,7 @@ TESTS += \
 	tests/table/check_impolite.py \
 	tests/table/check_limits.py \
 	tests/table/check_marks.py \
+	tests/table/check_old_daemon.py \
 	tests/table/check_outage.py \
 	tests/table/check_remote_owner.py \
 	tests/table/check_sandboxes.py \

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "client/cli/commands/commands.h"
+#include "client/cli/errors.h"
 #include "client/cli/message.h"
 #include "client/cli/user_daemon.h"
 
@@ -34,7 +35,7 @@ static int start_main(struct invocation *inv)
 	if (user_daemon_find(&client))
 		error = user_client_ask(&client, "DAEMON stay", NULL, NULL, why, sizeof(why));
 	if (error != PROTO_OK)
-		return user_daemon_report(&client, error, why);
+		return report_error(true, NULL, -(int)error, why);
 	printf("redmutexd is running (pid %d) with no idle timeout.\n", (int)client.pid);
 	return EXIT_DONE;
 }
@@ -81,7 +82,7 @@ static int stop_main(struct invocation *inv)
 		return redmutex_exit_status(REDMUTEX_EALREADY_LOCKED);
 	}
 	if (error != PROTO_OK)
-		return user_daemon_report(&client, error, why);
+		return report_error(true, NULL, -(int)error, why);
 	await_exit(&client);
 	puts("redmutexd has stopped.");
 	return EXIT_DONE;

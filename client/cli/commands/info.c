@@ -103,7 +103,7 @@ static void print_waiters(redmutex_t *rm, const struct redmutex_info *info)
 {
 	int64_t n = 0;
 
-	/* A daemon before 0.4.0 has no QUEUE, and only counts its waiters. */
+	/* If the waiters cannot be listed, as during an outage, their number is still known. */
 	if (redmutex_queue_all_hosts(rm, info->name, print_waiter, &n) < 0 && n == 0 &&
 	    info->waiters > 0)
 		print_field("Waiting", text_of("%jd", info->waiters).s);

@@ -126,7 +126,6 @@ static int compare_names(const void *a, const void *b)
 	return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* An older daemon lists all locks in use, and may omit their waiters on other hosts. */
 static int read_all_queues(const struct connection *conn, struct queue_output *output)
 {
 	redmutex_t *rm = conn->rm;

@@ -14,6 +14,7 @@
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
 #include "client/cli/user_daemon.h"
+#include "common/old_daemon.h"
 #include "proto/basics.h"
 
 enum { EXIT_NOT_RUNNING = 3 /* as from systemctl status */ };
@@ -35,10 +36,10 @@ struct section_status {
 	struct exchange exchange;
 };
 
-/* The reply to DAEMON status. Older daemons send less: a missing number is -1, a text is empty. */
+/* The reply to DAEMON status. A number that it omits is -1, and such a text is empty. */
 struct status {
 	struct text version, config, state_file;
-	int64_t pid, uptime_ms, exit_idle_ms, n_held, n_waiting, n_kept, n_in_use;
+	int64_t pid, uptime_ms, exit_idle_ms, n_held, n_waiting, n_kept;
 	int64_t n_all_sections; /* may exceed n_sections */
 	struct string_set sockets, warnings;
 	struct section_status *sections;
@@ -79,8 +80,6 @@ static void status_init(struct status *status)
 		.n_held = -1,
 		.n_waiting = -1,
 		.n_kept = -1,
-		.n_in_use = -1,
-		.n_all_sections = -1,
 	};
 }
 
@@ -135,7 +134,6 @@ static void collect_item(void *arg, const char *key, const char *value)
 		{"held", .number = &status->n_held},
 		{"waiting", .number = &status->n_waiting},
 		{"kept", .number = &status->n_kept},
-		{"locks", .number = &status->n_in_use},
 		{"sections", .number = &status->n_all_sections},
 		{"socket", .set = &status->sockets},
 		{"warning", .set = &status->warnings},
@@ -183,19 +181,21 @@ static void print_heading(const struct status *status)
 static int ask_user_daemon(struct status *status, struct user_client *client, bool json)
 {
 	char why[1024];
-	const enum proto_error error =
-		user_client_ask(client, "DAEMON status", collect_item, status, why, sizeof(why));
+	enum proto_error error = PROTO_E_UNSUPPORTED;
 
-	/* Daemons before 0.6.0 have these in their reply to HELLO only. */
-	status->version = text_of("%s", client->version);
-	status->config = text_of("%s", client->config_path);
-	if (client->pid > 0 || client->peer_pid > 0)
-		status->pid = client->pid > 0 ? client->pid : client->peer_pid;
-	if (error == PROTO_OK || error == PROTO_E_UNKNOWN_COMMAND)
+	if (old_daemon_is_refused(client->version))
+		old_daemon_explain(client->version, client->pid, why, sizeof(why));
+	else
+		error = user_client_ask(client, "DAEMON status", collect_item, status, why,
+					sizeof(why));
+	if (error == PROTO_OK)
 		return EXIT_DONE;
-	if (!json) /* it runs, but refuses clients, as with an error in its configuration */
+	/* It runs, but refuses clients, as with an error in its configuration. */
+	status->version = text_of("%s", client->version);
+	status->pid = client->pid > 0 ? client->pid : client->peer_pid;
+	if (!json)
 		print_heading(status);
-	return user_daemon_report(client, error, why);
+	return report_error(true, NULL, -(int)error, why);
 }
 
 /* Return: the exit status, or an error of the library. */
@@ -208,8 +208,7 @@ static int ask_daemon(struct status *status, struct connection *conn)
 	error = redmutex_status(conn->rm, on_item, status);
 	if (status->sockets.n == 0)
 		set_add(&status->sockets, connection_path(conn));
-	/* A service before 0.6.0 is running, too, but does not describe itself. */
-	return error == REDMUTEX_EUNSUPPORTED || error == REDMUTEX_EUNKNOWN_COMMAND ? 0 : error;
+	return error;
 }
 
 /* ---- asking the stores ---- */
@@ -307,8 +306,6 @@ static struct text locks_text(const struct status *status)
 {
 	struct text text = text_of("%jd held, %jd waiting", status->n_held, status->n_waiting);
 
-	if (status->n_held < 0)
-		return text_of("%jd in use", status->n_in_use);
 	if (status->n_kept > 0)
 		text_add(&text, ", %jd kept position%s", status->n_kept,
 			 status->n_kept == 1 ? "" : "s");
@@ -317,13 +314,9 @@ static struct text locks_text(const struct status *status)
 
 static void print_daemon(const struct status *status, const struct connection *conn)
 {
-	const bool has_details = status->n_held >= 0 || status->n_in_use >= 0;
-
 	print_heading(status);
 	for (size_t i = 0; i < status->sockets.n; i++)
 		print_field("Socket", status->sockets.items[i]);
-	if (!has_details)
-		return;
 	if (status->config.s[0] != '\0' || conn->user)
 		print_field("Configuration", status->config.s[0] != '\0'
 						     ? status->config.s
@@ -406,8 +399,6 @@ static void print_status(const struct status *status, const struct connection *c
 	if (status->n_sections > 0)
 		print_sections(status);
 	print_advice(status);
-	if (status->n_all_sections < 0)
-		puts("\nThis daemon is too old to show its stores; see UPGRADE in redmutexd(8).");
 }
 
 /* ---- JSON ---- */
@@ -453,15 +444,13 @@ static void json_status(const struct status *status)
 	json_number("held", status->n_held);
 	json_number("waiting", status->n_waiting);
 	json_number("kept", status->n_kept);
-	if (status->n_all_sections >= 0) {
-		fputs(",\"sections\":[", stdout);
-		for (size_t i = 0; i < status->n_sections; i++) {
-			fputs(i > 0 ? "," : "", stdout);
-			json_section(&status->sections[i]);
-		}
-		putchar(']');
-		json_number("more_sections", status->n_all_sections - (int64_t)status->n_sections);
+	fputs(",\"sections\":[", stdout);
+	for (size_t i = 0; i < status->n_sections; i++) {
+		fputs(i > 0 ? "," : "", stdout);
+		json_section(&status->sections[i]);
 	}
+	putchar(']');
+	json_number("more_sections", status->n_all_sections - (int64_t)status->n_sections);
 	fputs(",\"warnings\":[", stdout);
 	json_set(&status->warnings);
 	puts("]}");

@@ -44,7 +44,7 @@ function encodeDirectory() {
     }
 }
 
-/** Formats JOB without its tag. Daemons before 0.6.0 refuse `brief`, as they would record every lock. */
+/** Formats JOB without its tag. */
 function formatJob() {
     const command = encodeCommand([process.argv0, ...process.execArgv, ...process.argv.slice(1)]);
     const directory = encodeDirectory();

@@ -54,13 +54,6 @@ function parseError([code, ...text]) {
 }
 
 /**
- * The option that the daemon says it does not know, if any. The phrase never changes.
- * @param {unknown} error
- */
-const unknownOption = (error) =>
-    hasCode(error, "syntax") ? /option not taken here: "([a-z_]+)"/.exec(String(error))?.[1] : undefined;
-
-/**
  * @param {string} line
  * @param {string} key
  */
@@ -162,5 +155,5 @@ function addParents(name, line) {
 
 module.exports = {
     MAX_REQUEST_BYTES, RedmutexError, addParents, decode, encode, encodeName, formatOptions, formatRequest, hasCode,
-    parseError, parseLine, unknownOption, withoutOption,
+    parseError, parseLine, withoutOption,
 };

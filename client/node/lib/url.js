@@ -11,7 +11,6 @@ const { warn } = require("./warning.js");
 
 /** @import { Attempt } from "./endpoint.js" */
 
-const EXIT_USAGE = 64;
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
 const LOGIN_FAILURES_MAX = 8;
 
@@ -55,7 +54,7 @@ async function findSocket(url, { deadline, signal }) {
         }
         warn(text);
     }
-    const why = status === EXIT_USAGE ? "\nhint: a URL requires redmutex 0.6.0 or later" : stderr && `: ${stderr}`;
+    const why = stderr && `: ${stderr}`;
     throw new RedmutexError("connect", `'${program} url-socket' exited with status ${status}${why.trimEnd()}`);
 }
 

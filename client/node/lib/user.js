@@ -8,7 +8,8 @@ const { runProgram } = require("./program.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
 const { warn } = require("./warning.js");
 
-const EXIT_DENIED = 77;
+/** @type {Record<number, import("../index.js").ErrorCode | undefined>} By the command's exit status. */
+const CODES = { 70: "unsupported", 77: "denied" };
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
 
 /**
@@ -20,7 +21,7 @@ async function ensureDaemon() {
     const text = stderr.trim().replace(/^redmutex: /, "");
     if (!failure && status !== 0) {
         const message = text || `${program} exited with status ${status}`;
-        throw new RedmutexError(status === EXIT_DENIED ? "denied" : "connect", message);
+        throw new RedmutexError(CODES[Number(status)] ?? "connect", message);
     }
     if (text) {
         warn(text);

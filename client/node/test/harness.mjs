@@ -239,8 +239,11 @@ export async function scriptedDaemon() {
         send: async (text) => (await accepted).peer.write(text),
         async expect(pattern) {
             const { peer, readLine } = await accepted;
-            const line = await readLine();
-            const [, tag, request] = /^(\S+) (.*)/.exec(/^(@job JOB |$)/.test(line) ? await readLine() : line);
+            let line;
+            do {
+                line = await readLine();
+            } while (/^(HELLO |@job JOB |$)/.test(line));
+            const [, tag, request] = /^(\S+) (.*)/.exec(line);
             assert.match(request, pattern);
             return (reply) => peer.write(`${tag} ${reply}\n`);
         },

@@ -81,32 +81,12 @@ test("once needs a callback, one name, and compatible options", async () => {
     }
 });
 
-test("once is not dropped for an older daemon", async () => {
-    const daemon = await scriptedDaemon();
-    const locked = daemon.client.lock("a", ONCE, assert.fail);
-    (await daemon.expect(/ once=600000 /))('ERR syntax option not taken here: "once"');
-    await assert.rejects(locked, { code: "unsupported", message: /upgrade the daemon/ });
-});
-
-/** Runs a callback that succeeds, and answers its RELEASE with the error. */
-async function refuseSuccess(error) {
+test("an unrecorded success gives a warning, and the result", async () => {
     const daemon = await scriptedDaemon();
     const warnings = collectWarnings();
     const locked = daemon.client.lock("a", ONCE, () => "done");
     (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
-    (await daemon.expect(/^RELEASE .* done=yes$/))(error);
-    return { daemon, warnings, locked };
-}
-
-test("an unrecorded success gives a warning, and the result", async () => {
-    const { warnings, locked } = await refuseSuccess("ERR unavailable no answer");
-    assert.equal(await locked, "done");
-    assert.match(warnings.join(), /may be repeated/);
-});
-
-test("after a downgrade, the lock is released with a warning", async () => {
-    const { daemon, warnings, locked } = await refuseSuccess('ERR syntax option not taken here: "done"');
-    (await daemon.expect(/^RELEASE a \S+$/))("OK");
+    (await daemon.expect(/^RELEASE .* done=yes$/))("ERR unavailable no answer");
     assert.equal(await locked, "done");
     assert.match(warnings.join(), /may be repeated/);
 });

@@ -27,7 +27,6 @@ for (const [fault, prepare, message] of [
     ["lacks a library", () => writeScript("echo no libssl >&2; exit 127"), /: no libssl\nhint: it was built/],
     ["needs a newer glibc", () => writeScript('echo "$0: no GLIBC_9" >&2; exit 1'), /: no GLIBC_9\nhint: it was built/],
     ["is killed", () => writeScript("kill -KILL $$"), /killed by signal SIGKILL$/],
-    ["is too old", () => writeScript("exit 64"), /hint: a URL requires redmutex 0\.6\.0/],
     ["fails", () => writeScript("echo no memory >&2; exit 71"), /exited with status 71: no memory$/],
     ["keeps naming a dead socket", () => writeScript("echo socket /nonexistent"), /not running at \/nonexistent/],
 ]) {

@@ -121,7 +121,7 @@ for (const [end, script] of [["the exit", ""], ["close()", "await client.close()
     });
 }
 
-test("a grant during the exit leaves no cooldown, even with 0.6.0", async () => {
+test("a grant during the exit leaves no cooldown", async () => {
     const script = 'client.acquire("b", { hold: 600000 }); process.stdin.on("data", () => process.exit());';
     const { daemon, child, ended } = await startHolder(script);
     const grant = await daemon.expect(/^ACQUIRE b/);
@@ -130,7 +130,7 @@ test("a grant during the exit leaves no cooldown, even with 0.6.0", async () => 
     grant(`OK ${TOKEN} ttl=600000`);
     (await daemon.expect(/^PING/))("OK");
     await daemon.expect(/^RELEASE b \S+ rest=no$/);
-    (await daemon.expect(/^GOODBYE/))("ERR unknown_command unknown command");
+    (await daemon.expect(/^GOODBYE/))("OK");
     assert.deepEqual(await ended, [0, ""]);
 });
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import functools
 import re
-from typing import TYPE_CHECKING, Mapping, Optional, Sequence
+from typing import Mapping, Optional, Sequence
 
 from ._errors import LineTooLong
 
@@ -84,10 +84,6 @@ class Reply:
         else:
             raise ValueError(f"line starts with {self.kind[:32]!r}")
 
-    def unknown_option(self) -> str:
-        """The option that the daemon says it does not know, or "". The phrase never changes."""
-        return self.text.partition('option not taken here: "')[2].partition('"')[0] if self.code == "syntax" else ""
-
     def number(self, key: str) -> Optional[int]:
         value = self.options.get(key)
         return int(value) if value and value.isdigit() and len(value) < 20 else None
@@ -104,18 +100,3 @@ class Reply:
     def decoded(self, key: str) -> Optional[str]:
         value = self.options.get(key)
         return None if value is None else percent_decode(value)
-
-
-if not TYPE_CHECKING:  # a type checker would accept any name in this module
-
-    def __getattr__(name):
-        """Find the classes that pickles of release 0.4.0 expect here."""
-        if name == "Wish":
-            from ._options import LockOptions
-
-            return LockOptions
-        if name == "Info":
-            from ._info import Info
-
-            return Info
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

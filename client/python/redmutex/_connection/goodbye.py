@@ -13,7 +13,7 @@ from typing import Any, Callable, Coroutine, Mapping
 
 from .._address import Url, is_in_memory
 from .._clock import MS_NS, monotonic
-from .._errors import Closed, Unavailable, UnknownCommand
+from .._errors import Closed, Unavailable
 from .._log import logger
 from .._options import to_ms
 from .._protocol.lock_state import unreported
@@ -70,8 +70,6 @@ async def say_goodbye(connection: Connection, wait: Wait, reason: str, deadline:
     left = WAIT_MIN if monotonic() < _outage_end else max(WAIT_MIN, deadline - monotonic())
     options = {"wait": str(to_ms(left)), "release": "yes" if release else "no"}
     call = await ask(connection, wait, "GOODBYE", options, left + REPLY_TIMEOUT)
-    if isinstance(call.error, UnknownCommand) and release:
-        call = await ask(connection, wait, "QUIT", {}, left)
     if isinstance(call.error, Unavailable) or not call.done:
         _outage_end = monotonic() + WAIT_MAX
         if call.done:

@@ -11,7 +11,7 @@ import sys
 from collections import deque
 from typing import Iterable, Iterator, Mapping, Optional
 
-from .._errors import ConnectFailed, Denied, Invalid, LoginFailed
+from .._errors import ConnectFailed, Denied, Invalid, LoginFailed, Unsupported
 from .._log import logger, warn_later
 from .._threads import start_bare_thread
 
@@ -150,7 +150,7 @@ def start_user_daemon() -> None:
     program, status, lines = run_program("the user daemon", ["--user", "ping"])
     message = "\n".join(lines)
     if status != 0:
-        kind = Denied if status == Denied.exit_status else ConnectFailed
+        kind = {Denied.exit_status: Denied, Unsupported.exit_status: Unsupported}.get(status, ConnectFailed)
         raise kind(message.removeprefix("redmutex: ") or f"'{program} --user ping' exited with status {status}")
     if message:
         warn_later("%s", message)
@@ -194,6 +194,4 @@ def start_url_daemon(url: str, wait: Optional[float]) -> str:
             raise {"invalid": Invalid, "connect": LoginFailed}.get(code, ConnectFailed)(message)
         if word == "warning":
             warn_later("%s", text)
-    if status == os.EX_USAGE:
-        raise ConnectFailed(f"'{program} url-socket' failed\nhint: a URL requires redmutex 0.6.0 or later")
     raise ConnectFailed(": ".join([f"'{program} url-socket' exited with status {status}", *lines[:1]]))
