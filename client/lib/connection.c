@@ -38,6 +38,7 @@ enum {
 	ANSWER_TIMEOUT_MS = 30000,
 	RETRY_FIRST_MS = 10, /* between two tries to connect, doubled each time */
 	RETRY_MAX_MS = 1000,
+	REFUSED_RETRY_MS = 100,
 	URL_RECONNECT_MS = 5000, /* the default with a URL, since any client can start the daemon */
 	LAST_SEND_MS = 1000, /* how long redmutex_close() tries to send the rest of the output */
 };
@@ -388,7 +389,8 @@ void rm_lost(struct redmutex *rm, int error, const char *text)
 		return;
 	rm_loop_remove(rm);
 	rm_close_fd(&rm->fd);
-	rm->retry_us = rm_time_after(rm->pause_ms);
+	/* A daemon that has refused the connection will probably refuse the next one too. */
+	rm->retry_us = rm_time_after(error == REDMUTEX_ECLOSED ? rm->pause_ms : REFUSED_RETRY_MS);
 	rm_drop_output(rm);
 	rm_resume_disconnected(rm);
 	rm_leases_disconnected(rm, error == REDMUTEX_ECLOSED && !rm->closing);
