@@ -15,7 +15,7 @@
 
 #include "proto/basics.h"
 
-enum { FLAG_EXITING = 0x4 }; /* PF_EXITING, see proc_pid_stat(5) */
+enum { FLAG_EXITING = 0x4, FLAG_SIGNALED = 0x400 }; /* PF_*, see proc_pid_stat(5) */
 
 /* @status: out, if not NULL: the status of the file. Return: as process_file(). */
 static size_t read_text(const char *path, char *out, size_t size, struct stat *status)
@@ -64,12 +64,18 @@ bool process_set_name(const char *comm)
 	return is_set;
 }
 
+static bool has_signal(unsigned long long mask, int signo)
+{
+	return (mask & 1ULL << (signo - 1)) != 0;
+}
+
 bool process_read(pid_t pid, struct process *process)
 {
 	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
-	enum { STATE = 3, PARENT = 4, SESSION = 6, FLAGS = 9 };
-	enum { UTIME = 14, STIME, CUTIME, CSTIME, THREADS = 20, START = 22, IGNORED = 33 };
-	unsigned long long fields[IGNORED + 1];
+	enum { STATE = 3, PARENT, GROUP, SESSION, FLAGS = 9 };
+	enum { UTIME = 14, STIME, CUTIME, CSTIME, THREADS = 20, START = 22 };
+	enum { PENDING = 31, BLOCKED, IGNORED, CAUGHT };
+	unsigned long long fields[CAUGHT + 1];
 	char path[32], line[1024], *name, *rest, *at;
 	struct stat status = {0};
 
@@ -78,11 +84,12 @@ bool process_read(pid_t pid, struct process *process)
 	if ((name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL)
 		return false;
 	at = rest + strlen(") R");
-	for (int i = STATE + 1; i <= IGNORED; i++)
+	for (int i = STATE + 1; i <= CAUGHT; i++)
 		fields[i] = strtoull(at, &at, 10);
 	*process = (struct process){
 		.pid = pid,
 		.parent = (pid_t)fields[PARENT],
+		.group = (pid_t)fields[GROUP],
 		.session = (pid_t)fields[SESSION],
 		.uid = status.st_uid,
 		.start = fields[START],
@@ -93,12 +100,30 @@ bool process_read(pid_t pid, struct process *process)
 		.ended = (rest[2] == 'Z' || rest[2] == 'X') && fields[THREADS] <= 1,
 		.busy = rest[2] == 'R' || rest[2] == 'D',
 		.stopped = rest[2] == 'T',
-		.ignores_hangup = (fields[IGNORED] & 1ULL << (SIGHUP - 1)) != 0,
+		.killed = (fields[FLAGS] & FLAG_SIGNALED) != 0 ||
+			  has_signal(fields[PENDING], SIGKILL),
+		.ignored_signals = fields[IGNORED],
+		.caught_signals = fields[CAUGHT] | fields[BLOCKED],
 	};
 	snprintf(process->comm, sizeof(process->comm), "%.*s", (int)(rest - name - 1), name + 1);
 	process->is_redmutex = comm_is_redmutex(process->comm);
 	process->is_guard = strcmp(process->comm, GUARD_NAME) == 0;
 	return true;
+}
+
+bool process_ignores(const struct process *process, int signo)
+{
+	return has_signal(process->ignored_signals, signo);
+}
+
+bool process_catches(const struct process *process, int signo)
+{
+	return has_signal(process->caught_signals, signo);
+}
+
+bool process_survives(const struct process *process, int signo)
+{
+	return process_ignores(process, signo) || process_catches(process, signo);
 }
 
 bool process_is_ancestor(pid_t pid)
@@ -111,10 +136,14 @@ bool process_is_ancestor(pid_t pid)
 	return false;
 }
 
+bool process_is_under_nohup(const struct process *process, const struct process *guard)
+{
+	return process_ignores(process, SIGHUP) && !process_ignores(guard, SIGHUP);
+}
+
 bool process_is_detached(const struct process *process, const struct process *guard)
 {
-	return process->session != guard->session ||
-	       (process->ignores_hangup && !guard->ignores_hangup);
+	return process->session != guard->session || process_is_under_nohup(process, guard);
 }
 
 int process_open_pidfd(pid_t pid)

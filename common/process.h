@@ -9,7 +9,7 @@
 #define GUARD_NAME "rmx-guard"
 
 struct process {
-	pid_t pid, parent, session;
+	pid_t pid, parent, group, session;
 	uid_t uid;
 	unsigned long long start; /* in clock ticks since boot */
 	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
@@ -18,7 +18,8 @@ struct process {
 	bool ended;   /* a zombie: ended, but not reaped yet */
 	bool busy;    /* it runs, or waits for a processor or a disk */
 	bool stopped;
-	bool ignores_hangup;
+	bool killed; /* a signal has ended it, or is about to */
+	unsigned long long ignored_signals, caught_signals; /* a blocked signal counts as caught */
 	bool is_redmutex, is_guard; /* see comm_is_redmutex(); `comm` is GUARD_NAME */
 	char comm[64];
 };
@@ -40,8 +41,16 @@ size_t process_file(pid_t pid, const char *name, char *out, size_t size);
 /* process_read - read /proc/PID/stat. Return: false if it can't be read. */
 bool process_read(pid_t pid, struct process *process);
 
+/* What the process does with a standard signal. It survives one that it ignores or catches. */
+bool process_ignores(const struct process *process, int signo);
+bool process_catches(const struct process *process, int signo);
+bool process_survives(const struct process *process, int signo);
+
 /* process_is_ancestor - true if the caller descends from @pid */
 bool process_is_ancestor(pid_t pid);
+
+/* process_is_under_nohup - true if the job of @guard has started the process with nohup(1) */
+bool process_is_under_nohup(const struct process *process, const struct process *guard);
 
 /*
  * process_is_detached - true if an orphan has detached itself from the job of a guard

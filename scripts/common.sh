@@ -123,6 +123,7 @@ codespell          cmd codespell
 gcovr              cmd gcovr
 spin               cmd spin
 tmux               cmd tmux
+gpg-agent          cmd gpg-agent
 zsh                cmd zsh
 fish               cmd fish
 prometheus         cmd prometheus

@@ -110,6 +110,7 @@ extended_tests = \
 	tests/serve/check_signals \
 	tests/serve/check_upgrade_changes \
 	tests/serve/check_upgrade_load \
+	tests/service/check_failed_jobs.py \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
 	tests/service/check_loss.py \

@@ -30,6 +30,7 @@ command_sources = \
 	client/cli/run/child.c \
 	client/cli/run/cron.c \
 	client/cli/run/environment.c \
+	client/cli/run/failed_job.c \
 	client/cli/run/front.c \
 	client/cli/run/guard.c \
 	client/cli/run/lease_watch.c \

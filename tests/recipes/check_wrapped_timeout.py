@@ -7,12 +7,12 @@ import os
 import signal
 from pathlib import Path
 
-from url_case import own_machine, world
+from url_case import world
 
 from recipe_case import PROJECT, RecipeCase, processes_of
 from recipes import RECIPES, SCHEDULED, quote, substitute
 
-ADVICE = quote(SCHEDULED, r"Put `timeout` inside any `docker exec`, `ssh` or `su -c`,\*\* as in `(.*?)`")
+ADVICE = quote(SCHEDULED, r"Put `timeout` inside any `docker exec`, `ssh` or `sudo`,\*\* as in `(.*?)`")
 TIMEOUT = quote(SCHEDULED, r"`docker exec app (timeout .*) dump`")
 
 # Each copy logs whether another is still at work, and then hangs. With the trap, the script outlives its step.
@@ -83,20 +83,3 @@ class WorkElsewhere(WrapperCase):
 
     def test_timeout_outside_lets_two_copies_work(self) -> None:
         self.assertEqual(self.time_out_on_first_host(f"{TIMEOUT} docker exec app dump"), ["alone", "overlap"])
-
-
-class Su(WrapperCase):
-    def setUp(self) -> None:
-        self.require_root()
-        super().setUp()
-        self.as_user = []  # the line is in root's crontab
-        # The real machine's logins don't know our user.
-        own_machine.replace_in_etc(
-            "pam.d/su", "".join(f"{each} required pam_permit.so\n" for each in ("auth", "account", "session"))
-        )
-
-    def test_timeout_inside_ends_the_work_before_the_next_host_starts(self) -> None:
-        self.assertEqual(self.time_out_on_first_host(f'su alice -c "{TIMEOUT} ./dump"'), ["alone", "alone"])
-
-    def test_timeout_outside_lets_two_copies_work(self) -> None:
-        self.assertEqual(self.time_out_on_first_host(f"{TIMEOUT} su alice -c ./dump"), ["alone", "overlap"])

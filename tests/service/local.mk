@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 TESTS += \
 	tests/service/check_equal_ids.py \
+	tests/service/check_failed_jobs.py \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
 	tests/service/check_loss.py \

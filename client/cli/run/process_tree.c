@@ -26,6 +26,7 @@ enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
 	DETACH_MS = 500, /* most processes that detach do so within this time */
 	PAUSE_MAX_MS = 500,
+	KILLED_MAX = 64,     /* how many of the last killed session leaders are remembered */
 	LARGE_TREE = 100,    /* from this many processes, finding and killing them takes a while */
 	PID_LIMIT = 1 << 22, /* PID_MAX_LIMIT of Linux */
 };
@@ -41,8 +42,21 @@ static unsigned char seen[PID_LIMIT / CHAR_BIT]; /* a bit for each pid in `membe
 static struct {
 	pid_t pid;
 	bool is_detached;
+	pid_t session; /* if it is detached only because it is in this session; otherwise 0 */
 } left[LEFT_MAX];
 static size_t n_left;
+
+/* See tree_cover_killed_sessions(). */
+static pid_t killed_leaders[KILLED_MAX];
+static size_t n_killed;
+static bool covers_killed_sessions;
+
+unsigned long long tree_tick_ago(int64_t age_ms)
+{
+	const int64_t uptime_ms = max_i64(redmutex_now_us() / 1000 - age_ms, 0);
+
+	return (unsigned long long)(uptime_ms * sysconf(_SC_CLK_TCK) / 1000);
+}
 
 /* Sets or clears the bit of a pid. Return: its previous value. */
 static bool mark_seen(pid_t pid, bool value)
@@ -87,13 +101,20 @@ static bool is_shared_daemon(const struct process *process)
 	return is_serving;
 }
 
+static bool is_left(pid_t pid)
+{
+	for (size_t i = 0; i < n_left; i++)
+		if (left[i].pid == pid)
+			return true;
+	return false;
+}
+
 static void add_member(pid_t pid, pid_t parent)
 {
 	struct process *process;
 
-	for (size_t i = 0; i < n_left; i++)
-		if (left[i].pid == pid)
-			return;
+	if (is_left(pid))
+		return;
 	if (n_members == members_size && !grow_members())
 		return; /* out of memory: a later search finds the process */
 	if (mark_seen(pid, true))
@@ -101,7 +122,11 @@ static void add_member(pid_t pid, pid_t parent)
 	process = &members[n_members];
 	/* With the option hidepid, /proc does not show the processes of other users. */
 	if (!process_read(pid, process))
-		*process = (struct process){pid, parent, .session = getsid(pid), .uid = (uid_t)-1,
+		*process = (struct process){pid,
+					    parent,
+					    .group = getpgid(pid),
+					    .session = getsid(pid),
+					    .uid = (uid_t)-1,
 					    .comm = "a process"};
 	if (process->session >= 0 && !is_shared_daemon(process))
 		n_members++;
@@ -178,18 +203,19 @@ size_t tree_find(const struct process **processes)
 	return living_members(processes);
 }
 
-static void leave(pid_t pid, bool as_detached)
+static void leave(pid_t pid, bool as_detached, pid_t session)
 {
 	if (pid <= 0 || n_left == LEFT_MAX)
 		return;
 	fresh_until_us = 0;
 	left[n_left].pid = pid;
+	left[n_left].session = session;
 	left[n_left++].is_detached = as_detached;
 }
 
 void tree_leave(pid_t pid)
 {
-	leave(pid, false);
+	leave(pid, false, 0);
 }
 
 void tree_leave_children(void)
@@ -202,27 +228,83 @@ void tree_leave_children(void)
 		tree_leave(members[i].pid);
 }
 
-/* The guard of an inner `redmutex run` adopts processes, too. */
-static bool is_detached(const struct process *process)
+static bool is_killed_leader(pid_t pid)
 {
-	struct process parent;
+	for (size_t i = 0; i < n_killed && i < KILLED_MAX; i++)
+		if (killed_leaders[i] == pid)
+			return true;
+	return false;
+}
 
-	return process_read(process->parent, &parent) &&
-	       (parent.pid == getpid() || parent.is_guard) && process_is_detached(process, &parent);
+static void note_killed_leader(pid_t pid)
+{
+	if (!is_left(pid) && !is_killed_leader(pid))
+		killed_leaders[n_killed++ % KILLED_MAX] = pid;
+}
+
+/* Makes the members of killed sessions part of the job again, from the next search on. */
+static void reclaim_killed_sessions(void)
+{
+	size_t n = 0;
+
+	/* A leader may still be dying, or be a zombie whose parent has not exited yet. */
+	for (const struct process *process = members; process < members + n_members; process++)
+		if (process->killed && process->session == process->pid)
+			note_killed_leader(process->pid);
+	for (size_t i = 0; i < n_left; i++)
+		if (!is_killed_leader(left[i].session))
+			left[n++] = left[i];
+	n_left = n;
+}
+
+static void leave_if_detached(const struct process *process)
+{
+	struct process guard;
+
+	/* The guard of an inner `redmutex run` adopts processes, too. */
+	if (!process_read(process->parent, &guard) || (guard.pid != getpid() && !guard.is_guard))
+		return;
+	if (process_is_under_nohup(process, &guard))
+		leave(process->pid, true, 0);
+	else if (process_is_detached(process, &guard))
+		leave(process->pid, true, process->session);
 }
 
 void tree_leave_detached(pid_t command, enum tree_look look)
 {
-	static int64_t settled; /* detached processes older than this clock tick are known */
+	static unsigned long long settled; /* detached processes older than this tick are known */
 
 	if (look == TREE_CHILDREN)
-		settled = (redmutex_now_us() / 1000 - DETACH_MS) * sysconf(_SC_CLK_TCK) / 1000;
+		settled = tree_tick_ago(DETACH_MS);
 	search(look != TREE_CHILDREN);
-	for (const struct process *process = members; process < members + n_members; process++)
-		if (process->pid != command && is_detached(process) &&
-		    (look != TREE_AFTER_SIGNAL || process->parent != getpid() ||
-		     process->ignores_hangup || (int64_t)process->start >= settled))
-			leave(process->pid, true);
+	for (const struct process *process = members; process < members + n_members; process++) {
+		const bool is_new_orphan =
+			look == TREE_AFTER_SIGNAL && process->parent == getpid() &&
+			!process_ignores(process, SIGHUP) && process->start < settled;
+
+		if (process->pid != command && !process->killed && !is_new_orphan)
+			leave_if_detached(process);
+	}
+	if (covers_killed_sessions)
+		reclaim_killed_sessions();
+}
+
+pid_t tree_reap(int *status)
+{
+	siginfo_t info = {0};
+
+	if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) < 0)
+		return -1;
+	if (info.si_pid == 0)
+		return 0;
+	if (info.si_code != CLD_EXITED && getsid(info.si_pid) == info.si_pid)
+		note_killed_leader(info.si_pid);
+	return waitpid(info.si_pid, status, 0);
+}
+
+void tree_cover_killed_sessions(void)
+{
+	covers_killed_sessions = true;
 }
 
 size_t tree_find_detached(struct process *first)
@@ -294,6 +376,28 @@ size_t tree_signal(int signo)
 	for (size_t i = n; stops_first && i > 0; i--)
 		signal_process(&processes[i - 1], SIGKILL);
 	return n;
+}
+
+static void terminate_children(const struct process *parent, const struct process *guard)
+{
+	if (process_survives(parent, SIGTERM))
+		return;
+	for (const struct process *child = members; child < members + n_members; child++) {
+		if (child->parent == parent->pid && !process_is_detached(child, guard)) {
+			kill(child->pid, SIGTERM);
+			terminate_children(child, guard);
+		}
+	}
+}
+
+void tree_terminate(pid_t command)
+{
+	struct process first, guard;
+	const bool is_known = process_read(command, &first) && process_read(getpid(), &guard);
+
+	search(true);
+	if (kill(command, SIGTERM) == 0 && is_known)
+		terminate_children(&first, &guard);
 }
 
 bool tree_kill(void)

@@ -12,6 +12,7 @@
  * command has started is its work.
  */
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "common/process.h"
@@ -24,6 +25,9 @@ enum tree_look {
 	TREE_AFTER_SIGNAL,
 };
 
+/* tree_tick_ago - the `start` of a process that is @age_ms old */
+unsigned long long tree_tick_ago(int64_t age_ms);
+
 /* tree_leave - exclude a process and its descendants from all later searches and signals */
 void tree_leave(pid_t pid);
 /* tree_leave_children - tree_leave() for all present children: call it before the first fork */
@@ -31,6 +35,17 @@ void tree_leave_children(void);
 /* tree_leave_detached - tree_leave() for all detached processes. @command never counts as one.
  * Call this before the first signal: the end of a parent makes its children look detached. */
 void tree_leave_detached(pid_t command, enum tree_look look);
+/* tree_reap - waitpid(2) for any child, without blocking. Notes a session leader that was killed.
+ */
+pid_t tree_reap(int *status);
+/*
+ * tree_cover_killed_sessions - from now on, a session whose leader was killed is not detached,
+ * unless that leader had detached itself before
+ *
+ * That is what an interrupted `su -c` leaves. It starts a shell in a new session, and kills only
+ * that shell. The shell's current step may hang, so call this only if the work will be stopped.
+ */
+void tree_cover_killed_sessions(void);
 /* tree_find_detached - count the living processes that tree_leave_detached() has found
  * @first: out: one of them, if there is any */
 size_t tree_find_detached(struct process *first);
@@ -50,6 +65,12 @@ size_t tree_find(const struct process **processes);
  * kills its own job, which may include detached processes, and only then lets go of its locks.
  */
 size_t tree_signal(int signo);
+/*
+ * tree_terminate - send SIGTERM to @command, and to the children of each process that dies of it
+ *
+ * A process that survives the signal may pass it on, so its descendants get none from here.
+ */
+void tree_terminate(pid_t command);
 /* tree_kill - SIGKILL until no descendant is left. Return: whether there was any. */
 bool tree_kill(void);
 

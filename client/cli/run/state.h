@@ -38,6 +38,7 @@ enum background_policy {
 	BACKGROUND_HOLD,   /* the default: return, but keep the locks until it has ended */
 	BACKGROUND_IGNORE, /* -o: release the locks when the command ends */
 	BACKGROUND_AWAIT,  /* --children: wait for it, and for detached processes, too */
+	BACKGROUND_STOP,   /* once a --once-per job has failed: see failed_job.h */
 };
 
 /* One call of `run`. After the fork, front and guard each have their own copy. */
@@ -60,6 +61,7 @@ struct run {
 	struct period period;
 	struct text period_text;       /* `the day that began at 03:00 CET` */
 	struct text period_end_text;   /* `Jan 06 03:00 CET` */
+	bool implies_close;	       /* BACKGROUND_IGNORE applies only after a success */
 	bool mark_seen, mark_reported; /* see once_per_check_mark() */
 
 	/* The processes. */
