@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Daemons whose connections are accepted, but get no answer: because the server is busy, or because they are dead."""
+"""Daemons whose connections are accepted, but get no answer: because the server is busy, or because they are dead.
+
+Also connections that are refused only after they were accepted.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +23,7 @@ from certificates import TlsRedis, make_certificate
 from connection import Connection
 from mocks import Mock
 from timeouts import LONG_MS
+from versions import all_permissions
 
 ports = itertools.count(7000)  # the test has a network namespace of its own
 
@@ -255,3 +259,16 @@ class DeadConnection(RelayCase):
         self.await_connections("two probes", 3)
         errors = [client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for client in self.relay.clients[:2]]
         self.assertEqual(errors, [0, errno.ECONNRESET])
+
+
+class Refusals(RelayCase):
+    def test_replica_that_hides_its_role_is_not_stormed(self) -> None:
+        rules = ("on", ">secret", *all_permissions(), "-info")
+        self.relay = Relay(self.start_redis("--replicaof", "127.0.0.1", str(next(ports)), "--user", "locker", *rules))
+        host = self.host(f"redis://locker:secret@{self.relay.address}", LONG_MS)
+        began = time.monotonic()
+        self.assertRegex(host.ask("ACQUIRE job wait=1500"), "^ERR .*READONLY")
+        self.assertLess(len(self.relay.clients), 6 + 12 * (time.monotonic() - began))
+        host.say("@lock ACQUIRE job wait=50000")
+        self.redis.ask("REPLICAOF", "NO", "ONE")
+        self.assertRegex(host.hear(), "^@lock OK")

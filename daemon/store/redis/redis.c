@@ -26,8 +26,8 @@ enum {
 	/* A spare link that the server has closed as idle stays closed for this time. */
 	SPARE_IDLE_MS = 3600000,
 	/*
-	 * The least time between reconnects while probes keep meeting a replica. One that hides its
-	 * role passes the handshake, and each reconnect makes the waiters probe again.
+	 * The least time between reconnects of all links, unless a write has succeeded since. A
+	 * replica that hides its role passes the handshake, and each reconnect wakes the waiters.
 	 */
 	REPLICA_STAY_MS = 10000,
 };
@@ -189,9 +189,11 @@ static void redis_moved(void *arg)
 static void redis_demoted(struct link *link)
 {
 	struct redis *redis = redis_of_link(link);
+	const int64_t now_us = clock_now_us(redis->setup.env->clock);
 
-	redis->setup.stays_until_us =
-		clock_now_us(redis->setup.env->clock) + REPLICA_STAY_MS * MS_US;
+	if (now_us < redis->setup.stays_until_us)
+		return; /* only this link reconnects, and it backs off */
+	redis->setup.stays_until_us = now_us + REPLICA_STAY_MS * MS_US;
 	redis_moved(redis);
 }
 
@@ -250,7 +252,7 @@ static void redis_done(struct link *link, struct store_op *op)
 {
 	struct redis *redis = redis_of_link(link);
 
-	if (redis->refusal && op->status == STORE_OK && op->verb == STORE_ACQUIRE)
+	if (op->status == STORE_OK && op->verb == STORE_ACQUIRE)
 		redis_wrote(link->setup, NULL);
 	if (op->status == STORE_HELD && op->pttl_ms == -1 && !op_found_data(op))
 		redis_note_endless(redis, op->key->key);
