@@ -26,6 +26,7 @@ from timeouts import LONG_MS
 from versions import all_permissions
 
 ports = itertools.count(7000)  # the test has a network namespace of its own
+HANDSHAKE_FAILURE, INTERNAL_ERROR = 40, 80  # alerts of TLS
 
 
 def pass_on(source: socket.socket, target: socket.socket) -> None:
@@ -125,6 +126,23 @@ class Relay(Mock):
     def end(self) -> None:
         super().end()
         self.cut()
+
+
+class AlertingProxy(Mock):
+    """Answers each TLS handshake with a fatal alert."""
+
+    def __init__(self, alert: int) -> None:
+        self.record = bytes([21, 3, 3, 0, 2, 2, alert])
+        self.n_alerts = 0
+        self.port = next(ports)
+        self.url = f"rediss://127.0.0.1:{self.port}?tls_verify=no"
+        super().__init__(socket.create_server(("127.0.0.1", self.port)), self.refuse)
+
+    def refuse(self) -> None:
+        with self.socket.accept()[0] as client, contextlib.suppress(OSError):
+            client.recv(1 << 16)
+            client.sendall(self.record)
+            self.n_alerts += 1
 
 
 class RelayCase(unittest.TestCase):
@@ -272,3 +290,16 @@ class Refusals(RelayCase):
         host.say("@lock ACQUIRE job wait=50000")
         self.redis.ask("REPLICAOF", "NO", "ONE")
         self.assertRegex(host.hear(), "^@lock OK")
+
+    def test_waiter_outlasts_a_proxy_with_an_internal_tls_error(self) -> None:
+        proxy = AlertingProxy(INTERNAL_ERROR)
+        host = self.host(proxy.url, LONG_MS)
+        host.say("@lock ACQUIRE job wait=50000")
+        world.until("further attempts", lambda: proxy.n_alerts >= 4)
+        proxy.end()
+        TlsRedis(make_certificate(Path(world.Process().directory), "server"), "--tls-port", str(proxy.port))
+        self.assertRegex(host.hear(), "^@lock OK")
+
+    def test_tls_alert_that_refuses_the_client_ends_a_wait(self) -> None:
+        host = self.host(AlertingProxy(HANDSHAKE_FAILURE).url, LONG_MS)
+        self.assertRegex(host.ask(f"ACQUIRE job wait={2 * LONG_MS}"), "^ERR .*handshake failure")

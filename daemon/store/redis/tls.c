@@ -502,6 +502,18 @@ static void explain_rejection(const struct tls_session *session, long result, ch
 	message_format(why, size, "cannot verify the certificate: %s; hint: %s", reason, hint);
 }
 
+/* Is this error of OpenSSL an alert by which the server refuses the client? */
+static bool is_refusal(int reason)
+{
+	const int alert = reason - SSL_AD_REASON_OFFSET;
+
+	/* These report trouble in the server or on the way, which may pass (RFC 8446, 6.2). */
+	if (alert == SSL_AD_INTERNAL_ERROR || alert == SSL_AD_USER_CANCELLED ||
+	    alert == SSL_AD_BAD_RECORD_MAC)
+		return false;
+	return alert > 0;
+}
+
 bool tls_failure(const struct tls_session *session, char *why, size_t size, bool *lasting)
 {
 	const int system_error = errno;
@@ -518,10 +530,7 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 		return true;
 	}
 	if (ERR_peek_last_error()) {
-		int reason = ERR_GET_REASON(ERR_peek_last_error());
-
-		/* Numbers above SSL_AD_REASON_OFFSET are alerts: a refusal by the server. */
-		*lasting = reason > SSL_AD_REASON_OFFSET;
+		*lasting = is_refusal(ERR_GET_REASON(ERR_peek_last_error()));
 		message_format(why, size, "TLS connection to '%s' failed: %s", session->name,
 			       last_reason());
 		return true;
