@@ -27,6 +27,8 @@ struct claim {
 	 * shorter lease was set.
 	 */
 	bool prolonged;
+	bool has_margin;    /* commands make the value outlast its lease: see margin.h */
+	bool is_margin_due; /* with has_margin: no such command has been confirmed yet */
 	bool is_done; /* the holder has reported success, so the cooldown is a mark: see once.h */
 	/* It was made under another url, and this store has not confirmed it: see adopt.h. */
 	bool is_guess;
@@ -83,6 +85,10 @@ void claim_note_settled(struct claim *claim, int64_t sent_us);
 void claim_shorten(struct claim *claim, const struct lease *lease);
 /* Shortens the lease: a command that was sent at sent_us may have set the expiry to ttl_ms. */
 void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms);
+/* How much longer than ttl_ms a command makes the store keep the value. */
+int64_t claim_margin_ms(const struct claim *claim, int64_t ttl_ms);
+/* When the claim's lease and its margin are over by every clock. */
+int64_t claim_expiry_us(const struct claim *claim);
 /* The time by which the key has expired, if no EXTEND is open; CLOCK_NEVER: not known. */
 int64_t claim_gone_us(const struct claim *claim);
 /* How much of the hold is left; 0: it is over. */

@@ -227,7 +227,7 @@ void slot_release_done(struct slot *slot)
 		slot->main.repeated |= op->status == STORE_UNKNOWN;
 		slot_answer_release(slot, OUTCOME_UNAVAILABLE);
 		mutex_store_failed(mutex);
-		if (now_us >= lease_gone_us(&slot->claim.lease) && slot_expires_with_lease(slot)) {
+		if (now_us >= claim_expiry_us(&slot->claim) && slot_expires_with_lease(slot)) {
 			/* Stop retrying: the value has expired by now. */
 			slot->next[0] = '\0';
 			slot_drop_claim(slot, true);

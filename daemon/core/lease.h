@@ -92,9 +92,10 @@ static inline int64_t lease_remaining_ttl_ms(const struct lease *lease, int64_t 
 }
 
 /*
- * lease_gone_us - when the store must have removed the key, if nobody extended it
+ * lease_gone_us - when the lease is over by every clock
  *
  * The store has started the lease at by_us at the latest, and its clock may be slow by the drift.
+ * A value with a margin stays longer: see claim_expiry_us().
  */
 static inline int64_t lease_gone_us(const struct lease *lease)
 {

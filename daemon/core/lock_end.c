@@ -8,6 +8,7 @@
 
 #include "core/cleanup.h"
 #include "core/job.h"
+#include "core/margin.h"
 #include "core/nest.h"
 #include "core/next_action.h"
 #include "core/once.h"
@@ -26,6 +27,8 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 		lock_report_end(lock, NULL, request);
 	if (request && request->no_cooldown && !lock->parent)
 		slot->claim.hold_until_us = 0;
+	if (request && request->is_lost)
+		margin_start(lock);
 	if (lock->once_ms)
 		once_note_end(lock, request);
 	if (lock_has_children(lock))
@@ -50,7 +53,7 @@ bool slot_expires_with_lease(const struct slot *slot)
 	const struct claim *claim = &slot->claim;
 	/* A member of a quorum may have missed the command that shortened the lease. */
 	const bool may_have_longer_lease = store_is_quorum(slot->key_set->store) &&
-					   claim->longer_gone_us > lease_gone_us(&claim->lease);
+					   claim->longer_gone_us > claim_expiry_us(claim);
 
 	return !claim->unsettled && !may_have_longer_lease && !slot_may_outlast_lease(slot);
 }
@@ -68,7 +71,7 @@ static void outlive_holder(struct slot *slot)
 		return;
 	}
 	if (!claim->internal)
-		cleanup_note_revoked(mutex, claim->value, lease_gone_us(&claim->lease));
+		cleanup_note_revoked(mutex, claim->value, claim_expiry_us(claim));
 	slot_drop_claim(slot, slot_expires_with_lease(slot));
 	slot_end(slot);
 }
@@ -79,6 +82,7 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 	struct slot *slot = lock->slot;
 	struct claim *claim = &slot->claim;
 	const int64_t free_us = lock->lease.from_us + lock->lease.ttl_us;
+	const int64_t stopped_us = free_us + lock_margin_us(lock);
 
 	nest_lose_children(lock, reason);
 	if (lock->parent) {
@@ -93,7 +97,7 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 	}
 	lock_notify_lost(lock, reason);
 	slot_end_lock(lock);
-	slot->blocked_us = max_i64(slot->blocked_us, free_us);
+	slot->blocked_us = max_i64(slot->blocked_us, stopped_us);
 	if (slot->n_locks == 0)
 		outlive_holder(slot);
 }

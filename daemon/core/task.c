@@ -73,6 +73,7 @@ struct task *task_new_for_slot(struct slot *slot, enum task_kind kind, enum stor
 	key_set_unref(task->key_set);
 	task->key_set = key_set_ref(slot->key_set);
 	op->ttl_ms = ttl_ms;
+	op->margin_ms = claim_margin_ms(&slot->claim, ttl_ms);
 	task_take_claim(task, &slot->claim);
 	key_set_address(task->key_set, op, slot->claim.slot_no ? slot->claim.slot_no : 1);
 	return task;

@@ -59,6 +59,8 @@ START_TEST(short_lock_in_a_long_claim_renews_without_a_command)
 	world_acquire_ttl(&acquire_b, &b, CLOCK_NEVER, 300, true);
 	world_release(&release, acquire_a.token);
 	OUTCOME(acquire_b, OUTCOME_OK);
+	world_pass_ms(0);
+	world_reply(STORE_EXTEND, STORE_OK); /* gives the claim its margin */
 	for (int i = 0; i < 200; i++) {
 		world_pass_ms(10);
 		if (world_first())
@@ -240,7 +242,7 @@ START_TEST(a_key_that_outlasts_its_holder_is_removed)
 		world_pass_ms(10);
 	ck_assert_int_eq(a.reason, LOST_UNAVAILABLE);
 	world_reply(STORE_EXTEND, STORE_UNKNOWN);
-	world_pass_ms(200);
+	world_pass_ms(1200); /* the margin, and the drift */
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->value, acquire_a.token);
 	world_reply(STORE_RELEASE, STORE_OK);
 	world_end();

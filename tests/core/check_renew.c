@@ -339,6 +339,7 @@ START_TEST(long_shared_claim_is_cut_at_its_next_comparison)
 	world_settings.announce = true;
 	begin_with((struct lock_options){.shared = true, .ttl_ms = HOUR_MS});
 	world_settings.renew = !world_store.in_process;
+	world_mutex()->first_slot.claim.has_margin = !_i; /* or b would cause a renewal at once */
 	world_share(&acquire_b, &b, 0, 0);
 	world_release(&release, acquire_a.token);
 	ck_assert_uint_eq(world_n_open(), 0);

@@ -16,6 +16,7 @@ core_tests = \
 	tests/core/check_goodbye \
 	tests/core/check_load \
 	tests/core/check_loss \
+	tests/core/check_margin \
 	tests/core/check_mutex \
 	tests/core/check_nest \
 	tests/core/check_next_action \
@@ -46,6 +47,7 @@ tests_core_check_leases_LDADD = $(core_world_libs)
 tests_core_check_goodbye_LDADD = $(core_world_libs)
 tests_core_check_load_LDADD = $(core_world_libs)
 tests_core_check_loss_LDADD = $(core_world_libs)
+tests_core_check_margin_LDADD = $(core_world_libs)
 tests_core_check_mutex_LDADD = $(core_world_libs)
 tests_core_check_nest_LDADD = $(core_world_libs)
 tests_core_check_next_action_LDADD = $(core_world_libs)

@@ -29,7 +29,9 @@ class RedMutex(RecipeCase):
         self.start_service(substitute(self.recipe.ini, ";renew", "renew"))
 
     def assert_key_lasts(self, seconds: int) -> None:
-        self.assertIn(self.redis.ask("TTL", self.recipe.key), range(seconds // 2, seconds + 1))
+        self.assertIn(
+            self.redis.ask("TTL", self.recipe.key), range(seconds // 2, seconds + 6), "the lease, and a margin"
+        )
 
     def test_commands_exit_with_1_while_redmutex_holds_the_lock(self) -> None:
         self.boot()

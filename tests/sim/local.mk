@@ -12,6 +12,7 @@ world_sources = \
 	tests/sim/oracle.c \
 	tests/sim/oracle_grants.c \
 	tests/sim/oracle_loss.c \
+	tests/sim/oracle_margin.c \
 	tests/sim/oracle_nest.c \
 	tests/sim/oracle_notices.c \
 	tests/sim/oracle_once.c \

@@ -130,6 +130,7 @@ void oracle_end(struct sim_lock *held)
 		return;
 	TRACE(world, "%t of d%d is over for its holder", trace_tag(held->token),
 	      held->daemon->index);
+	oracle_margin_note_end(held);
 	held->live = false;
 	world->server.keys[held->at_key].last_held_us = world->now_us;
 	if (!held->shared)
@@ -307,6 +308,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 			   held->value);
 	TAILQ_INSERT_TAIL(&world->server.keys[held->at_key].locks, held, key_entry);
 	TAILQ_INSERT_TAIL(&daemon->locks, held, daemon_entry);
+	oracle_note_margin(held);
 	oracle_check_grant(held, request);
 	restart_check_grant(request);
 	restart_check_confirmed(held);

@@ -8,6 +8,7 @@
  *	oracle.c		locks as their holders see them, for all checks
  *	oracle_grants.c		exclusion, order, fairness between hosts, and fences
  *	oracle_loss.c		holders hear of a loss, and get time to stop
+ *	oracle_margin.c		holders get time to stop after their lease
  *	oracle_nest.c		nested locks
  *	oracle_notices.c	EXPIRING and LOST
  *	oracle_once.c		work is skipped after a success, and only then
@@ -65,6 +66,13 @@ void oracle_check_prolonging(struct daemon *daemon, const struct store_op *op);
 void oracle_check_replicated(const struct sim_lock *held);
 /* After giving up a value, a daemon enters the queue of hosts at its end. */
 void oracle_check_turn_used(struct daemon *daemon, const struct store_op *op, int key);
+
+/* Notes the margin that the holder is owed, while its daemon has the lock. */
+void oracle_note_margin(struct sim_lock *held);
+/* The lock is about to end for its holder. */
+void oracle_margin_note_end(const struct sim_lock *held);
+/* Checks that the holder before this new lock has had its margin. */
+void oracle_check_margin(const struct sim_lock *held);
 
 void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);

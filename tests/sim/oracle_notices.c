@@ -96,6 +96,7 @@ static void note_end(struct sim_lock *held, int64_t end_us)
 	const int64_t notice_us = lease_notice_us(&held->lock->lease);
 
 	held->ttl_us = min_i64(held->ttl_us, held->lock->lease.ttl_us);
+	oracle_note_margin(held);
 	if (held->end_us == end_us && held->notice_us == notice_us)
 		return;
 	held->end_us = end_us;

@@ -18,7 +18,7 @@ void server_call_init(struct server_call *call, const struct store_op *op)
 	memcpy(call->next, op->next, TOKEN_SIZE);
 	if (op->announce)
 		snprintf(call->announce, sizeof(call->announce), "%s", op->announce);
-	call->ttl_ms = op->ttl_ms;
+	call->ttl_ms = op->ttl_ms + op->margin_ms;
 	call->floor = op->fence.floor;
 	call->fenced = op->fence.wanted;
 	call->proposed = op->fence.proposed;

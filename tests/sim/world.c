@@ -494,6 +494,7 @@ static void world_deinit(struct world *world)
 	strings_deinit(&world->written_late);
 	strings_deinit(&world->left);
 	strings_deinit(&world->unreplicated);
+	strings_deinit(&world->released_elsewhere);
 	strings_deinit(&world->succeeded);
 }
 

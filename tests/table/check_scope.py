@@ -76,7 +76,7 @@ class Scope(UrlCase):
         os.kill(world.family_of(first.process.pid)[1], signal.SIGKILL)
         first.process.wait()
         self.assertEqual(len(daemons()), 1)
-        self.assertTrue(0 < self.redis.ask("PTTL", key_of("a")) <= 60_000)
+        self.assertTrue(0 < self.redis.ask("PTTL", key_of("a")) <= 65_000)
         self.assert_undisturbed(second, "b")
 
     def test_killed_job_spares_the_daemon_that_it_has_started(self) -> None:
@@ -135,7 +135,7 @@ class Scope(UrlCase):
         (daemon,) = daemons()
         os.kill(daemon, signal.SIGKILL)
         self.assertEqual(holder.ask("lost"), "lost")
-        self.assertTrue(0 < self.redis.ask("PTTL", key_of("a")) <= 60_000)
+        self.assertTrue(0 < self.redis.ask("PTTL", key_of("a")) <= 65_000)
         holder.lock("b")
         self.assertEqual(len(daemons()), 1)
         self.assertEqual(len(glob.glob("/tmp/redmutex-url-*/*")), 2, "the old sockets are gone")

@@ -45,7 +45,7 @@ class FirstCall(UrlCase):
         service = world.Daemon(f"[defaults]\nurl = {self.redis.url}\n{keys}\n[mutex *]\n")
         holder = self.holder()
         holder.lock("a", 0)
-        self.assertLessEqual(self.redis.ask("PTTL", key_of("a")), 60_000)
+        self.assertLessEqual(self.redis.ask("PTTL", key_of("a")), 65_000)
         self.command("-s", service.path, "run", "-n", "a", "--", "true", status=1)
         self.assertIn('"host":"', self.command("-s", service.path, "info", "--json", "a").stdout)
         holder.release()

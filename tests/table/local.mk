@@ -19,6 +19,7 @@ TESTS += \
 	tests/table/check_holding.py \
 	tests/table/check_impolite.py \
 	tests/table/check_limits.py \
+	tests/table/check_margin.py \
 	tests/table/check_marks.py \
 	tests/table/check_old_daemon.py \
 	tests/table/check_outage.py \

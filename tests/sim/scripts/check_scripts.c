@@ -39,6 +39,7 @@ static void print_command(FILE *out, int daemon, const struct store_op *op)
 	fprintf(out, "daemon %d: %s %s %.3s %.8s", daemon, verbs[op->verb], op->key->key, op->value,
 		op->next);
 	PRINT(ttl_ms);
+	PRINT(margin_ms);
 	PRINT(shared);
 	PRINT(want);
 	PRINT(writer_ms);

@@ -189,6 +189,8 @@ void op_source_next(struct op_source *source, int daemon, struct store_op *op)
 {
 	*op = (struct store_op){.verb = choose_verb(source), .key = source->keys};
 	op->ttl_ms = PICK(source, ttls_ms);
+	if (op->verb != STORE_COOLDOWN && op_source_chance(source, 30))
+		op->margin_ms = PICK(source, ttls_ms);
 	switch (op->verb) {
 	case STORE_ACQUIRE:
 		make_acquire(source, daemon, op);

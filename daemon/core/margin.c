@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT */
+/* Gives the holder of a renewed lock time to stop after its lease. */
+#include "config.h"
+
+#include "core/margin.h"
+
+#include "proto/basics.h"
+
+/* In the daemon's own memory, no outage can end a renewed lease. */
+static bool needs_margin(bool is_renewed, bool is_job, const struct store *store)
+{
+	return is_renewed && !is_job && !store->in_process;
+}
+
+bool request_needs_margin(const struct lock_request *request, const struct store *store)
+{
+	const bool has_owner = !request->owner || request->owner->kind != HOLDER_NOBODY;
+
+	return !request->is_exiting &&
+	       needs_margin(request->options.renew && has_owner, request->options.job, store);
+}
+
+bool lock_needs_margin(const struct lock *lock, const struct store *store)
+{
+	return needs_margin(lock->renew, lock->job, store);
+}
+
+void margin_note_grant(struct slot *slot, const struct lock_request *request)
+{
+	struct claim *claim = &slot->claim;
+	const bool is_needed = request_needs_margin(request, slot->key_set->store);
+
+	if (is_needed && !claim->has_margin) {
+		claim->has_margin = claim->is_margin_due = true;
+	} else if (!is_needed && claim->has_margin && !claim->internal) {
+		claim->has_margin = false;
+		claim->prolonged = true;
+	}
+}
+
+int64_t lock_margin_us(const struct lock *lock)
+{
+	const struct slot *slot = lock->slot;
+
+	if (lock->parent || !slot->claim.has_margin ||
+	    !lock_needs_margin(lock, slot->key_set->store))
+		return 0;
+	return lease_notice_us(&lock->lease);
+}
+
+void margin_start(struct lock *lock)
+{
+	struct slot *slot = lock->slot;
+	const int64_t margin_us = lock_margin_us(lock);
+	const int64_t until_us = mutex_now_us(lock->mutex) + margin_us;
+
+	if (!margin_us)
+		return;
+	/* An internal claim can wait without a holder. Any other becomes a cooldown. */
+	if (slot->claim.internal)
+		slot->blocked_us = max_i64(slot->blocked_us, until_us);
+	else
+		slot->claim.hold_until_us = max_i64(slot->claim.hold_until_us, until_us);
+}
+
+int64_t margin_end_after_crash_us(const struct mutex *mutex, const struct lock *lock,
+				  const struct lease *claim_lease)
+{
+	const int64_t end_us = min_i64(lock->lease.end_us, claim_lease->end_us);
+
+	if (!lock_needs_margin(lock, mutex->key_set->store) || mutex_now_us(mutex) < end_us)
+		return 0;
+	return end_us + lease_notice_us(&lock->lease);
+}
