@@ -249,6 +249,20 @@ class Seconds(OncePerCase):
         self.advance(5.1)
         self.assert_runs(self.job(self.daemon, "-n", skew=-4))
 
+    def test_a_success_after_a_slow_start_ends_with_its_period(self) -> None:
+        """Under systemd, the socket accepts requests before the daemon has started."""
+        for options, delay in (([], 20), (["-n"], 8)):
+            with world.paused(self.daemon.process.pid):
+                job = self.job(self.daemon, *options)
+                [guard] = world.until("the guard", lambda: world.children_of(job.process.pid))
+                world.until("the request", lambda: world.state_of(guard) == "S")
+                self.clock.advance(delay)
+            job.expect("started")
+            self.finish(job)
+            self.assert_skips(self.job(self.daemon, "-n"))
+            self.advance(60.01 - delay)
+            self.assertEqual(self.at(self.daemon, "exists", "a", status=1).stderr, "")
+
     def test_a_shorter_wait_for_a_holder(self) -> None:
         self.running(self.daemon)
         self.assert_exits(self.job(self.daemon, "-n"), 1)

@@ -16,6 +16,8 @@ enum { SLACK_MS = 5000 };
 /* Schedulers start a job within this time of its tick, including a pod's start or a random delay.
  */
 enum { ON_TIME_S = 5 * MINUTE_S };
+/* A request that the daemon reads later than this is repeated. */
+enum { UNREAD_MAX_MS = 1000 };
 
 /* ---- the period ---- */
 
@@ -239,9 +241,37 @@ static bool await_previous_mark(struct run *run, struct lock_wait *wait)
 	return is_held;
 }
 
+static void on_pong(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+{
+	struct run *run = arg;
+
+	(void)rm, (void)result;
+	run->pong_us = redmutex_now_us();
+}
+
+/*
+ * The daemon counts the rest of the period from when it reads the request. If it was still
+ * starting, a success would last into the next period. The reply to a PING shows how late it was.
+ * Return: as lock_wait_run().
+ */
+static bool await_timely_grant(struct run *run, struct lock_wait *wait,
+			       const struct signal_source *signals)
+{
+	for (;;) {
+		const int64_t late_us = after_ms(UNREAD_MAX_MS);
+
+		redmutex_ping_async(run->conn->rm, on_pong, run, NULL);
+		if (!lock_wait_run(wait, signals, run->front))
+			return false;
+		if (run->pong_us <= late_us || is_too_late(run))
+			return true;
+		lock_wait_undo(wait);
+	}
+}
+
 bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals)
 {
-	bool is_held = lock_wait_run(wait, signals, run->front);
+	bool is_held = await_timely_grant(run, wait, signals);
 
 	if (has_failed_with(wait, REDMUTEX_EALREADY_LOCKED) && !is_too_late(run))
 		is_held = await_previous_mark(run, wait);

@@ -63,6 +63,7 @@ struct run {
 	struct text period_end_text;   /* `Jan 06 03:00 CET` */
 	bool implies_close;	       /* BACKGROUND_IGNORE applies only after a success */
 	bool mark_seen, mark_reported; /* see once_per_check_mark() */
+	int64_t pong_us;	       /* when the daemon has last answered a PING */
 
 	/* The processes. */
 	bool program_checked; /* argv[0] was searched for, to warn early */
