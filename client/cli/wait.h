@@ -24,6 +24,8 @@ struct lock_wait {
 	const bool *aborted; /* the wait ends when this becomes true; may be NULL */
 	/* Called while the request is queued; may be NULL. */
 	void (*on_queued)(const struct redmutex_info *info, void *arg);
+	/* Called before lock_wait_or_exit() exits; may be NULL. */
+	void (*on_exit)(void *arg);
 	void *arg;
 
 	bool has_job;		  /* the history keeps the lock even if its command cannot start */

@@ -140,6 +140,14 @@ class Local(Base):
         until("the entry in the history", lambda: self.ask("log"))
         self.assertFalse(self.is_busy("m"))
 
+    def test_no_fork_leaves_no_cooldown_after_a_failed_wait(self) -> None:
+        job = self.wait_without_guard("--hold", "10m")
+        job.terminate()
+        self.assertEqual(job.wait(world.WAIT_S), 128 + signal.SIGTERM)
+        self.assertFalse(self.is_busy("a"))
+        self.assertEqual(self.call("run", "-F", "-n", "--hold", "10m", "a,b", "true").returncode, 1)
+        self.assertFalse(self.is_busy("a"))
+
     def test_a_condition_keeps_the_status_for_a_busy_lock(self) -> None:
         self.ask("acquire", "--detach", "m")
         self.assertEqual(self.call("wait", "--condition", "-n", "-E", "69", "m").returncode, 69)
