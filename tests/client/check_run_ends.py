@@ -148,6 +148,17 @@ class Local(Base):
         self.assertEqual(self.call("run", "-F", "-n", "--hold", "10m", "a,b", "true").returncode, 1)
         self.assertFalse(self.is_busy("a"))
 
+    def test_a_background_job_resumes_through_a_relative_socket(self) -> None:
+        self.clock.times.stopped_ns = 0  # the client reconnects after a pause
+        (self.directory / "link").symlink_to(self.daemon.path)
+        job = self.start("--socket", "link", "m", "sh", "-c", "exec 3<&0; cat <&3 & echo $PPID >pids; exit 7")
+        self.assertEqual(job.wait(world.WAIT_S), 7)
+        self.daemon.kill()
+        self.daemon.start()
+        os.kill(world.children_of(self.guard)[0], signal.SIGTERM)
+        [entry] = until("the entry in the history", lambda: self.ask("log"))
+        self.assertEqual(entry["status"], 7)
+
     def test_a_condition_keeps_the_status_for_a_busy_lock(self) -> None:
         self.ask("acquire", "--detach", "m")
         self.assertEqual(self.call("wait", "--condition", "-n", "-E", "69", "m").returncode, 69)
