@@ -41,7 +41,8 @@ struct url_target {
 struct url_daemon_request {
 	uint64_t scope; /* a hash of the starter's cgroup and namespaces */
 	struct url_target target;
-	/* The end of REDMUTEX_HELD: a daemon serves its own jobs, of any scope and release. */
+	/* The end of REDMUTEX_HELD: a daemon serves its own jobs, whatever their scope, release and
+	 * certificates. */
 	char held[1024];
 };
 

@@ -94,20 +94,20 @@ static bool is_in_job(struct server *server, const char *held)
 	return is_inside;
 }
 
-static bool is_same_store(const struct url_target *a, const struct url_target *b)
+static bool has_same_authorities(const struct url_target *a, const struct url_target *b)
 {
-	return strcmp(a->url, b->url) == 0 && strcmp(a->cert_file, b->cert_file) == 0 &&
-	       strcmp(a->cert_dir, b->cert_dir) == 0;
+	return strcmp(a->cert_file, b->cert_file) == 0 && strcmp(a->cert_dir, b->cert_dir) == 0;
 }
 
 static bool serves(const struct control *control, const struct url_daemon_request *request)
 {
 	const struct url_daemon_request *first = &control->first;
 	const bool is_like_first = request->scope == first->scope &&
+				   has_same_authorities(&request->target, &first->target) &&
 				   memcmp(request->target.release, first->target.release,
 					  sizeof(first->target.release)) == 0;
 
-	if (!is_same_store(&request->target, &first->target))
+	if (strcmp(request->target.url, first->target.url) != 0)
 		return false;
 	if (!is_like_first && !is_in_job(control->server, request->held))
 		return false;

@@ -72,6 +72,11 @@ class FirstCall(UrlCase):
         self.assertTrue(self.is_held("a"))
         self.assertEqual(self.holder(TLS_URL).ask("ping"), "error 69")
 
+    def test_a_job_that_sets_certificate_variables_can_nest(self) -> None:
+        job = ["redmutex", "run", "a", "env", "SSL_CERT_FILE=/other.pem", "SSL_CERT_DIR=/other"]
+        self.holder(before=job).lock("a")
+        self.holder(TLS_URL, before=job, SSL_CERT_FILE=self.tls_server()).lock("a")
+
     def test_invalid_url_is_a_usage_error(self) -> None:
         self.assert_fails(f"{URL}?colour=red", 64, "colour")
 
