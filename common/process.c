@@ -72,7 +72,7 @@ static bool has_signal(unsigned long long mask, int signo)
 bool process_read(pid_t pid, struct process *process)
 {
 	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
-	enum { STATE = 3, PARENT, GROUP, SESSION, FLAGS = 9 };
+	enum { STATE = 3, PARENT, GROUP, SESSION, TERMINAL, FLAGS = 9 };
 	enum { UTIME = 14, STIME, CUTIME, CSTIME, THREADS = 20, START = 22 };
 	enum { PENDING = 31, BLOCKED, IGNORED, CAUGHT };
 	unsigned long long fields[CAUGHT + 1];
@@ -91,6 +91,7 @@ bool process_read(pid_t pid, struct process *process)
 		.parent = (pid_t)fields[PARENT],
 		.group = (pid_t)fields[GROUP],
 		.session = (pid_t)fields[SESSION],
+		.has_terminal = fields[TERMINAL] != 0,
 		.uid = status.st_uid,
 		.start = fields[START],
 		.own_ticks = fields[UTIME] + fields[STIME],
@@ -141,9 +142,25 @@ bool process_is_under_nohup(const struct process *process, const struct process 
 	return process_ignores(process, SIGHUP) && !process_ignores(guard, SIGHUP);
 }
 
+/*
+ * On a terminal, sudo(8) starts a session, and in it a process group for its command. A process
+ * that has detached itself is in the group that it has made, or in that of its session.
+ */
+static bool is_in_session_of_sudo(const struct process *process, const struct process *guard)
+{
+	struct process leader;
+
+	if (!guard->has_terminal || process->group == process->session ||
+	    process->group == process->pid)
+		return false;
+	return !process_read(process->session, &leader) || strcmp(leader.comm, "sudo") == 0;
+}
+
 bool process_is_detached(const struct process *process, const struct process *guard)
 {
-	return process->session != guard->session || process_is_under_nohup(process, guard);
+	if (process_is_under_nohup(process, guard))
+		return true;
+	return process->session != guard->session && !is_in_session_of_sudo(process, guard);
 }
 
 int process_open_pidfd(pid_t pid)

@@ -4,8 +4,10 @@
 import os
 import pwd
 import signal
+import sys
 import time
 import unittest
+from pathlib import Path
 
 import terminal
 from terminal import Terminal, redmutex
@@ -13,6 +15,15 @@ from world import state_of, until
 
 PROMPT = r"READY> $"
 ESCAPE = "\033"
+# What sudo(8) does on a terminal, apart from changing the user.
+SUDO = f"""#!{sys.executable}
+import os, subprocess, sys
+if os.fork() == 0:
+    os.setsid()
+    subprocess.run(sys.argv[1:], preexec_fn=os.setpgrp)
+else:
+    os.wait()
+"""
 
 
 def locked():
@@ -87,6 +98,36 @@ class AtTerminal(unittest.TestCase):
         shell.hang_up()
         until("the release", lambda: not locked())
         assert not os.path.exists(f"/proc/{pid}")
+
+    def run_with_sudo(self, shell: Terminal, script: str) -> int:
+        """The script starts $WORK. Return its pid."""
+        sudo, pid = Path(terminal.directory, "sudo"), Path(terminal.directory, "pid")
+        sudo.write_text(SUDO)
+        sudo.chmod(0o755)
+        pid.write_text("")
+        Path(terminal.directory, "work").write_text(f"echo $$ >{pid}; exec sleep 600")
+        shell.type(f"WORK='sh {terminal.directory}/work' redmutex run m -- {sudo} sh -c '{script}'\n")
+        work = int(until("the work", pid.read_text))
+        self.addCleanup(until, "the release", lambda: not locked())
+        self.addCleanup(os.kill, work, signal.SIGKILL)
+        shell.see(PROMPT)
+        return work
+
+    def test_background_work_of_sudo_keeps_the_lock(self) -> None:
+        for script in ("$WORK &", "($WORK &); sleep 1"):
+            shell = self.prompt()
+            self.run_with_sudo(shell, script)
+            self.assertIn("'m' stays locked until", shell.seen)
+            shell.hang_up()
+            until("the end of the shell", lambda: state_of(shell.pid) in "ZX")
+            self.assertEqual(redmutex("run", "-w1", "m", "true").returncode, 1)
+            self.doCleanups()
+
+    def test_servers_of_sudo_keep_no_lock(self) -> None:
+        for script in ("setsid -f $WORK", 'setsid sh -c "$WORK &"', "nohup $WORK >/dev/null &"):
+            self.run_with_sudo(self.prompt(), script)
+            until("the release", lambda: not locked())
+            self.doCleanups()
 
     def test_a_wait_is_shown_and_can_be_interrupted(self):
         shell = self.prompt()

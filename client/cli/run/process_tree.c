@@ -259,11 +259,14 @@ static void reclaim_killed_sessions(void)
 
 static void leave_if_detached(const struct process *process)
 {
+	static bool had_terminal; /* background work outlives its terminal */
 	struct process guard;
 
 	/* The guard of an inner `redmutex run` adopts processes, too. */
 	if (!process_read(process->parent, &guard) || (guard.pid != getpid() && !guard.is_guard))
 		return;
+	had_terminal |= guard.has_terminal;
+	guard.has_terminal = had_terminal;
 	if (process_is_under_nohup(process, &guard))
 		leave(process->pid, true, 0);
 	else if (process_is_detached(process, &guard))
