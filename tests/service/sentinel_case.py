@@ -1,0 +1,178 @@
+# SPDX-License-Identifier: MIT
+"""The base of the tests with a master, a replica and three sentinels, each on a machine of its own.
+
+The daemons have default settings. The sentinels replace the master only when a test asks them to.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import queue
+import socket
+import subprocess
+import threading
+import time
+import unittest
+from collections.abc import Sequence
+from types import SimpleNamespace
+from typing import Any, Optional
+
+import machines
+import own_machine
+import stores
+import world
+from connection import Connection
+from holders import REDMUTEX, WAIT_MS
+from mocks import Mock
+from timeouts import default_timeouts
+
+NAME = "sentinels.test"
+IS_APART = own_machine.is_inside() and machines.live_apart()
+
+
+class Relay(Mock):
+    """Passes each connection to the next of its servers. Data takes `delay_s` in each direction."""
+
+    def __init__(self, *servers: Any, delay_s: float = 0, address: tuple[str, int] = (machines.ROUTER, 0)) -> None:
+        self.delay_s = delay_s
+        self.clients: list[socket.socket] = []
+        self.use(*servers)
+        super().__init__(socket.create_server(address), self.accept)
+        self.host, self.port = self.socket.getsockname()
+        self.address = f"{self.host}:{self.port}"
+
+    def use(self, *servers: Any) -> None:
+        """Also closes all connections."""
+        self.servers = itertools.cycle(servers)
+        clients, self.clients = self.clients, []
+        for client in clients:
+            with contextlib.suppress(OSError):
+                client.shutdown(socket.SHUT_RDWR)
+
+    def accept(self) -> None:
+        client = self.socket.accept()[0]
+        self.clients.append(client)
+        threading.Thread(target=self.connect, args=[client, next(self.servers).path], daemon=True).start()
+
+    def connect(self, client: socket.socket, path: str) -> None:
+        with client, socket.socket(socket.AF_UNIX) as server, contextlib.suppress(OSError):
+            server.connect(path)
+            threading.Thread(target=self.carry, args=[server, client], daemon=True).start()
+            self.carry(client, server)
+
+    def carry(self, source: socket.socket, target: socket.socket) -> None:
+        on_the_way: queue.Queue[tuple[float, bytes]] = queue.Queue()
+
+        def receive() -> None:
+            with contextlib.suppress(OSError):
+                while data := source.recv(1 << 16):
+                    on_the_way.put((time.monotonic() + self.delay_s, data))
+            on_the_way.put((0, b""))
+
+        threading.Thread(target=receive, daemon=True).start()
+        with contextlib.suppress(OSError):
+            while (packet := on_the_way.get())[1]:
+                time.sleep(max(0, packet[0] - time.monotonic()))
+                target.sendall(packet[1])
+            target.shutdown(socket.SHUT_RDWR)
+
+
+class Host(world.Daemon):
+    """A system service on a machine of its own, with one client."""
+
+    def __init__(self, machine: machines.Machine, url: str, settings: str = "") -> None:
+        self.machine = machine
+        self.client: Optional[Connection] = None
+        super().__init__(f"[mutex *]\nurl = {url}\nkey = {{name}}\n{settings}\n", before=machine.before)
+        self.client = Connection(self.path, skips_events=True)
+
+    def ask(self, request: str) -> str:
+        assert self.client
+        return self.client.ask(request)
+
+    def lock(self, name: str, options: str = "") -> str:
+        """Wait for the lock. Return its token."""
+        reply = self.ask(f"ACQUIRE {name} wait={WAIT_MS} {options}".strip())
+        assert reply.startswith("OK"), f"{reply}\n{self.log_text()}"
+        return reply.split()[1]
+
+    def command(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        argv = [REDMUTEX, "-s", self.path, *arguments]
+        return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def end(self) -> None:
+        if self.client:
+            self.client.close()
+        super().end()
+
+
+def url_of(*entries: Any) -> str:
+    """entries: sentinels, relays or host names"""
+    addresses = [f"{entry}:6379" if isinstance(entry, str) else entry.address for entry in entries]
+    return f"redis-sentinel://{','.join(addresses)}/mymaster"
+
+
+def give_name(*addresses: str) -> str:
+    own_machine.replace_in_etc("host.conf", "multi on\n")
+    own_machine.replace_in_etc("nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n")
+    own_machine.replace_in_etc("hosts", "".join(f"{address} {NAME}\n" for address in addresses))
+    return NAME
+
+
+def restart(server: Any) -> None:
+    if server.process:
+        server.kill()
+    os.unlink(server.path)
+    server.start()
+
+
+def empty(sentinel: stores.Sentinel, master: stores.Server) -> None:
+    """Restart the sentinel with a new configuration file, as in a container without a volume."""
+    if sentinel.process:
+        sentinel.kill()
+    os.unlink(sentinel.conf)
+    sentinel.master = master
+    restart(sentinel)
+
+
+@default_timeouts
+@unittest.skipUnless(IS_APART, "this needs network namespaces with veth devices")
+class SentinelCase(unittest.TestCase):
+    def setUp(self) -> None:
+        self.network = machines.Network(is_apart=True)
+        self.addCleanup(self.network.end)
+        self.addCleanup(world.clean_up)
+        nemesis = SimpleNamespace(network=self.network, chance=None)
+        self.store = stores.Replicated(nemesis, stores.Setup("sentinel", n_replicas=1))
+        self.master, self.replica = self.store.servers
+        self.sentinels: list[stores.Sentinel] = self.store.sentinels
+        world.until_replicated(self.master, self.replica)
+        self.names = (f"lock-{n}" for n in itertools.count())
+
+    def host(self, url: str = "", settings: str = "", machine: Optional[machines.Machine] = None) -> Host:
+        return Host(machine or self.network.new_machine(), url or self.store.url, settings)
+
+    def name_of(self, sentinels: Sequence[stores.Sentinel]) -> str:
+        return give_name(*(sentinel.host for sentinel in sentinels))
+
+    def machines_of(self, *processes: Any) -> list[machines.Machine]:
+        addresses = [one.machine.address if isinstance(one, Host) else one.host for one in processes]
+        return [machine for machine in self.network.machines if machine.address in addresses]
+
+    def cut(self, these: Sequence[Any], those: Sequence[Any]) -> None:
+        self.network.cut(self.machines_of(*these), self.machines_of(*those))
+
+    def promote_replica(self, sentinels: Sequence[stores.Sentinel]) -> None:
+        """Let these sentinels replace the master, which they must not reach."""
+        self.store.sentinels = list(sentinels)
+        self.store.give_up_after(stores.SOON_MS)
+        world.until("the promotion", self.replica.is_master)
+        world.until("the end of the failover", lambda: self.store.settled_master() is self.replica)
+        self.store.give_up_after(stores.NEVER_MS)
+
+    def server_of_next_lock(self, host: Host) -> stores.Server:
+        name = next(self.names)
+        host.lock(name)
+        return next(one for one in self.store.servers if one.is_master() and one.ask("EXISTS", name) == 1)
