@@ -10,7 +10,6 @@ common_libcommon_a_SOURCES = \
 	common/trusted_file.c \
 	common/url_control.c \
 	common/url_text.c \
-	common/user_alias.c \
 	common/user_client.c \
 	common/user_files.c \
 	common/user_socket.c

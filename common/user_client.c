@@ -155,14 +155,13 @@ enum user_search user_client_open(struct user_client *client, int wait_ms)
 	int forbidden = 0;
 
 	*client = (struct user_client){.fd = -1};
-	for (int which = 0; which < N_USER_SOCKETS; which++) {
+	for (int which = 0; which <= USER_SOCKET_TMP2; which++) {
 		const enum user_search result = try_socket(client, which, wait_ms);
 
 		if (result == USER_FOUND)
 			return result;
 		user_client_close(client);
-		/* The sockets of release 0.3.0 may be in another user's runtime directory. */
-		if (result == USER_NOT_RUNNING || which > USER_SOCKET_TMP2)
+		if (result == USER_NOT_RUNNING)
 			continue;
 		if (result != USER_FORBIDDEN)
 			return result;

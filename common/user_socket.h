@@ -29,7 +29,7 @@ enum user_socket {
 	 */
 	USER_SOCKET_TMP,
 	USER_SOCKET_TMP2, /* in /tmp/redmutexd2-UID, if somebody else has that directory */
-	/* Other addresses of daemons up to release 0.3.0. No daemon is started there any more. */
+	/* No daemon listens at these two, but release 0.3.0 has left its state file beside them. */
 	USER_SOCKET_RUNTIME_DIR, /* $XDG_RUNTIME_DIR/redmutexd/redmutexd.sock */
 	USER_SOCKET_LOGIN,	 /* /run/user/UID/redmutexd/redmutexd.sock */
 	N_USER_SOCKETS,

@@ -43,7 +43,6 @@ daemon_redmutexd_SOURCES = \
 	daemon/url/url_daemon.c \
 	daemon/url/zombies.c \
 	daemon/user/config_choice.c \
-	daemon/user/old_clients.c \
 	daemon/user/outdated.c \
 	daemon/user/singleton.c \
 	daemon/user/slots.c \

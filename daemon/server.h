@@ -38,13 +38,10 @@ struct event_base *server_base_new(void);
  */
 int server_listen(struct server *server);
 
-/* Also accepts clients on @fd, a listening socket. Return: as server_listen(). */
-int server_add_socket(struct server *server, int fd);
-
 /* Return: the path of the socket file if that has been removed; else NULL. */
 const char *server_lost_socket_file(const struct server *server);
 /* Creates the socket file of a user daemon again, if its directory is private. */
-bool server_restore_socket_file(struct server *server);
+void server_restore_socket_file(struct server *server);
 
 /* @drain: true: stop reading requests, apart from PING and HELLO; false: read them again */
 void server_drain(struct server *server, bool drain);

@@ -17,7 +17,6 @@
 #include "client/lib/user_start.h"
 #include "common/old_daemon.h"
 #include "common/trusted_file.h"
-#include "common/user_alias.h"
 #include "common/user_client.h"
 #include "common/user_files.h"
 #include "common/user_socket.h"
@@ -153,7 +152,6 @@ static int use_daemon(struct redmutex *rm, const struct user_client *client)
 	rm->fd = client->fd; /* rm_line() gets the unread reply to HELLO, which has no tag */
 	rm->start_us = 0;
 	rm->has_warnings = client->has_warnings;
-	user_alias_add();
 	return 0;
 }
 

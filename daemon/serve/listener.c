@@ -480,7 +480,7 @@ bool listener_lacks_file(const struct listener *listener, const struct conf *con
 {
 	if (has_adopted_file(listener))
 		return false;
-	/* After an upgrade from release 0.3.0, the file may be in a runtime directory. */
+	/* The previous program may have bound its socket at another path. */
 	if (listener->path && strcmp(listener->path, conf->socket_path) != 0)
 		return false;
 	return access(conf->socket_path, F_OK) < 0 && errno == ENOENT;

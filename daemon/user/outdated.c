@@ -3,7 +3,6 @@
 
 #include "user/outdated.h"
 
-#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +11,6 @@
 #include <unistd.h>
 
 #include "conf/conf.h"
-#include "proto/basics.h"
 #include "proto/error_texts.h"
 #include "user/state.h"
 #include "user/upgrade_failure.h"
@@ -186,58 +184,4 @@ bool outdated_replace(struct user_client *client)
 	}
 	user_client_close(client);
 	return has_exited;
-}
-
-/* ------------------------------------------------------------------ release 0.3.0 */
-
-/* True if the process keeps its state file beside a socket in a runtime directory or in /tmp. */
-static bool has_old_state(pid_t pid)
-{
-	static const char file[] = "/redmutexd.sock.held";
-	char path[PROC_PATH_SIZE], target[PATH_MAX];
-	bool found = false;
-	glob_t links;
-
-	if (glob(proc_path(pid, "fd/*", path), GLOB_NOSORT, NULL, &links) != 0)
-		return false;
-	for (size_t i = 0; !found && i < links.gl_pathc; i++) {
-		const ssize_t len = readlink(links.gl_pathv[i], target, sizeof(target) - 1);
-
-		target[max_i64(len, 0)] = '\0';
-		found = len > (ssize_t)strlen(file) &&
-			strcmp(target + len - strlen(file), file) == 0;
-	}
-	globfree(&links);
-	return found;
-}
-
-pid_t outdated_find_hidden(void)
-{
-	glob_t processes;
-	pid_t found = 0;
-
-	if (glob("/proc/[1-9]*", GLOB_NOSORT, NULL, &processes) != 0)
-		return 0;
-	for (size_t i = 0; !found && i < processes.gl_pathc; i++) {
-		const pid_t pid = (pid_t)atoi(processes.gl_pathv[i] + strlen("/proc/"));
-
-		if (is_user_daemon(pid) && has_old_state(pid))
-			found = pid;
-	}
-	globfree(&processes);
-	return found;
-}
-
-bool outdated_upgrade_hidden(pid_t pid)
-{
-	struct user_client client;
-	bool is_found;
-
-	if (has_new_program(pid))
-		return upgrade_in_place(pid);
-	/* Another command may have started the upgrade a moment ago. */
-	usleep(10 * PAUSE_US);
-	is_found = user_client_open(&client, USER_HELLO_MS) == USER_FOUND;
-	user_client_close(&client);
-	return is_found;
 }

@@ -3,7 +3,6 @@
 #define REDMUTEXD_USER_OUTDATED_H
 /* Replaces a running daemon of an earlier release, without losing a lock. */
 #include <stdbool.h>
-#include <sys/types.h>
 
 #include "common/user_client.h"
 
@@ -17,15 +16,5 @@
  * not.
  */
 bool outdated_replace(struct user_client *client);
-
-/*
- * Finds a daemon of release 0.3.0 by its process, since its socket may be in any runtime directory.
- * Return: its pid, or 0 if there is none.
- */
-pid_t outdated_find_hidden(void);
-
-/* Upgrades that daemon in place. Return: false if it does not serve the usual sockets afterwards.
- */
-bool outdated_upgrade_hidden(pid_t pid);
 
 #endif

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "common/listen_backlog.h"
-#include "common/user_alias.h"
 #include "common/user_client.h"
 #include "common/user_socket.h"
 #include "user/outdated.h"
@@ -32,7 +31,8 @@ static socklen_t singleton_address(struct sockaddr_un *address)
 			   user_socket_name(USER_SOCKET_ABSTRACT, address->sun_path));
 }
 
-int singleton_bind(void)
+/* Binds the abstract socket. Return: the socket, which listens; or -1 with errno. */
+static int singleton_bind(void)
 {
 	struct sockaddr_un address;
 	const socklen_t len = singleton_address(&address);
@@ -79,25 +79,11 @@ static void give_way(bool in_background)
 	}
 	if (user_client_is_newer(&rival) && outdated_replace(&rival))
 		return;
-	if (in_background) {
-		user_alias_add(); /* the caller may be a client of release 0.3.0 */
+	if (in_background)
 		exit(EXIT_SUCCESS);
-	}
 	log_error("the user daemon is already running (pid %d)" PROTO_TEXT_HINT
 		  "see 'redmutex --user status'",
 		  (int)rival.peer_pid);
-	exit(EXIT_FAILURE);
-}
-
-/* Upgrades a daemon of release 0.3.0 that no socket leads to. Exits if that is impossible. */
-static void upgrade_hidden(pid_t pid)
-{
-	if (outdated_upgrade_hidden(pid) || outdated_find_hidden() != pid)
-		return;
-	log_error("redmutexd 0.3.0 (pid %d) is running, but is unreachable and cannot be "
-		  "upgraded" PROTO_TEXT_HINT
-		  "the daemon exits five minutes after its last lock is released",
-		  (int)pid);
 	exit(EXIT_FAILURE);
 }
 
@@ -113,25 +99,17 @@ int singleton_take(bool in_background, int *handed_fd)
 		return fd;
 	}
 	for (int i = 0; i < TRIES; i++) {
-		pid_t hidden;
-
 		if (*handed_fd < 0) /* or this process would find its own socket */
 			give_way(in_background);
 		fd = singleton_bind();
-		if (fd < 0 && errno != EADDRINUSE) {
+		if (fd >= 0)
+			return fd;
+		if (errno != EADDRINUSE) {
 			log_error("cannot bind @redmutexd-%lu: %s" USER_START_HINT,
 				  user_socket_uid(), strerror(errno));
 			exit(EXIT_FAILURE);
 		}
-		if (fd < 0) {
-			usleep(PAUSE_US); /* that process is about to listen, or to exit */
-			continue;
-		}
-		hidden = outdated_find_hidden();
-		if (hidden == 0)
-			return fd;
-		close(fd);
-		upgrade_hidden(hidden);
+		usleep(PAUSE_US); /* that process is about to listen, or to exit */
 	}
 	log_error("another process has bound the user daemon's socket, but is not accepting "
 		  "connections" PROTO_TEXT_HINT

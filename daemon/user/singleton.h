@@ -7,9 +7,6 @@
  */
 #include <stdbool.h>
 
-/* Binds the abstract socket. Return: the socket, which listens; or -1 with errno. */
-int singleton_bind(void);
-
 /*
  * singleton_take - become the user daemon
  * @in_background: the caller accepts any daemon, so exit with 0 if another one serves

@@ -167,8 +167,7 @@ char *user_state_slots_file(const struct conf *conf)
 
 char *user_state_prepare_slots_file(const struct conf *conf)
 {
-	/* After an upgrade in place, the state file may still be in an earlier release's directory.
-	 */
+	/* The state file may be in another directory, so nothing has created this one yet. */
 	if (has_default_file(conf))
 		user_directory_make(&state.files, state.usual);
 	return usual_slots_file(conf);

@@ -13,7 +13,6 @@ from user_case import CRON, LOGIN, PRIVATE_TMP, PYTHON, REDMUTEX, REDMUTEXD, STA
 from world import SRCDIR, TEST_ALL, WAIT_S, until
 
 INSTALLED = "/tmp/rmx/bin/redmutex"
-UNUSUAL = {**LOGIN, "XDG_RUNTIME_DIR": "/tmp/runtime-me"}
 SOCKET = f"/tmp/redmutexd-{UID}/redmutexd.sock"
 
 
@@ -24,7 +23,6 @@ class LastRelease(User):
         super().setUp()
         self.prefix = releases.prefix(releases.last())
         self.version = self.run_command(REDMUTEXD, "--version")[0].split()[1]
-        os.mkdir(UNUSUAL["XDG_RUNTIME_DIR"], mode=0o700)
         self.install_old()
 
     def install_old(self):
@@ -84,7 +82,7 @@ class LastRelease(User):
         self.user("run", "gpu", "--", "true")
 
     def test_old_command_uses_the_new_daemon(self):
-        for env in (LOGIN, UNUSUAL):
+        for env in (LOGIN, CRON):
             job = self.hold("gpu", env=env)
             self.installed("run", "-n", "gpu", "--", "true", env=env, status=1)
             self.assert_current()
