@@ -245,13 +245,10 @@ static bool choose_user_config(const struct program *program)
 {
 	struct journal_now now = {.clock = boot_clock()};
 
-	if (program->upgrade_fd < 0) {
-		journal_boot_id(kernel_entropy(), now.boot);
-		return config_choose_at_start(&now);
-	}
-	if (upgrade_is_from_before(program->upgrade_fd, "0.5.0"))
-		config_choose_as_before();
-	return true;
+	if (program->upgrade_fd >= 0)
+		return true;
+	journal_boot_id(kernel_entropy(), now.boot);
+	return config_choose_at_start(&now);
 }
 
 /* @conf: NULL if it has errors. Return: the exit status. */

@@ -17,7 +17,7 @@
  * millisecond tells it from a lease of 24 days that a client has requested.
  */
 #define LEASE_LASTING_MS (24 * INT64_C(86400000) + 1)
-/* The same lease in state files and upgrade records of release 0.4.0. */
+/* The same lease in the state files of release 0.4.0. */
 #define LEASE_LASTING_0_4_MS INT64_C(100000000000)
 
 /* The longest lease that the state file and upgrade records can describe: ten years. */

@@ -16,7 +16,5 @@ void once_note_end(struct lock *lock, const struct lock_request *release);
 /* Answers the waiters with once=, after an attempt has found a mark. @period: of that mark */
 void once_refuse_waiters(struct mutex *mutex, int64_t period);
 bool once_has_waiters(const struct mutex *mutex);
-/* True if a lock or a waiter uses the feature, or a slot has yet to write a mark for it. */
-bool once_is_in_use(const struct mutex *mutex, enum once_feature feature);
 
 #endif

@@ -135,10 +135,6 @@ bool table_drop_holder(struct table *table, struct holder *holder);
 struct lock *table_lock_of(struct table *table, struct holder *holder);
 /* The holder to which locks with owner=none belong. */
 struct holder *table_nobody(struct table *table);
-/* True if any lock has children. Releases before 0.5.0 can't take such a table over. */
-bool table_has_nested_locks(const struct table *table);
-/* True if once_is_in_use() for any mutex. Visits them all. */
-bool table_uses_once(struct table *table, enum once_feature feature);
 
 /* ------------------------------------------------------------------ the end */
 /*

@@ -286,9 +286,7 @@ void cooldowns_save(const struct cooldowns *cooldowns, struct record_writer *w)
 void cooldowns_load(struct cooldowns *cooldowns, const struct record *record)
 {
 	const int64_t uid = record_number_within(record, "uid", 0, UINT32_MAX, 0);
-	/* A record `rest` does not name its store, and counts towards the higher limit. */
-	const int64_t kind =
-		record_number_within(record, "kind", 0, N_COOLDOWN_KINDS - 1, COOLDOWN_REMEMBERED);
+	const int64_t kind = record_number_within(record, "kind", 0, N_COOLDOWN_KINDS - 1, 0);
 	const int64_t until_us = record_number_within(record, "until_us", 0, CLOCK_NEVER - 1, 0);
 	const int64_t n = record_number_within(record, "n", 1, INT32_MAX, 1);
 

@@ -47,7 +47,7 @@ void cooldowns_warnings(struct cooldowns *cooldowns, cooldown_warning_fn *fn, vo
 
 /* For an upgrade: writes the records `cooldowns`. */
 void cooldowns_save(const struct cooldowns *cooldowns, struct record_writer *w);
-/* Reads such a record, or a record `rest`, which releases up to 0.8.0 wrote for each cooldown. */
+/* Reads such a record. */
 void cooldowns_load(struct cooldowns *cooldowns, const struct record *record);
 
 #endif

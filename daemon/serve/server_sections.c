@@ -33,9 +33,6 @@ static bool section_allows(const struct section *section, uid_t uid)
 	/* The account exists, since the place is charged to it. */
 	const struct account *account = account_find(&mine->store->server->accounts, uid);
 
-	/* Releases before 0.5.0 did not record groups, so their places get the benefit of doubt. */
-	if (!account->groups && mine->access.groups.n > 0)
-		return true;
 	return conf_access_allows(&mine->access, uid, account->groups, account->n_groups);
 }
 

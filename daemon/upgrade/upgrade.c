@@ -55,12 +55,6 @@ static const char ready_words[] = "ready to take over: redmutexd ";
 /* The end of each message about an upgrade that has failed. */
 #define GOING_ON "; continuing with redmutexd " PACKAGE_VERSION
 
-static const char nested_words[] =
-	"upgrade: releases before 0.5.0 cannot take over while nested locks are held";
-
-/* A release as one number, without its patch level. */
-#define RELEASE(major, minor) (1000 * (major) + (minor))
-
 enum upgrade_state {
 	UPGRADE_ASKED,	  /* waits for the end of the recovery after a crash or an upgrade */
 	UPGRADE_WRITING,  /* quiet mutexes are saved while clients are still served */
@@ -79,7 +73,6 @@ struct upgrade {
 	/* When the wait ends: for is_calm() in AGREED, for open commands in DRAINING. */
 	int64_t until_us;
 	int64_t since_us;
-	unsigned long release; /* RELEASE() of the new program; set after the check */
 
 	/* The child that runs the new program for the check. */
 	pid_t pid; /* 0: none */
@@ -212,18 +205,28 @@ static void trial_fail(struct upgrade *upgrade)
 	upgrade_cancel(upgrade->server);
 }
 
-static unsigned long release_of(const char *version)
+/*
+ * Continues after a successful check, unless the new program is older than this one. It would skip
+ * the records and fields that it does not know, and could then mishandle their locks.
+ */
+static void trial_pass(struct upgrade *upgrade, const char *version)
 {
-	char *rest;
-	const unsigned long major = strtoul(version, &rest, 10);
-
-	return RELEASE(major, *rest == '.' ? strtoul(rest + 1, NULL, 10) : 0);
+	if (strverscmp(version, PACKAGE_VERSION) < 0) {
+		log_error("upgrade: cannot downgrade to %s in place" GOING_ON UPGRADE_RESTART_HINT,
+			  version);
+		upgrade_cancel(upgrade->server);
+		return;
+	}
+	log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %s", version);
+	if (!saver_reopen(upgrade->saver))
+		state_begin(upgrade);
+	enter_writing(upgrade, UPGRADE_AGREED);
 }
 
 static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct upgrade *upgrade = arg;
-	const char *words;
+	char *words;
 	int status;
 
 	(void)fd;
@@ -234,18 +237,7 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 	words = strstr(upgrade->output, ready_words);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
 		words += strlen(ready_words);
-		if (upgrade->server->env.is_single_user && release_of(words) < RELEASE(0, 4)) {
-			log_error("upgrade: cannot downgrade the user daemon below 0.4.0: "
-				  "incompatible sockets and state file" GOING_ON);
-			upgrade_cancel(upgrade->server);
-			return;
-		}
-		log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %.*s",
-			 (int)strcspn(words, "\n"), words);
-		upgrade->release = release_of(words);
-		if (!saver_reopen(upgrade->saver, upgrade->release >= RELEASE(0, 4)))
-			state_begin(upgrade);
-		enter_writing(upgrade, UPGRADE_AGREED);
+		trial_pass(upgrade, strsep(&words, "\n"));
 		return;
 	}
 	if (WIFSIGNALED(status))
@@ -256,8 +248,6 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 		log_error("upgrade: %s cannot take over: the compatibility check exited with "
 			  "status %d" GOING_ON,
 			  upgrade->env.path, WEXITSTATUS(status));
-	if (table_has_nested_locks(upgrade->server->table))
-		log_info("%s", nested_words);
 	trial_fail(upgrade);
 }
 
@@ -437,22 +427,6 @@ static bool trial_start(struct upgrade *upgrade)
 
 /* ------------------------------------------------------------------ executing the new program */
 
-/* Before a downgrade to a release without WAIT: refuses each open WAIT as that release would. */
-static void end_waits(struct server *server)
-{
-	struct session *session;
-	struct call *call;
-
-	TAILQ_FOREACH (session, &server->sessions, entry) {
-		TAILQ_FOREACH (call, &session->calls, entry) {
-			if (call->verb == VERB_WAIT && call->open)
-				call_refuse(call, PROTO_E_UNKNOWN_COMMAND,
-					    "the daemon is being downgraded to a release that does "
-					    "not support WAIT");
-		}
-	}
-}
-
 static bool has_list(const struct server *server)
 {
 	const struct session *session;
@@ -475,23 +449,6 @@ static void execute(struct upgrade *upgrade)
 	int state_fd, error;
 	char text[16];
 
-	/* An older release would grant the mutex to others as soon as a parent has ended. */
-	if (upgrade->release < RELEASE(0, 5) && table_has_nested_locks(server->table)) {
-		log_error("%s", nested_words);
-		return;
-	}
-	/* An older release would record no success, and let every waiter repeat the work. */
-	if (upgrade->release < RELEASE(0, 8) && table_uses_once(server->table, ONCE_ANY)) {
-		log_error("upgrade: releases before 0.8.0 cannot take over while a job with --once "
-			  "is running or waiting");
-		return;
-	}
-	/* An older release would let one period's success count for another. */
-	if (upgrade->release < RELEASE(0, 9) && table_uses_once(server->table, ONCE_WITH_PERIOD)) {
-		log_error("upgrade: releases before 0.9.0 cannot take over while a job with "
-			  "--once-per is running or waiting");
-		return;
-	}
 	/* A LIST resumes at its position in the table, so rewrite all mutexes in that order. */
 	if (has_list(server))
 		state_begin(upgrade);
@@ -501,9 +458,7 @@ static void execute(struct upgrade *upgrade)
 	history_flush(server->report.history);
 	if (upgrade->env.leaving)
 		upgrade->env.leaving(upgrade->env.arg, true);
-	/* Releases before 0.4 do not reap the sweeper, and would leave it as a zombie. */
-	if (upgrade->release >= RELEASE(0, 4) &&
-	    table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
+	if (table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
 		sweeper_start(&sweeper);
 	saver_pass_fds(upgrade->saver);
 	fcntl(state_fd, F_SETFD, 0);
@@ -583,10 +538,6 @@ static bool upgrade_step(struct server *server, bool has_more)
 		upgrade->until_us = upgrade->since_us + DRAIN_US;
 		server_drain(server, true);
 		shared_history_flush(server->report.shared_history);
-		if (upgrade->release < RELEASE(0, 3)) {
-			end_waits(server);
-			return true; /* the next tick delivers the answers of the core */
-		}
 	}
 	if (awaits_stores(server, n_commands) && server_now_us(server) < upgrade->until_us)
 		return false;
@@ -687,16 +638,6 @@ char *upgrade_conf(int fd)
 
 	records_unmap(head.data, head.len);
 	return text;
-}
-
-bool upgrade_is_from_before(int fd, const char *version)
-{
-	struct head_record head;
-	const bool is_older =
-		head_record_find(&head, fd, "conf") && strverscmp(head.reader.program, version) < 0;
-
-	records_unmap(head.data, head.len);
-	return is_older;
 }
 
 bool upgrade_finish(struct server *server, int fd)

@@ -11,6 +11,8 @@
  * 4. It stops reading requests, waits a moment for open store commands, and completes the state.
  * 5. It executes the new program in the same process, with the same descriptors.
  *
+ * The previous program must be PROTO_OLDEST_RELEASE or later, and not later than the new one.
+ *
  * "The pause" lasts from step 4 until the new program reads requests.
  */
 #include <stdbool.h>
@@ -56,8 +58,6 @@ int upgrade_check(const struct server_env *env, struct conf *conf, int fd);
 int upgrade_journal(int fd, char **path);
 /* Return: the previous program's configuration as INI text, passwords included; to be freed. */
 char *upgrade_conf(int fd);
-/* True if the previous program is older than the release @version. */
-bool upgrade_is_from_before(int fd, const char *version);
 
 /*
  * upgrade_finish - continue where the previous program stopped

@@ -6,7 +6,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/error_texts.h"
 #include "util/record.h"
+
+/* The way from one release to another if an upgrade in place is refused. */
+#define UPGRADE_RESTART_HINT                                                                       \
+	PROTO_TEXT_HINT "stop the programs that hold locks, then restart the daemon"
 
 struct saver;
 struct server;
@@ -49,10 +54,9 @@ void saver_pass_fds(const struct saver *saver);
 /*
  * Undoes saver_finish() after --upgrade-check, so that more can be written ahead. From then until
  * saver_free(), the sockets of clients may lack FD_CLOEXEC.
- * @knows_index: the new program can load keys of an in-process store that are written ahead
  * Return: false if the state can't be continued, and has to be begun anew.
  */
-bool saver_reopen(struct saver *saver, bool knows_index);
+bool saver_reopen(struct saver *saver);
 
 /* Return: the inherited descriptor that a field names, or -1 if there is none. */
 int record_fd(const struct record *record, const char *key);

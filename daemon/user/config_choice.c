@@ -212,18 +212,6 @@ bool config_choose_at_start(const struct journal_now *now)
 	return true;
 }
 
-void config_choose_as_before(void)
-{
-	const struct user_files *files = user_state_files();
-	char own[PATH_MAX], usual[PATH_MAX];
-
-	if (!user_config_in_environment(own))
-		return;
-	user_config_offer(files, own);
-	if (!user_config_find(files, usual) || !conf_same_file(own, usual))
-		user_link_set(files, USER_LINK_OVERRIDE, own);
-}
-
 bool config_forget_vanished(void)
 {
 	char path[PATH_MAX], home[PATH_MAX];

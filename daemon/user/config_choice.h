@@ -24,9 +24,6 @@ const char *config_dropped(void);
 /* To be called for a file that has been loaded, before it is recorded as using Redis. */
 void config_mark_if_temporary(const char *path);
 
-/* Continues with the file of a daemon before 0.5.0, which always followed its environment. */
-void config_choose_as_before(void);
-
 /* True if the environment's file @own takes the place of @usual. Otherwise clients report both. */
 bool config_overrides(const char *own, const char *usual);
 

@@ -2,7 +2,11 @@
 """A daemon of the last release and one of this release share every kind of lock, in both directions."""
 
 import itertools
+import os
 import re
+import shutil
+import signal
+import tempfile
 import unittest
 from typing import Iterator
 
@@ -33,6 +37,28 @@ def token(grant: str) -> str:
 
 def fence(grant: str) -> int:
     return int(re.findall(r" fence=(\d+)", grant)[0])
+
+
+class Downgrade(unittest.TestCase):
+    def test_it_is_refused_in_place_and_works_with_a_restart(self) -> None:
+        old = f"{releases.prefix(releases.last())}/sbin/redmutexd"
+        self.addCleanup(world.clean_up)
+        with tempfile.TemporaryDirectory() as directory:
+            program = shutil.copy(world.DAEMON, directory)
+            daemon = world.Daemon("[mutex *]\nurl = local:\n", program=program)
+            with Connection(daemon.path) as holder:
+                held = token(holder.ok("ACQUIRE held"))
+                detached = token(holder.ok("ACQUIRE detached owner=none"))
+                os.unlink(program)
+                shutil.copy(old, program)
+                daemon.signal(signal.SIGUSR2)
+                daemon.until_it_logs(f"cannot downgrade to {releases.last()} in place")
+                holder.ok(f"RELEASE held {held}")
+            daemon.stop()
+            daemon.start()
+        with Connection(daemon.path) as client:
+            self.assertIn(f"version={releases.last()}", client.ok("HELLO"))
+            client.ok(f"RELEASE detached {detached}")
 
 
 class OneServer(unittest.TestCase):

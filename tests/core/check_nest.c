@@ -45,12 +45,12 @@ START_TEST(the_claim_stays_until_the_last_child_has_ended)
 	release_lock(0);
 	OUTCOME(release, OUTCOME_UNLOCK_FAIL);
 	ck_assert_uint_eq(world_n_open(), 0);
-	ck_assert(table_has_nested_locks(table));
+	ck_assert_uint_gt(table->n_nests, 0);
 	release_lock(1);
 	ck_assert(!release.done);
 	world_reply(STORE_RELEASE, STORE_OK);
 	OUTCOME(release, OUTCOME_OK);
-	ck_assert(!table_has_nested_locks(table));
+	ck_assert_uint_eq(table->n_nests, 0);
 }
 END_TEST
 
@@ -339,7 +339,7 @@ START_TEST(siblings_return_from_a_restart_in_their_order)
 		expect_done(i, OUTCOME_OK);
 		release_lock(i);
 	}
-	ck_assert(!table_has_nested_locks(table));
+	ck_assert_uint_eq(table->n_nests, 0);
 }
 END_TEST
 

@@ -639,8 +639,8 @@ START_TEST(unsent_release_cannot_have_happened)
 }
 END_TEST
 
-/* It takes the one for an ACQUIRE that is to be settled, and the other for a release. */
-START_TEST(release_0_1_0_can_read_pending_commands)
+/* One field marks an ACQUIRE that is to be settled, and another a release. */
+START_TEST(pending_commands_are_saved_as_repeats)
 {
 	struct record_writer writer;
 
@@ -1002,7 +1002,7 @@ static Suite *suite(void)
 	tcase_add_test(tcase, stale_handoff_is_abandoned_and_its_release_answered);
 	tcase_add_test(tcase, pending_release_is_sent_again_and_may_have_happened);
 	tcase_add_test(tcase, unsent_release_cannot_have_happened);
-	tcase_add_test(tcase, release_0_1_0_can_read_pending_commands);
+	tcase_add_test(tcase, pending_commands_are_saved_as_repeats);
 	tcase_add_test(tcase, a_release_behind_an_extension_is_sent_until_it_is_answered);
 	tcase_add_test(tcase, release_without_a_client_continues);
 	tcase_add_test(tcase, a_release_of_another_daemons_lock_is_sent_again);

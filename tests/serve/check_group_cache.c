@@ -109,25 +109,6 @@ START_TEST(client_whose_groups_cannot_be_read_has_only_its_primary_group)
 }
 END_TEST
 
-/* After an upgrade from a release before 0.5.0, the groups of a place's user are unknown. */
-static bool keeps_place_without_groups(const char *conf_text)
-{
-	struct server *server = server_with(conf_text);
-	const struct section *section = table_section_at(server->table, 0);
-	const bool is_kept = section->allows(section, A_USER);
-
-	account_credit(account_find(&server->accounts, A_USER), ACCOUNT_CLIENTS, 0); /* frees it */
-	server_end(server);
-	return is_kept;
-}
-
-START_TEST(unknown_groups_keep_a_place_only_where_groups_count)
-{
-	ck_assert(keeps_place_without_groups("[mutex a]\nurl = local:\nallow_groups = 0\n"));
-	ck_assert(!keeps_place_without_groups("[mutex a]\nurl = local:\nallow_users = 0\n"));
-}
-END_TEST
-
 int main(void)
 {
 	Suite *suite = suite_create("serve_group_cache");
@@ -135,7 +116,6 @@ int main(void)
 
 	tcase_add_test(tcase, client_does_not_inherit_the_groups_of_the_previous_one);
 	tcase_add_test(tcase, client_whose_groups_cannot_be_read_has_only_its_primary_group);
-	tcase_add_test(tcase, unknown_groups_keep_a_place_only_where_groups_count);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

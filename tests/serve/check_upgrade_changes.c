@@ -222,6 +222,48 @@ START_TEST(configuration_broken_at_the_last_moment_loses_nothing)
 }
 END_TEST
 
+/* Asserts that the upgrade fails with the step to take, and that the lock and its waiter stay. */
+static void expect_refusal(const char *text)
+{
+	char *lock = acquire(client1, "a");
+
+	say(client2, "@1 ACQUIRE a wait=forever");
+	await_waiters(client1, "a", 1);
+	upgrade_fails(text);
+	await_log_count("hint: stop the programs that hold locks, then restart the daemon", 1);
+	say(client1, "RELEASE a %s", lock);
+	expect(client1, "OK");
+	expect(client2, "@1 OK * ttl=*");
+	copy_program();
+	free(lock);
+}
+
+START_TEST(downgrade_is_refused)
+{
+	put_script("#!/bin/sh\necho 'ready to take over: redmutexd 1.0.10'\n");
+	expect_refusal("cannot downgrade to 1.0.10 in place");
+}
+END_TEST
+
+START_TEST(state_of_a_daemon_before_1_0_8_is_refused)
+{
+	char *real = tested_program(), *script;
+
+	ck_assert_int_gt(asprintf(&script,
+				  "#!/bin/sh -e\n"
+				  "state=/proc/self/fd/$REDMUTEXD_HANDOVER_FD\n"
+				  "older=$(sed '1s/program=.*/program=1.0.7/' $state)\n"
+				  "echo \"$older\" >$state\n"
+				  "exec %s \"$@\"\n",
+				  real),
+			 0);
+	put_script(script);
+	expect_refusal("redmutexd 1.0.7 is too old for an upgrade in place");
+	free(script);
+	free(real);
+}
+END_TEST
+
 /* Another build of this version may have added fields to the state. */
 START_TEST(additions_of_another_release_are_ignored)
 {
@@ -412,6 +454,8 @@ int main(void)
 	tcase_add_test(tcase, stop_during_the_trial_stops_the_daemon);
 	tcase_add_test(tcase, trial_option_alone_does_nothing);
 	tcase_add_test(tcase, configuration_broken_at_the_last_moment_loses_nothing);
+	tcase_add_test(tcase, downgrade_is_refused);
+	tcase_add_test(tcase, state_of_a_daemon_before_1_0_8_is_refused);
 	tcase_add_test(tcase, additions_of_another_release_are_ignored);
 	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
 	tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, 0, 2);

@@ -177,7 +177,7 @@ static void find_locks(struct daemon *daemon)
 	}
 }
 
-/* An earlier release has no use for the index, and reads all records. */
+/* Sometimes reads all records without the index, as the daemon does during a LIST. */
 static bool load_table(struct daemon *daemon, struct upgrade *upgrade, char *why, size_t size)
 {
 	const struct record_writer *w = &upgrade->w;

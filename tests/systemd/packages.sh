@@ -38,21 +38,13 @@ upgrade_in_place()
 	end_job "upgrade to $1.deb"
 }
 
-# Releases up to 0.2.0 do not start beside a group that is not known.
-write_old_conf()
-{
-	write_conf
-	sed -i '/^\[mutex later\]/,/^allow_groups/d' "$root$conf"
-}
-
 if [ -n "${DEBS_BEFORE:-}" ]; then
 	install_package before
 	is_installed
-	write_old_conf
+	write_conf
 	inside systemctl restart redmutexd.service || fail "restart of the release before"
 	upgrade_in_place this
 	is_installed
-	write_conf
 	inside systemctl reload redmutexd.service || fail "reload after the upgrade"
 	ok "package: upgraded from the release before, without losing a lock"
 else
@@ -126,8 +118,8 @@ ok "package: it warns if make install hides it"
 remove_packages()
 {
 	if [ -n "${DEBS_BEFORE:-}" ]; then
-		write_old_conf
 		install_package before
+		inside systemctl restart redmutexd.service || fail "restart after a downgrade"
 		is_installed
 		inside "$redmutex" run backup -- /bin/true || fail "no lock after a downgrade"
 		ok "package: downgraded to the release before"

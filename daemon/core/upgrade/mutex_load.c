@@ -65,20 +65,13 @@ static bool get_token(const struct table_loader *load, const char *key, char out
 	return record_copy_text(load->record, key, out, TOKEN_SIZE) && strlen(out) == TOKEN_LEN;
 }
 
-/* Sets by_us, which is missing in the records of release 0.1.0. */
-static void complete_lease(struct lease *lease)
-{
-	if (lease->by_us < lease->from_us)
-		lease->by_us = lease->from_us;
-}
-
 static struct section *get_section(const struct table_loader *load, const char *key)
 {
 	return load->finder->section(load->finder, (uint64_t)loader_number(load, key, INT64_MAX));
 }
 
 /*
- * The keys in the record. Release 0.1.0 wrote only the section.
+ * The keys in the record, or else those of its section.
  * Return: NULL if the section is unknown.
  */
 static struct key_set *get_key_set(const struct table_loader *load)
@@ -184,7 +177,6 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 {
 	struct mutex *mutex = load->mutex;
 	struct claim *claim = &slot->claim;
-	const int64_t own = loader_number(load, "own", 2);
 
 	if (record_get_rows(load->record, claim_rows, claim) ||
 	    record_get_rows(load->record, slot_rows, slot) || !is_value_or_empty(claim->value) ||
@@ -192,14 +184,11 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 		return loader_refuse(load, "invalid token in claim");
 	claim->extra_slots = (uint64_t)loader_number(load, "extra_slots", INT64_MAX) << 1;
 	load->slot = slot;
-	complete_lease(&claim->lease);
 	if (!has_cells(load) || !claim_stands(claim))
 		claim->journal_cell = 0;
 	if (!has_cells(load) || !*slot->next || *slot->next == '~')
 		slot->next_journal_cell = 0;
-	/* Records of release 0.1.0 lack the field "own", so the settings decide. */
-	claim->internal = own ? own == 2 : settings_want_internal(&mutex->section->settings);
-	slot->next_internal = own ? slot->next_internal : claim->internal;
+	claim->internal = loader_number(load, "own", 2) == 2;
 	slot->main.backoff_us = loader_number(load, "backoff_us", SECOND_US);
 	slot->choice = loader_flag(load, "stay_out")
 			       ? loader_flag(load, "turn") ? FAIR_PAUSE : FAIR_REMOTE
@@ -286,6 +275,8 @@ bool mutex_load_begin(struct table_loader *load)
 {
 	struct table *table = load->table;
 	char name[PROTO_NAME_MAX + 1];
+	/* Release 1.0.8 writes the other two for unusual names, and for locks with several slots.
+	 */
 	const char *field = record_has(load->record, "name")	   ? "name"
 			    : record_has(load->record, "any_name") ? "any_name"
 								   : "name_0_5";
@@ -390,7 +381,6 @@ static bool load_lock(struct table_loader *load)
 		free(lock);
 		return loader_refuse(load, "malformed token or note in a lock");
 	}
-	complete_lease(&lock->lease);
 	if (!has_cells(load))
 		lock->journal_cell = 0;
 	lock->renew &= owner->kind != HOLDER_NOBODY;

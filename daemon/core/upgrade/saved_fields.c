@@ -30,10 +30,7 @@ const struct record_row claim_rows[] = {
 	RECORD_NUMBER(struct claim, slot_no, "slot", 0, STORE_SLOTS_MAX, 0),
 	RECORD_FLAG(struct claim, shared, "shared"),
 	/* No row: extra_slots. save_slot() writes it, shifted to fit 63 bits. */
-	/*
-	 * No row: internal. table_save.c writes this member as "own": 1 is false, 2 is true. A
-	 * record without "own" is from release 0.1.0.
-	 */
+	/* No row: internal. table_save.c writes this member as "own": 1 is false, 2 is true. */
 	RECORD_PART(struct claim, lease, lease_rows),
 	TTL(struct claim, ttl_ms, "ttl_ms"),
 	RECORD_NUMBER(struct claim, fence, "fence", 0, STORE_FENCE_LIMIT, 0),

@@ -16,7 +16,6 @@
 #include "core/task.h"
 #include "core/upgrade/saved_fields.h"
 #include "proto/basics.h"
-#include "proto/name.h"
 #include "util/alloc.h"
 
 const char *const save_verb_words[STORE_COOLDOWN + 1] = {
@@ -148,8 +147,6 @@ static void save_main_command(struct table_saver *save, const struct slot *slot)
 	record_put_number(w, "op_fenced", op->fence.wanted);
 	record_put_number(w, "op_want", op->want);
 	record_put_number(w, "op_wish_ms", op->writer_ms);
-	/* Version 0.1.0 of the daemon needs this field after a downgrade. */
-	record_put_number(w, "op_fence_floor", op->fence.floor);
 	record_put_text(w, "announce", slot->announce);
 	record_put_number(w, slot->state == MUTEX_RELEASING ? "release_repeated" : "settling",
 			  command->repeated || (command->busy && op->written));
@@ -226,42 +223,16 @@ bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event)
 	return true;
 }
 
-/* The connection that has the only lock of a quiet mutex, in the first slot; NULL: none. */
+/* The connection that has the only lock of a quiet mutex, in the first slot alone; NULL: none. */
 static const struct holder *sole_holder(const struct mutex *mutex)
 {
 	const struct lock *lock = TAILQ_FIRST(&mutex->first_slot.locks);
 
 	if (!lock || mutex->n_locks > 1 || lock->owner != lock->acquirer ||
-	    lock->owner->kind != HOLDER_CONNECTION || mutex_has_pending(mutex))
+	    lock->owner->kind != HOLDER_CONNECTION || mutex_has_pending(mutex) ||
+	    claim_n_slots(&mutex->first_slot.claim) > 1)
 		return NULL;
 	return mutex_is_quiet(mutex, false) ? lock->owner : NULL;
-}
-
-/* True if a claim or a waiter has several slots. */
-static bool uses_take(const struct mutex *mutex)
-{
-	const struct lock_request *request;
-	const struct slot *slot;
-
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		if (claim_n_slots(&slot->claim) > 1)
-			return true;
-	TAILQ_FOREACH (request, &mutex->pending->queue.members, entry)
-		if (request_n_slots(request) > 1)
-			return true;
-	return false;
-}
-
-/*
- * The field for the mutex's name. An older release that would mishandle the mutex does not know the
- * field, so the downgrade fails, and this daemon keeps running. Before 0.5.0 a lock had one slot.
- * Before 0.4.0 no client could release a lock whose name is not simple.
- */
-static const char *name_field(const struct mutex *mutex)
-{
-	if (uses_take(mutex))
-		return "name_0_5";
-	return name_is_simple(span_of(mutex->name)) ? "name" : "any_name";
 }
 
 static void save_mutex(struct table_saver *save, const struct mutex *mutex)
@@ -275,7 +246,7 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 	/* add_to_backlog() in table_load.c needs "quiet" and "name" first, and the lock's record
 	 * next. */
 	put_holder(save, "quiet", sole_holder(mutex));
-	record_put_text(w, name_field(mutex), mutex->name);
+	record_put_text(w, "name", mutex->name);
 	put_section(save, "section", mutex->section);
 	put_key_set(save, mutex->key_set);
 	record_put_text(w, "state", mutex_state_word(state));
@@ -332,8 +303,7 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 	record_put_number(w, "due_us", request->timer.due_us);
 	record_put_number(w, "made_out", request->mutex->first_slot.requester == request);
 	record_put_number(w, "shared", request->options.shared);
-	/* Write even a 0: before 0.8.0, a missing hold_ms was read as "hold_seconds applies". */
-	record_put_number_of(w, record_key("hold_ms"), request->options.hold_ms);
+	record_put_number(w, "hold_ms", request->options.hold_ms);
 	if (request->enclosing_slots) { /* a number has only 63 bits */
 		record_put_number(w, "enclosing_low", (uint32_t)request->enclosing_slots);
 		record_put_number(w, "enclosing_high", (uint32_t)(request->enclosing_slots >> 32));
@@ -371,10 +341,7 @@ static void save_placeholder(struct record_writer *w, const struct lock_request 
 	record_end(w);
 }
 
-/*
- * Writes queue->users, and the placeholders that are not queued. Daemons up to 0.3.0 skip the
- * records `turn` and `stand_in`, and serve the waiters in the order of their records.
- */
+/* Writes queue->users, and the placeholders that are not queued. */
 static void save_order(struct record_writer *w, const struct mutex *mutex)
 {
 	const struct queue *queue = &mutex->pending->queue;
@@ -394,7 +361,6 @@ static void save_order(struct record_writer *w, const struct mutex *mutex)
 		save_placeholder(w, order_at_number(mutex, number));
 }
 
-/* Older versions of the daemon, which do not know WAIT, skip this record. */
 static void save_wait_request(struct table_saver *save, const struct lock_request *request)
 {
 	struct record_writer *w = save->w;
@@ -516,8 +482,7 @@ void table_save_mutex(struct table_saver *save, const struct mutex *mutex)
 {
 	const struct lock_request *request;
 
-	if (mutex_is_idle(mutex) && LIST_EMPTY(&mutex->cursors) &&
-	    (mutex->fence_seen == 0 || !name_is_simple(span_of(mutex->name))))
+	if (mutex_is_idle(mutex) && LIST_EMPTY(&mutex->cursors) && mutex->fence_seen == 0)
 		return;
 	save_mutex(save, mutex);
 	save_locks(save, &mutex->first_slot);

@@ -550,11 +550,8 @@ void list_save(struct call *call, struct record_writer *w)
 bool list_load(struct call *call, const struct record *record)
 {
 	struct table *table = call->session->server->table;
-	const bool scans = record_number(record, "scans") != 0;
-	/* 1.0.0 scanned even without hosts=all, and skipped mutexes that the scan would find. */
-	const bool starts_over = scans && record_number(record, "this_host") != 0;
 	struct request request = {
-		.all_hosts = scans && !starts_over,
+		.all_hosts = record_number(record, "scans") != 0,
 		.only_contended = record_number(record, "contended") != 0,
 		.counts_cooldowns = record_number(record, "counts") != 0,
 	};
@@ -573,9 +570,7 @@ bool list_load(struct call *call, const struct record *record)
 	list->n_items = record_number(record, "items");
 	list->next_section =
 		(size_t)record_number_within(record, "section", 0, INT32_MAX, INT32_MAX);
-	if (!starts_over)
-		table_cursor_move(&list->cursor,
-				  next ? table_peek(table, next, strlen(next)) : NULL);
+	table_cursor_move(&list->cursor, next ? table_peek(table, next, strlen(next)) : NULL);
 	free(next);
 	return true;
 }
