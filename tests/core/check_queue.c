@@ -458,31 +458,6 @@ START_TEST(newest_waiter_takes_the_position_of_the_previous_one)
 }
 END_TEST
 
-/* After a day, the daemon's clock is below the time of day. After 100 days it is above. */
-START_TEST(later_waiter_wins_with_either_kind_of_timestamp)
-{
-	struct lock_request dated = {.wait_us = CLOCK_NEVER, .newest_is_date = true};
-
-	world_begin();
-	world_pass_ms((_i ? 100 : 1) * INT64_C(86400000));
-	world_hold(&acquire_a, &a);
-	dated.options.newest = INT64_C(1800000000000);
-	world_acquire_as(&acquire_b, &b, dated);
-	world_pass_ms(1);
-	acquire_newest(&acquire_c, &c, world_now_us);
-	OUTCOME(acquire_b, OUTCOME_SUPERSEDED);
-	world_pass_ms(1);
-	world_acquire_as(&acquire_d, &d, dated);
-	OUTCOME(acquire_c, OUTCOME_SUPERSEDED);
-	acquire_newest(&acquire_b, &b, INT64_C(1700000000000)); /* an earlier date */
-	OUTCOME(acquire_b, OUTCOME_SUPERSEDED);
-	world_release(&release, acquire_a.token);
-	world_answer_ok(STORE_REPLACE, 8);
-	world_release_ok(acquire_d.token);
-	world_end();
-}
-END_TEST
-
 START_TEST(older_waiter_that_arrives_late_supersedes_nobody)
 {
 	world_begin();
@@ -561,7 +536,6 @@ static Suite *suite(void)
 	tc = tcase_create("newest");
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, newest_waiter_takes_the_position_of_the_previous_one);
-	tcase_add_loop_test(tc, later_waiter_wins_with_either_kind_of_timestamp, 0, 2);
 	tcase_add_test(tc, older_waiter_that_arrives_late_supersedes_nobody);
 	tcase_add_test(tc, queue_is_ordered_by_position_instead_of_arrival);
 	return suite;

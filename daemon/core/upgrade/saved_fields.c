@@ -179,7 +179,6 @@ const struct record_row waiter_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_FLAG(struct lock_request, may_overtake, "may_overtake"),
 	RECORD_FLAG(struct lock_request, is_exiting, "exiting"),
-	RECORD_FLAG(struct lock_request, newest_is_date, "newest_is_date"),
 	RECORD_NUMBER(struct lock_request, job_pid, "job_pid", 0, INT32_MAX, 0),
 	RECORD_FLAG(struct lock_request, defers_deadlock, "defers_deadlock"),
 	RECORD_FLAG(struct lock_request, lacks_deadlock, "lacks_deadlock"),
