@@ -277,7 +277,6 @@ $apt install "$@"
 '
 
 # Removes the policy-rc.d of a run that was killed: with it, Debian starts no service that it installs.
-# Releases up to 0.3.0 left one of two lines, which can't be told from that of an administrator.
 remove_old_policy()
 {
 	local policy=/usr/sbin/policy-rc.d
@@ -285,9 +284,6 @@ remove_old_policy()
 	if grep -qs '^# For redmutexd/scripts' "$policy"; then
 		echo "Removing $policy, left behind by an interrupted run"
 		as_root rm -f "$policy"
-	elif [ -d /run/systemd/system ] && [ "$(cat "$policy" 2>/dev/null)" = $'#!/bin/sh\nexit 101' ]; then
-		echo "warning: $policy prevents newly installed services from starting"
-		echo "hint: it may be left over from redmutexd 0.3.0 or earlier; if you did not create it, run: sudo rm $policy"
 	fi
 }
 
