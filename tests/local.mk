@@ -144,7 +144,6 @@ extended_tests = \
 	tests/table/check_sandboxes.py \
 	tests/table/check_scope.py \
 	tests/table/check_simple.py \
-	tests/table/check_spelling.py \
 	tests/table/check_start.py \
 	tests/table/check_warnings.py \
 	tests/torture/check_jobs.py \

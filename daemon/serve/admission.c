@@ -13,7 +13,6 @@
 #include "proto/error_texts.h"
 #include "proto/name.h"
 #include "serve/call.h"
-#include "serve/report/name_warning.h"
 #include "serve/server_sections.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
@@ -84,10 +83,7 @@ struct mutex *verb_mutex(struct session *session, const struct request *request)
 		verb_refuse(session, request, PROTO_E_DENIED, not_named);
 		return NULL;
 	}
-	if (!mutex)
-		mutex = table_add_member(table, family, request->name.at, request->name.len);
-	name_warning_send(session, request->tag, mutex);
-	return mutex;
+	return mutex ? mutex : table_add_member(table, family, request->name.at, request->name.len);
 }
 
 bool verb_is_refused(struct session *session, const struct request *request, enum account_kind kind)

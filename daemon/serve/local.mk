@@ -29,7 +29,6 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/log_query.c \
 	daemon/serve/report/log_verbs.c \
 	daemon/serve/report/metrics.c \
-	daemon/serve/report/name_warning.c \
 	daemon/serve/report/outage_warning.c \
 	daemon/serve/report/risks.c \
 	daemon/serve/report/shared_history.c \

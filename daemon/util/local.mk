@@ -2,7 +2,6 @@
 noinst_LIBRARIES += daemon/util/libutil.a
 daemon_util_libutil_a_SOURCES = \
 	daemon/util/alloc.c \
-	daemon/util/decomposed.c \
 	daemon/util/keyed_hash.c \
 	daemon/util/log.c \
 	daemon/util/path_error.c \

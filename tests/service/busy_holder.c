@@ -12,6 +12,7 @@
 #include "config.h"
 
 #include <err.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -149,10 +150,11 @@ static void use_connection(void)
 	if (has("on-failure"))
 		redmutex_on_release_failed(rm, on_failure, NULL);
 	if (has("on-warning")) {
-		/* The daemon warns of a name in decomposed form. */
+		/* The daemon warns, since another host holds this lock with two slots. */
 		redmutex_on_warning(rm, on_warning, NULL);
-		require(redmutex_release_nowait(rm, "e\xcc\x81", lock.lock));
+		require(redmutex_info_async(rm, "uneven", NULL, NULL, NULL));
 		require(redmutex_flush(rm));
+		poll(&(struct pollfd){.fd = redmutex_fd(rm), .events = POLLIN}, 1, -1);
 	}
 	if (has("thread") && pthread_create(&thread, NULL, wait_for_the_lock, NULL) != 0)
 		errx(EXIT_FAILURE, "cannot start a thread");

@@ -187,6 +187,9 @@ class FlushedRelease(RestartCase):
         self.assert_options_took_effect()
 
     def test_callbacks_wait_for_the_next_blocking_call(self) -> None:
+        uneven = world.Daemon(f"[mutex *]\nurl = {self.redis.url}\nkey = lock:{{name}}\nslots = 2\nannounce = yes\n")
+        self.addCleanup(uneven.end)
+        self.assertRegex(ask(uneven, "ACQUIRE uneven owner=none wait=forever"), "^OK")
         programs = self.start_holders("on-warning", "second-lock", "open-request", "on-failure")
         self.restart()
         self.take_step(programs, "flushed")
