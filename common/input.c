@@ -164,26 +164,19 @@ static const struct code_range hidden[] = {
 	{0xe0000, 0xe01ef}, /* tags, and more variation selectors */
 };
 
-/* Characters that look like ASCII, or stand for something that was lost. */
-static const struct code_range lookalikes[] = {
-	{0xab, 0xab},	  /* a typographic quote */
-	{0xb4, 0xb4},	  /* an accent that is typed for a quote */
-	{0xbb, 0xbb},	  /* a typographic quote */
-	{0x2010, 0x201f}, /* dashes, typographic quotes */
-	{0x2026, 0x2027}, /* the ellipsis */
-	{0x2032, 0x203a}, /* primes, and quotes */
-	{0x2212, 0x2212}, /* the minus sign */
-	{0xff01, 0xff5e}, /* ASCII in full width */
-	{0xfffc, 0xfffd}, /* replacement characters */
-};
-
-static bool is_in(long number, const struct code_range *ranges, size_t n)
+static bool is_hidden(long number)
 {
-	for (size_t i = 0; i < n; i++) {
-		if (number >= ranges[i].first && number <= ranges[i].last)
+	for (size_t i = 0; i < ARRAY_SIZE(hidden); i++) {
+		if (number >= hidden[i].first && number <= hidden[i].last)
 			return true;
 	}
 	return false;
+}
+
+/* True for the dashes and quotes that a word processor puts in place of ASCII. */
+static bool is_typographic(long number)
+{
+	return number >= 0x2010 && number <= 0x201f;
 }
 
 struct character character_at(const char *at)
@@ -194,8 +187,8 @@ struct character character_at(const char *at)
 	if (c.len == 0)
 		return (struct character){
 			.len = 1, .number = -1, .is_odd = true, .is_hidden = true};
-	c.is_hidden = is_in(c.number, hidden, ARRAY_SIZE(hidden));
-	c.is_odd = c.is_hidden || is_in(c.number, lookalikes, ARRAY_SIZE(lookalikes));
+	c.is_hidden = is_hidden(c.number);
+	c.is_odd = c.is_hidden || is_typographic(c.number);
 	return c;
 }
 

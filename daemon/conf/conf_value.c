@@ -109,41 +109,18 @@ static void plain_spaces(char *text, bool inside)
 
 /* ------------------------------------------------------------------ doubtful values */
 
-/* Is it a Greek or Cyrillic letter beside a Latin one? Then it probably only looks Latin. */
-static bool is_mixed(const char *text, const char *at, const struct character *c)
-{
-	return c->number >= 0x370 && c->number <= 0x52f &&
-	       ((at > text && isalpha((unsigned char)at[-1])) ||
-		isalpha((unsigned char)at[c->len]));
-}
-
-/* Warns of characters that are invisible, or look like others. */
+/* Warns of odd characters. The message shows each of them by its number. */
 static void check_characters(const struct value *v, const char *text)
 {
-	char found[256] = "";
-	size_t n = 0;
-	int location = 0;
+	const char *at = text;
 
-	for (const char *at = text; *at;) {
-		const struct character c = character_at(at);
-
-		location++;
-		if ((c.is_odd || is_mixed(text, at, &c)) && n < sizeof(found) - 64) {
-			n += (size_t)snprintf(found + n, sizeof(found) - n, "%s", n ? ", " : "");
-			n += (size_t)(c.is_odd ? snprintf(found + n, sizeof(found) - n, "%.*s",
-							  (int)c.len, at)
-					       : snprintf(found + n, sizeof(found) - n, "<U+%04lX>",
-							  (unsigned long)c.number));
-			n += (size_t)snprintf(found + n, sizeof(found) - n, " at position %d",
-					      location);
-		}
-		at += c.len;
-	}
-	if (n > 0)
+	while (*at && !character_at(at).is_odd)
+		at += character_at(at).len;
+	if (*at)
 		warn(v,
-		     "\"%s\" contains %s, possibly from copy and paste; if this is unintended, "
-		     "correct the value on all hosts at the same time",
-		     text, found);
+		     "\"%s\" contains an unusual character, possibly from copy and paste; if this "
+		     "is unintended, correct the value on all hosts at the same time",
+		     text);
 }
 
 /*
