@@ -23,8 +23,8 @@
  * - The queue is lost: a daemon that enters an empty queue publishes that, and the other waiting
  *   daemons enter again.
  *
- * Programs that poll, and daemons before release 0.4.0, do not enter the queue. For them it has a
- * gap every few seconds, in which the key stays free. A turn looks like a lock to them, so they
+ * Programs that poll, such as RedMutex and other libraries, do not enter the queue. For them it has
+ * a gap every few seconds, in which the key stays free. A turn looks like a lock to them, so they
  * wait.
  *
  * The queue decides the order only. Exclusion depends on the lock's key alone, so a message or an

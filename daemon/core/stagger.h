@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_CORE_STAGGER_H
 #define REDMUTEXD_CORE_STAGGER_H
 /*
- * The order of hosts at a quorum that can't use the queue of hosts, as beside older releases. If
+ * The order of hosts at a quorum, whenever a host has no entry in the queue of hosts. If
  * all waiting daemons tried at each release, they would block each other, and the same ones would
  * win. So each daemon counts the releases that it has waited for. Each release means that one more
  * host has been served. The hosts not yet served may have waited for longer, so the daemon delays

@@ -7,7 +7,7 @@
  * result=unknown, and the line of the lock's end replaces it. Anybody who can write to the store
  * can write lines, so they are not trusted. Readers skip unknown members.
  *
- * Lines with the invalid name % are not entries. Release 0.7.0 keeps them, but skips them:
+ * Lines with the invalid name % are not entries:
  *
  *	0 ITEM % dropped=TIME	entries that ended until then may have been dropped
  *	ID ITEM % unused	the lock was never used, so the line of its grant is void

@@ -235,7 +235,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 	};
 	if (store_is_quorum(mutex_store(lock->mutex)))
 		grant->unsettled |= JOURNAL_AT_QUORUM;
-	/* In the extra, an id costs a second cell. Releases up to 0.7.0 need a job's id there. */
+	/* In the extra, an id costs a second cell. A job has an extra anyway. */
 	if (lock->owner->kind == HOLDER_CONNECTION && !lock->job) {
 		grant->request_id = extra.request_id;
 		extra.request_id = 0;

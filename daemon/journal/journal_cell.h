@@ -66,9 +66,8 @@ struct journal_grant {
 };
 
 /*
- * Releases before 0.5.0 have to read the entries, too. They take all of journal_grant.unsettled as
- * one flag that makes them more careful, so its high bits can hold the size of the extra members.
- * They reject a kind that they do not know, and that hides child locks from them.
+ * The high bits of journal_grant.unsettled hold the size of the extra members, and a bit of
+ * journal_grant.kind marks a child lock.
  */
 enum { JOURNAL_AT_QUORUM = 2, JOURNAL_EXTRA_SHIFT = 3, JOURNAL_KIND_CHILD = 0x80 };
 

@@ -21,7 +21,7 @@ struct journal_origin {
 	/* Addresses of network cards. A cloned machine has the same machine id, but other cards. */
 	uint64_t cards[ORIGIN_CARDS_MAX]; /* 0: there are no more */
 	uint64_t pid_namespace;
-	uint64_t net_namespace; /* only release 0.4.0 reads it */
+	uint64_t net_namespace; /* part of the format; nothing reads it */
 };
 
 /* Fills in @here with the origin that this process would write. @path, @fd: of the state file */

@@ -29,7 +29,8 @@ struct conf *load_config_for_check(struct program *program, const char *before);
 
 /*
  * Reports each section whose url has no valid host as an error, if there are more than @n_allowed.
- * A daemon that starts only warns of them, as earlier releases did. Return: false after an error.
+ * A daemon that starts only warns of them, so that a stored file still opens. Return: false after
+ * an error.
  */
 bool check_usable_sections(const struct conf *conf, size_t n_allowed, conf_message_fn *report);
 

@@ -90,7 +90,7 @@ static bool is_command(const struct request *request, const struct lineage *line
 	return request->options.job || (lineage->n > 0 && lineage->processes[0].is_redmutex);
 }
 
-/* Clients before 0.5.0 don't know the error `deadlock`, and send none of these. */
+/* PROTOCOL.md, section 8, spares a plain client the error `deadlock`. It sends none of these. */
 static bool knows_deadlock(const struct session *session, const struct request *request)
 {
 	return request_has(request, OPTION_PARENT) || request_has(request, OPTION_NEST) ||

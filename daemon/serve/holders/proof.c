@@ -20,14 +20,14 @@
  *
  *	RANDOM_BITS	random, but the lowest of them select one of the user's files
  *	FILE_ID_BITS	from identify_file(), to notice that the file was replaced
- *	flags		release 0.5.0 cannot test a proof that has one, and reports it as unseen
+ *	flags		see below
  */
 enum { RANDOM_BITS = 44, FILE_ID_BITS = 16 };
 /* The file is one of FILES_MAX, and not of FILES_MIN. */
 #define PROOF_SPREAD (UINT64_C(1) << (RANDOM_BITS + FILE_ID_BITS))
 /* The file's id also depends on its mount: see has_locks_per_mount(). */
 #define PROOF_OF_MOUNT (PROOF_SPREAD << 1)
-/* The file's id is a hash. Releases up to 0.8.0 use the inode number, and report this as unseen. */
+/* The file's id is a hash. In the state files of releases up to 0.8.0, it is the inode number. */
 #define PROOF_HASHED (PROOF_SPREAD << 2)
 
 /* Each operation walks through all locks on a file, so a user with many clients gets more files. */
