@@ -16,8 +16,14 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 
 	if (entry->kind == HOLDER_NOBODY)
 		return table_nobody(server->table);
-	if (!entry->same_boot || (entry->kind == HOLDER_CONNECTION && !id.proof))
+	if (!entry->same_boot)
 		return NULL;
+	if (entry->kind == HOLDER_CONNECTION && !id.proof) {
+		id.pid = entry->lock.credentials.pid;
+		id.orphaned_us =
+			entry->unseen_us ? entry->unseen_us : server->report.stats.started_us;
+		return table_find_absent(server->table, &id, id.orphaned_us);
+	}
 	if (entry->kind == HOLDER_PID) {
 		struct owner *owner;
 		uint64_t born;

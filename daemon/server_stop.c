@@ -8,28 +8,30 @@
 #include "journal/journal.h"
 #include "serve/listener.h"
 #include "serve/report/shared_history.h"
-#include "serve/restart_notice.h"
 #include "serve/resume.h"
 #include "serve/state.h"
+#include "serve/stop_notice.h"
 #include "util/log.h"
 
 /*
- * After SIGTERM, clients have GRACE_US to release their locks, and the event loop ends after
- * STOP_US at the latest. The daemon promises to end within two seconds. The rest of that time is
- * for the exit of the process, which takes longer on a busy machine.
+ * Each phase ends when it has nothing left to wait for, or this long after it began. A restart thus
+ * takes less than two seconds: a longer pause would end jobs with short leases. No daemon may
+ * follow a stop, so its grace is longer: at a shutdown, holders get their SIGTERM together with the
+ * daemon.
  */
-#define GRACE_US SECOND_US
-#define STOP_US (1600 * MS_US)
+#define RESTART_GRACE_US SECOND_US
+#define STOP_GRACE_US (5 * SECOND_US)
+#define LAST_REQUESTS_US (100 * MS_US)
+#define RELEASING_US (800 * MS_US)
 
-/* The grace if no client owns a lock. A longer pause would end jobs with short leases. */
-#define SHORT_GRACE_US (100 * MS_US)
-
-static bool any_client_owns_a_lock(const struct server *server)
+static bool awaits_a_holder(const struct server *server)
 {
 	const struct session *session;
 
 	TAILQ_FOREACH (session, &server->sessions, entry) {
-		if (session->holder.n_owned > 0)
+		const bool will_resume = server->is_restarting && session->holder.resumes_by_token;
+
+		if (session->holder.n_owned > 0 && !will_resume)
 			return true;
 	}
 	return false;
@@ -63,56 +65,61 @@ static bool expects_request(const struct server *server)
 	return false;
 }
 
-static bool needs_grace(const struct server *server)
+static bool is_releasing(const struct server *server)
 {
-	return any_client_owns_a_lock(server) || expects_request(server);
+	return !table_stopped(server->table) || any_client_awaits_a_reply(server) ||
+	       shared_history_is_writing(server->report.shared_history);
 }
 
-int64_t server_stop_due_us(const struct server *server)
+static void enter_phase(struct server *server, enum server_phase phase, int64_t for_us)
 {
-	if (server->phase == SERVER_GRACE && !any_client_owns_a_lock(server))
-		return server->phase_end_us - GRACE_US + SHORT_GRACE_US;
-	return server->phase_end_us;
+	server->phase = phase;
+	server->phase_end_us = server_now_us(server) + for_us;
+}
+
+static void finish_stop(struct server *server)
+{
+	if (!table_stopped(server->table))
+		log_warning(
+			"stopping with unconfirmed releases; the remaining locks will expire or "
+			"be removed at the next start");
+	sessions_leave_locks(server);
+	table_abandon(server->table);
+	server->phase = SERVER_STOPPED;
 }
 
 bool server_stop_step(struct server *server)
 {
-	const bool over = server->phase != SERVER_RUNNING &&
-			  server_now_us(server) >= server_stop_due_us(server);
+	const enum server_phase phase = server->phase;
+	bool is_over;
 
-	if (server->phase == SERVER_GRACE && (over || !needs_grace(server))) {
+	if (phase == SERVER_RUNNING)
+		return false;
+	is_over = server_now_us(server) >= server->phase_end_us;
+	if (phase == SERVER_GRACE && (is_over || !awaits_a_holder(server))) {
+		enter_phase(server, SERVER_LAST_REQUESTS, LAST_REQUESTS_US);
+	} else if (phase == SERVER_LAST_REQUESTS && (is_over || !expects_request(server))) {
 		table_check_all_absent(server->table);
-		sessions_keep_unaware(server);
-		table_stop_release(server->table);
-		server->phase = SERVER_RELEASING;
-		server->phase_end_us += STOP_US - GRACE_US;
-		return true;
+		enter_phase(server, SERVER_RELEASING, RELEASING_US);
+	} else if (phase == SERVER_RELEASING && (is_over || !is_releasing(server))) {
+		finish_stop(server);
 	}
-	if (server->phase == SERVER_RELEASING &&
-	    (over || (table_stopped(server->table) && !any_client_awaits_a_reply(server) &&
-		      !shared_history_is_writing(server->report.shared_history)))) {
-		if (!table_stopped(server->table))
-			log_warning("stopping with unconfirmed releases; the remaining locks will "
-				    "expire or be removed at the next start");
-		table_abandon(server->table);
-		server->phase = SERVER_STOPPED;
-		return true;
-	}
-	return false;
+	return server->phase != phase;
 }
 
 static void begin_stop(struct server *server, bool is_restart)
 {
 	/* Any client starts the user daemon again. */
 	const bool expects_next = is_restart || server->env.is_single_user;
+	bool is_recorded;
 
 	if (server->phase != SERVER_RUNNING)
 		return;
 	if (server->upgrade)
 		server->upgrade_hooks->cancel(server);
-	/* A lock can only stay if the next daemon finds it in the state file. */
-	server->is_restarting =
-		expects_next && server->env.journal && journal_flush(server->env.journal);
+	/* A lock can only be resumed if the next daemon finds it in the state file. */
+	is_recorded = server->env.journal && journal_flush(server->env.journal);
+	server->is_restarting = is_recorded && expects_next;
 	log_info("%s", server->is_restarting && !server->env.is_single_user
 			       ? "stopping for a restart"
 			       : "stopping");
@@ -120,19 +127,26 @@ static void begin_stop(struct server *server, bool is_restart)
 		listener_mark_stopped(server->listener);
 	listener_close(server->listener);
 	server->listener = NULL;
+	enter_phase(server, SERVER_GRACE, server->is_restarting ? RESTART_GRACE_US : STOP_GRACE_US);
 	if (server->is_restarting)
 		sessions_part(server);
-	/* A client that cannot resume starts no daemon, so only a restart keeps its lock. */
-	if (server->is_restarting && is_restart)
-		sessions_announce_restart(server);
+	if (is_recorded)
+		sessions_announce_stop(server);
+	else
+		table_expect_no_successor(server->table);
 	table_stop(server->table);
 	shared_history_flush(server->report.shared_history);
-	server->phase = SERVER_GRACE;
-	server->phase_end_us = server_now_us(server) + GRACE_US;
 }
 
 void server_stop(struct server *server)
 {
+	begin_stop(server, false);
+}
+
+void server_stop_with_host(struct server *server)
+{
+	if (server->phase == SERVER_RUNNING)
+		table_expect_shutdown(server->table);
 	begin_stop(server, false);
 }
 

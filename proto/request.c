@@ -364,6 +364,7 @@ static const struct option_rule {
 	[OPTION_SLOTS] = {"a number from 1 to 64", FIELD(n_slots), .min = 1,
 			  .max = PROTO_SLOTS_MAX},
 	[OPTION_RESUME] = {"yes or no", FIELD(resume), {"no", "yes"}},
+	[OPTION_PROOF] = {"yes or no", FIELD(omits_proof), {"yes", "no"}},
 	[OPTION_SINCE] = {"whole microseconds on CLOCK_BOOTTIME", FIELD(options.since_us),
 			  .max = INT64_MAX},
 	[OPTION_ID] = {"a number from 1 to 2^63 - 1", FIELD(options.id), .min = 1,

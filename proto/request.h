@@ -34,6 +34,7 @@ struct request {
 	enum request_owner owner;
 	int64_t owner_pid; /* REQUEST_OWNER_PID: at least 1 */
 	bool resume;	   /* HELLO: resume=yes */
+	bool omits_proof;  /* HELLO: proof=no */
 	/* ACQUIRE, WAIT: the tokens of enclosing locks, innermost first, with commas; or empty */
 	struct span parents;
 	bool nest;	  /* ACQUIRE: meaningful only if it was given */

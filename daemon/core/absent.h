@@ -12,7 +12,9 @@
 /* Identifies a holder across restarts. It is a hash key, so it has no padding. */
 struct holder_id {
 	uint64_t proof; /* see holder.proof; 0: none */
-	/* The next three members are 0 unless the holder is a process. */
+	/* A connection without a proof: when a daemon first found it ended. Otherwise 0. */
+	int64_t orphaned_us;
+	/* The next three members are 0 unless the holder is a process. An orphan may have a pid. */
 	uint64_t pid_namespace; /* the inode of the namespace in which `pid` is valid */
 	uint64_t born;		/* see holder.born */
 	pid_t pid;		/* -1: not known, so `born` alone identifies the process */

@@ -9,6 +9,8 @@
 
 /* The lease of a lock whose holder is about to exit. */
 #define GOODBYE_TTL_MS INT64_C(5000)
+/* Outlasts a shutdown, in which systemd gives 90 s to units, and then 90 s to other processes. */
+#define SHUTDOWN_TTL_MS INT64_C(300000)
 
 /* Releases the lock as if its owner had ended. */
 void lock_give_up(struct lock *lock);
@@ -17,7 +19,9 @@ void lock_give_up(struct lock *lock);
  * do the leases of nested locks, on which other clients rely.
  */
 void lock_cut_lease(struct lock *lock);
-/* Does the same to the lock that an ACQUIRE is about to ask for. */
+/* Cuts the leases of all connections' locks to SHUTDOWN_TTL_MS. */
+void mutex_expect_shutdown(struct mutex *mutex);
+/* Does what lock_cut_lease() does to the lock that an ACQUIRE is about to ask for. */
 void request_cut_lease(const struct mutex *mutex, struct lock_request *request);
 
 /* An estimate of when the lock's value expires, if the store gets no further command. */

@@ -66,9 +66,10 @@ struct holder {
 	uint64_t born;
 	/*
 	 * A session's proof of life: the number of a file lock that its client keeps, and that the
-	 * next daemon can test. 0: none, so the session's locks end with this daemon.
+	 * next daemon can test. 0: none, so the next daemon treats the session as an orphan.
 	 */
 	uint64_t proof;
+	bool resumes_by_token;	     /* the session has no proof, but will send RESUME */
 	TAILQ_HEAD(, lock) owned;    /* locks that end with this holder */
 	TAILQ_HEAD(, lock) acquired; /* locks whose loss this session is told of */
 	unsigned n_owned, n_acquired;
@@ -97,11 +98,8 @@ struct lock {
 	/* The holder was told that the lock is about to end, and no renewal has succeeded since. */
 	bool expiring_sent;
 	bool shared; /* held in shared mode */
-	/* The holder was told LOST_SHUTDOWN. The lock is kept a moment longer, then released. */
+	/* The holder was told LOST_SHUTDOWN. The lock stays until the holder ends it. */
 	bool dead;
-	/* The lock is dead, but stays if its holder does not read that: see
-	 * table_announce_restart(). */
-	bool may_stay;
 	bool reclaim; /* see lock_options.reclaim */
 	/* The holder keeps the lock until the processes below it end, as `redmutex run` does. */
 	bool job;
@@ -140,12 +138,6 @@ struct lock {
 	TAILQ_ENTRY(lock) owned_entry;
 	TAILQ_ENTRY(lock) acquired_entry;
 };
-
-/* True if the lock is certain to end with this daemon, so that it needs no renewal. */
-static inline bool lock_is_doomed(const struct lock *lock)
-{
-	return lock->dead && !lock->may_stay;
-}
 
 /* Adds the lock to the lists of its owner and its acquirer. @acquirer: may be NULL */
 void lock_tie(struct lock *lock, struct holder *owner, struct holder *acquirer);

@@ -2,15 +2,18 @@
 #ifndef REDMUTEXD_CORE_RESUME_H
 #define REDMUTEXD_CORE_RESUME_H
 /*
- * Locks that survive a restart of the daemon (promise 8).
+ * Locks survive a stop, a restart and a crash of the daemon (promise 8).
  *
  *	connected --- table_part(), or a crash ---> absent --- lock_resume() ---> connected
  *						      |
  *						      +--- its proof has ended ---> released
  *
- * A client without a proof cannot resume, and is told that its locks are lost. But it may be at
- * work, and read nothing. So a proof travels with that notice, and ends when the client reads the
- * notice or closes its socket. Until then, the client is an absent holder like any other.
+ * A connection without a proof becomes an *orphan*. No daemon can tell whether it still wants its
+ * locks, so it is an unseen holder: they stay for one more lease, or until its process ends.
+ *
+ * A stop or restart tells such a client that its locks are lost, and a proof travels with that
+ * notice. If the client is at work and reads nothing, this proof decides instead: it ends when the
+ * client reads the notice or closes its socket.
  */
 #include "core/absent.h"
 #include "core/table.h"
@@ -39,17 +42,20 @@ struct holder *table_add_absent(struct table *table, const struct holder_id *id,
  */
 void table_check_absent(struct table *table, const char *name, size_t len);
 /*
- * Releases the locks of all absent holders that have ended since their last check. Call it before
- * table_stop_release(): at a shutdown, holders end just before the daemon, and no daemon follows.
+ * Releases the locks of all absent holders that have ended since their last check. Call it after
+ * the grace of a stop: at a shutdown, holders end just before the daemon, and no daemon follows.
  */
 void table_check_all_absent(struct table *table);
+
+/* True if the session has a living proof, and can resume each lock that it owns. */
+bool table_can_part(struct table *table, const struct holder *session, uid_t uid);
 
 /*
  * table_part - take a session's locks away from it, so that they stay when the daemon exits
  * @uid: the session's user
  *
- * The caller then closes the connection. Return: false, and nothing has changed, if the session
- * has no living proof, or owns a lock that the next daemon would not keep.
+ * The caller then closes the connection. Return: false, and nothing has changed, unless
+ * table_can_part().
  */
 bool table_part(struct table *table, struct holder *session, uid_t uid);
 
@@ -63,20 +69,20 @@ bool table_part(struct table *table, struct holder *session, uid_t uid);
 bool lock_resume(struct lock *lock, struct holder *session, const struct credentials *credentials);
 
 /*
- * table_announce_restart - tell a session that the locks which it owns are lost
+ * table_announce_stop - tell a session that the locks which it owns are lost
  * @proof: a new one, which the caller sends with the notices
  *
  * Call it directly before table_stop(), when all answers have been delivered. The locks are still
  * renewed, and the next daemon would adopt them. Their end is not reported before they really end.
  */
-void table_announce_restart(struct table *table, struct holder *session, uint64_t proof);
+void table_announce_stop(struct table *table, struct holder *session, uint64_t proof);
 
 /*
- * table_keep_unaware - leave those locks to the next daemon, unless the client has read the notices
+ * table_orphan_aware - make the session an orphan if it has read the notices, but keeps its locks
  *
- * Call it before table_stop_release(). Return: one of the locks that stay, or NULL.
+ * Call it just before the exit. Such a client reads in the background, and may still be at work.
  */
-const struct lock *table_keep_unaware(struct table *table, struct holder *session);
+void table_orphan_aware(struct table *table, struct holder *session);
 
 /*
  * mutex_find_granted - find the lock that an earlier attempt of a request has got

@@ -137,16 +137,18 @@ struct lock *table_lock_of(struct table *table, struct holder *holder);
 struct holder *table_nobody(struct table *table);
 
 /* ------------------------------------------------------------------ the end */
+/* No daemon will adopt the locks, so table_stop() notifies even the holders that could resume. */
+void table_expect_no_successor(struct table *table);
+/* The host goes down: as table_expect_no_successor(), and shortens the leases of connections. */
+void table_expect_shutdown(struct table *table);
 /*
  * table_stop - prepare for the end of the daemon
  *
- * All waiters, and all later ACQUIREs, are answered SHUTTING_DOWN. Holders of locks that end with
- * their connection are notified, unless they are absent. These locks stay in the store until
- * table_stop_release(), or until their connection ends.
+ * All waiters, and all later ACQUIREs, are answered SHUTTING_DOWN. Holders that cannot resume their
+ * locks are notified. A lock stays in the store unless its client releases it, or closes its
+ * connection before the daemon does.
  */
 void table_stop(struct table *table);
-/* Releases the locks of the notified holders, whose time to finish is over. */
-void table_stop_release(struct table *table);
 /* Has the store confirmed all releases? */
 bool table_stopped(const struct table *table);
 /* Ends all requests and locks without telling the store. Called shortly before table_free(). */

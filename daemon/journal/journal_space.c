@@ -459,8 +459,6 @@ bool space_glance(const struct journal_space *space, uint32_t number, struct jou
 	glance->store_hash = claim->store_hash;
 	glance->shared = claim->name_bits & JOURNAL_SHARED;
 	glance->is_granted = cell->grant_commit != 0 && cell->revoked != cell->grant_commit;
-	glance->is_of_connection =
-		cell->grant.kind == HOLDER_CONNECTION && journal_grant_extra_len(&cell->grant) == 0;
 	return read_text(space, number, glance->text, glance->name.len + glance->key.len);
 }
 

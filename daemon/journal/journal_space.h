@@ -109,8 +109,7 @@ struct journal_glance {
 	struct span name, key; /* in `text`; the key is empty if only its hash is known */
 	uint64_t store_hash;
 	bool shared;
-	bool is_granted;       /* the lock was not released */
-	bool is_of_connection; /* a connection held it, and cannot resume it */
+	bool is_granted; /* the lock was not released */
 	char text[JOURNAL_TEXT_MAX];
 };
 

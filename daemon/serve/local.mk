@@ -35,7 +35,6 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/slots_warning.c \
 	daemon/serve/report/stats.c \
 	daemon/serve/report/status.c \
-	daemon/serve/restart_notice.c \
 	daemon/serve/resume.c \
 	daemon/serve/scheduler.c \
 	daemon/serve/server_sections.c \
@@ -43,6 +42,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/session_end.c \
 	daemon/serve/session_output.c \
 	daemon/serve/socket_path.c \
+	daemon/serve/stop_notice.c \
 	daemon/serve/unconfirmed.c \
 	daemon/serve/user_daemon.c \
 	daemon/serve/verbs.c

@@ -88,6 +88,16 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 	return fd >= 0 ? fd : fail_to_create(session, tag, -fd);
 }
 
+bool session_resume_by_token(struct session *session, struct span tag)
+{
+	if (!session->server->env.journal) {
+		refuse_proof(session, tag, "the daemon has no state file");
+		return false;
+	}
+	session->holder.resumes_by_token = true;
+	return true;
+}
+
 /* The daemon keeps no descriptor of a proof, so it sends it now or never. */
 void session_send_proof(struct session *session, struct span tag, struct reply_writer *w, int fd,
 			uint64_t proof)

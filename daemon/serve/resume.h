@@ -16,6 +16,9 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 void session_send_proof(struct session *session, struct span tag, struct reply_writer *w, int fd,
 			uint64_t proof);
 
+/* Handles a HELLO with resume=yes proof=no. Return: false if the request was refused. */
+bool session_resume_by_token(struct session *session, struct span tag);
+
 /* Answers RESUME. @lock: NULL if the token is not known */
 void session_resume_lock(struct session *session, struct span tag, struct lock *lock);
 

@@ -181,7 +181,7 @@ static bool is_gone_quietly(struct sim_lock *held)
 					 strlen(mutex_word(held->mutex)));
 	const struct lock *lock = mutex ? mutex_lock_of(mutex, held->token) : NULL;
 
-	if (!lock || lock_is_doomed(lock) || lock_left_us(lock) == 0)
+	if (!lock || lock_left_us(lock) == 0)
 		return true;
 	held->end_us = local_now(held->daemon) + lock_left_us(lock);
 	return false;

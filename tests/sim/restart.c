@@ -281,7 +281,7 @@ void restart_announce(struct daemon *daemon)
 			continue;
 		if (client->session.n_owned > 0 && chance(world, 7000))
 			miss_notices(client, proof);
-		table_announce_restart(daemon->table, &client->session, proof);
+		table_announce_stop(daemon->table, &client->session, proof);
 	}
 }
 
@@ -291,7 +291,7 @@ void restart_end_grace(struct daemon *daemon)
 
 	table_check_all_absent(daemon->table);
 	TAILQ_FOREACH (client, &daemon->clients, entry)
-		table_keep_unaware(daemon->table, &client->session);
+		table_orphan_aware(daemon->table, &client->session);
 }
 
 void restart_note_exit(struct daemon *daemon)

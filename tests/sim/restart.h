@@ -15,7 +15,7 @@ bool restart_is_due(const struct daemon *daemon);
 void restart_part(struct daemon *daemon);
 /* Tells the other sessions of their loss. Most of their clients are at work, and do not read it. */
 void restart_announce(struct daemon *daemon);
-/* Call it before the daemon releases the locks whose loss it has announced. */
+/* Does what the daemon does when the grace of a stop is over. */
 void restart_end_grace(struct daemon *daemon);
 /* Call it when the daemon's process ends, before the oracle ends the locks of its connections. */
 void restart_note_exit(struct daemon *daemon);
@@ -37,7 +37,7 @@ bool restart_is_overdue(const struct sim_lock *held);
 void restart_check_dropped(const struct sim_lock *held);
 /* Fails if the daemon keeps the lock of a survivor that has died more than a second ago. */
 void restart_check_dead(const struct daemon *daemon);
-/* Call it after table_stop_release(). Fails if the lock of a dead survivor would stay. */
+/* Call it after restart_end_grace(). Fails if the lock of a dead survivor would stay. */
 void restart_check_stop(struct daemon *daemon);
 /* Lets the core check the mutex's absent holders. Fails if a dead one keeps an exclusive lock. */
 void restart_check_before_request(const struct sim_request *request);

@@ -81,7 +81,7 @@ const struct record_row lock_rows[] = {
 	/* No row: parent, ended, nest. save_lock() writes what the tree is rebuilt from. */
 	/* No row: owner, acquirer. save_lock() writes the numbers of these holders. */
 	/*
-	 * No row: mutex, slot, slot_no, shared, unreported, dead, may_stay, timer, index,
+	 * No row: mutex, slot, slot_no, shared, unreported, dead, timer, index,
 	 * slot_entry, owned_entry, acquired_entry. slot_add_lock() sets these members. When a table
 	 * is saved, no lock is unreported or dead.
 	 */
@@ -90,6 +90,7 @@ const struct record_row lock_rows[] = {
 
 static const struct record_row holder_id_rows[] = {
 	TOTAL(struct holder_id, proof, "absent_proof"),
+	TIME(struct holder_id, orphaned_us, "absent_orphaned_us"),
 	TOTAL(struct holder_id, pid_namespace, "absent_pid_namespace"),
 	TOTAL(struct holder_id, born, "absent_born"),
 	RECORD_NUMBER(struct holder_id, pid, "absent_pid", -1, INT32_MAX, 0),
@@ -133,7 +134,7 @@ const struct record_row slot_rows[] = {
 	 * claims. The new process releases these, since it may have missed messages of other hosts.
 	 */
 	/*
-	 * No row: mutex, entry, key_set, locks, n_locks, n_renewed, n_dead, needed_until_us,
+	 * No row: mutex, entry, key_set, locks, n_locks, n_renewed, needed_until_us,
 	 * min_ttl_us, timer. They are set while the mutex and its locks are loaded.
 	 */
 	RECORD_ROWS_END,

@@ -96,17 +96,20 @@ static bool sees_all(const struct survivors *survivors, const struct holder_id *
 	       survivors->processes[0].pid == 1;
 }
 
+static bool has_ended(pid_t pid)
+{
+	return (kill(pid, 0) < 0 && errno == ESRCH) || process_is_zombie(pid);
+}
+
 static enum liveness check_process(struct survivors *survivors, const struct holder_id *id)
 {
 	uint64_t expected, born;
 	const pid_t pid = survivors_locate(survivors, id, &expected);
 
 	if (pid > 0) {
-		const bool has_ended = (kill(pid, 0) < 0 && errno == ESRCH) ||
-				       (process_born(pid, &born) && born != expected) ||
-				       process_is_zombie(pid);
+		const bool is_reused = process_born(pid, &born) && born != expected;
 
-		return has_ended ? HOLDER_DEAD : HOLDER_ALIVE;
+		return is_reused || has_ended(pid) ? HOLDER_DEAD : HOLDER_ALIVE;
 	}
 	if (sees_all(survivors, id))
 		return HOLDER_DEAD;
@@ -119,6 +122,9 @@ static enum liveness check_holder(struct life_probe *probe, const struct holder_
 	struct survivors *survivors = container_of(probe, struct survivors, probe);
 	enum liveness liveness = HOLDER_UNSEEN;
 
+	/* If the pid was reused, the locks only stay for their leases. */
+	if (id->orphaned_us)
+		return id->pid > 0 && has_ended(id->pid) ? HOLDER_DEAD : HOLDER_UNSEEN;
 	if (id->proof && survivors->proof_directory)
 		liveness = proof_check(survivors->proof_directory, id->uid, id->proof);
 	return liveness == HOLDER_UNSEEN && id->pid ? check_process(survivors, id) : liveness;

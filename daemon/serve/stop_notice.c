@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "serve/restart_notice.h"
+#include "serve/stop_notice.h"
 
 #include <errno.h>
 #include <string.h>
@@ -57,7 +57,7 @@ static int announce(struct session *session, int filler_fd)
 			session->account->charged[ACCOUNT_CLIENTS], server->env.entropy, &proof);
 	if (fd < 0)
 		return fd;
-	table_announce_restart(server->table, &session->holder, proof);
+	table_announce_stop(server->table, &session->holder, proof);
 	error = send_notices(session, filler_fd, fd);
 	close(fd);
 	return error;
@@ -68,18 +68,29 @@ static void log_failure(const struct session *session, int error)
 	const struct log_about about = {.pid = (int)session->peer.pid};
 	char who[PEER_TEXT_SIZE];
 
-	log_write(LOG_LEVEL_WARNING, &about, "cannot keep the locks of %s through the restart: %s",
+	log_write(LOG_LEVEL_WARNING, &about, "the locks of %s stay for only one more lease: %s",
 		  peer_text(&session->peer, who), strerror(error));
 }
 
-void sessions_announce_restart(struct server *server)
+/* True if the session owns a lock, and will not ask the next daemon for it. */
+static bool needs_notice(struct session *session)
+{
+	struct table *table = session->server->table;
+
+	if (session->holder.gone || session->holder.resumes_by_token)
+		return false;
+	return table_lock_of(table, &session->holder) &&
+	       !table_can_part(table, &session->holder, session->peer.uid);
+}
+
+void sessions_announce_stop(struct server *server)
 {
 	const int filler_fd = eventfd(0, EFD_CLOEXEC);
 	struct session *session;
 	unsigned n_failed = 0;
 
 	if (filler_fd < 0) {
-		log_warning("cannot keep all locks through the restart: %s", strerror(errno));
+		log_warning("some locks stay for only one more lease: %s", strerror(errno));
 		return;
 	}
 	/* A grant must come before its notice. */
@@ -88,7 +99,7 @@ void sessions_announce_restart(struct server *server)
 	TAILQ_FOREACH (session, &server->sessions, entry) {
 		int error;
 
-		if (session->holder.gone || !table_lock_of(server->table, &session->holder))
+		if (!needs_notice(session))
 			continue;
 		error = announce(session, filler_fd);
 		if (error && error != -EPIPE && n_failed++ < CLIENTS_LOGGED)
@@ -97,16 +108,19 @@ void sessions_announce_restart(struct server *server)
 	close(filler_fd);
 }
 
-void sessions_keep_unaware(struct server *server)
+void sessions_leave_locks(struct server *server)
 {
 	struct session *session;
-	unsigned n_kept = 0;
+	unsigned n_holders = 0;
 
 	TAILQ_FOREACH (session, &server->sessions, entry) {
-		const struct lock *lock = table_keep_unaware(server->table, &session->holder);
+		const struct lock *lock = table_lock_of(server->table, &session->holder);
 
-		if (lock && n_kept++ < CLIENTS_LOGGED)
+		if (!lock || session->holder.gone)
+			continue;
+		table_orphan_aware(server->table, &session->holder);
+		if (server->env.journal && n_holders++ < CLIENTS_LOGGED)
 			session_log_lock(session, lock, LOG_LEVEL_INFO,
-					 "keeps its locks until it notices the restart");
+					 "keeps its locks, since it has not released them");
 	}
 }
