@@ -5,6 +5,7 @@
 #include "client/lib/connection.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,6 +40,7 @@ enum {
 	RETRY_FIRST_MS = 10, /* between two tries to connect, doubled each time */
 	RETRY_MAX_MS = 1000,
 	REFUSED_RETRY_MS = 100,
+	RETRY_STOPPED_MS = 250,
 	URL_RECONNECT_MS = 5000, /* the default with a URL, since any client can start the daemon */
 	LAST_SEND_MS = 1000, /* how long redmutex_close() tries to send the rest of the output */
 };
@@ -110,16 +112,34 @@ static bool needs_connection(const struct redmutex *rm)
 	       (rm->resume.n_absent > 0 || (last != NULL && last->outcome == 0));
 }
 
+/* True if no call of the program needs a connection, which would start a stopped service. */
+static bool would_undo_stop(const struct redmutex *rm)
+{
+	const struct rm_call *call;
+	char path[PATH_MAX];
+
+	if (rm->url != NULL || rm->own_daemon)
+		return false;
+	TAILQ_FOREACH (call, &rm->unsent, entry)
+		if (call->ask.wait != NULL || call->ask.done != NULL || call->ask.is_nowait)
+			return false;
+	snprintf(path, sizeof(path), "%s.stopped", rm->path);
+	return access(path, F_OK) == 0;
+}
+
 bool rm_retry(struct redmutex *rm, bool block)
 {
 	char text[RM_TEXT_SIZE];
 	int error = REDMUTEX_ECLOSED;
-	bool ended;
+	bool is_due, ended;
 
 	if (TAILQ_EMPTY(&rm->unsent) && rm->resume.n_absent == 0)
 		return false;
 	text[0] = '\0';
-	if (needs_connection(rm) && redmutex_now_us() >= rm_unsent_due(rm)) {
+	is_due = needs_connection(rm) && redmutex_now_us() >= rm_unsent_due(rm);
+	if (is_due && would_undo_stop(rm)) {
+		rm->retry_us = rm_time_after(RETRY_STOPPED_MS);
+	} else if (is_due) {
 		error = connect_once(rm, block);
 		if (error < 0)
 			snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));

@@ -7,7 +7,6 @@
 #include "client/lib/entry.h"
 #include "client/lib/error.h"
 #include "client/lib/request.h"
-#include "client/lib/resume.h"
 #include "client/lib/system.h"
 
 enum { PROOF_WAIT_MS = 1000 }; /* in redmutex_can_resume() */
@@ -20,7 +19,7 @@ int redmutex_can_resume(redmutex_t *rm)
 	if (error < 0)
 		return error;
 	/* PING is answered after HELLO. If another daemon answers it, that one is asked, too. */
-	while (error == 0 && rm->resume.state != PROOF_ANSWERED && rm_resume_is_enabled(rm)) {
+	while (error == 0 && rm->resume.state != PROOF_ANSWERED) {
 		struct rm_wait wait = {.done = false};
 		struct rm_call *call;
 

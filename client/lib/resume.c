@@ -22,6 +22,7 @@ enum {
 	 */
 	EAGER_RETRY_MS = 100,
 	EAGER_MS = 15000,
+	HOLDER_WAIT_MS = 15000, /* how long the calls of a default connection wait for a daemon */
 };
 
 void rm_resume_init(struct redmutex *rm, int64_t restart_wait_ms)
@@ -29,6 +30,7 @@ void rm_resume_init(struct redmutex *rm, int64_t restart_wait_ms)
 	rm->resume = (struct rm_resume){
 		.proof_fd = -1,
 		.restart_wait_ms = rm->reconnect_ms == 0 ? restart_wait_ms : 0,
+		.is_default = rm->reconnect_ms == 0 && restart_wait_ms == 0,
 	};
 }
 
@@ -46,17 +48,12 @@ void rm_resume_close(struct redmutex *rm)
 
 /* ---- getting a proof ---- */
 
-bool rm_resume_is_enabled(const struct redmutex *rm)
-{
-	return rm->reconnect_ms != 0 || rm->resume.restart_wait_ms != 0;
-}
-
 bool rm_resume_wants_proof(struct redmutex *rm)
 {
 	struct rm_resume *resume = &rm->resume;
 	int *old_fds;
 
-	if (resume->state != PROOF_UNASKED || !rm_resume_is_enabled(rm))
+	if (resume->state != PROOF_UNASKED)
 		return false;
 	/* Make room now, so that rm_resume_disconnected() cannot fail. */
 	old_fds = realloc(resume->old_fds, (resume->n_old_fds + 1) * sizeof(*old_fds));
@@ -125,6 +122,8 @@ void rm_resume_disconnected(struct redmutex *rm)
 
 void rm_resume_settle(struct redmutex *rm)
 {
+	if (rm->resume.is_default)
+		rm->reconnect_ms = rm->resume.n_absent > 0 ? HOLDER_WAIT_MS : 0;
 	if (rm->resume.n_absent == 0)
 		close_old_proofs(&rm->resume);
 }

@@ -10,9 +10,6 @@ void rm_resume_init(struct redmutex *rm, int64_t restart_wait_ms);
 /* Closes all proofs. A forked child may call it without rm->mutex. */
 void rm_resume_close(struct redmutex *rm);
 
-/* True if this connection reconnects, and so can resume its locks. */
-bool rm_resume_is_enabled(const struct redmutex *rm);
-
 /* True once a connection, if the caller is to send HELLO resume=yes. */
 bool rm_resume_wants_proof(struct redmutex *rm);
 
@@ -28,7 +25,7 @@ void rm_resume_answered(struct redmutex *rm);
 /* Sets the connection's proof aside. rm_resume_settle() has to follow. */
 void rm_resume_disconnected(struct redmutex *rm);
 
-/* Closes the proofs of earlier connections unless a lock still needs them. */
+/* To be called when n_absent has changed. Closes the earlier proofs if no lock needs them. */
 void rm_resume_settle(struct redmutex *rm);
 
 /* Shortens the pause between two tries to connect, soon after a restart. */
