@@ -440,12 +440,12 @@ START_TEST(asynchronous_requests_outlive_a_planned_restart)
 	options.wait_ms = REDMUTEX_FOREVER;
 	ck_assert_int_eq(redmutex_acquire_async(rm, "m", &options, on_done, &acquired, NULL), 0);
 	ck_assert_int_eq(redmutex_ping(rm), 0);
-	ck_assert_int_eq(kill(daemon_->pid, SIGTERM), 0);
-	dispatch_until(&lost.n, 1);
-	ck_assert_str_eq(lost.text, "m shutdown");
+	ck_assert_int_eq(kill(daemon_->pid, SIGUSR1), 0);
 	ck_assert_int_eq(waitpid(daemon_->pid, NULL, 0), daemon_->pid);
 	daemon_start(daemon_);
+	ck_assert_int_eq(redmutex_release(rm, "m", lock.lock), 0);
 	dispatch_until(&acquired.n, 1);
+	ck_assert_int_eq(lost.n, 0);
 	ck_assert_int_eq(acquired.error, 0);
 }
 END_TEST

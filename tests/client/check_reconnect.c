@@ -59,7 +59,8 @@ static void stop_and_start_under_a_lock(redmutex_t *rm)
 
 	ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
 	stop_and_start();
-	ck_assert_int_eq(redmutex_check(rm, lock.lock, NULL), REDMUTEX_EUNLOCK_FAIL);
+	ck_assert_int_eq(redmutex_check(rm, lock.lock, NULL), 0);
+	ck_assert_int_eq(redmutex_release(rm, "m", lock.lock), 0);
 }
 
 START_TEST(a_worker_that_follows_the_guide_outlives_stops_of_the_daemon)
@@ -87,7 +88,9 @@ START_TEST(without_reconnect_ms_calls_fail_with_a_hint_until_it_is_followed)
 
 	options.restart_wait_ms = restart_waits_ms[_i];
 	ck_assert_int_eq(redmutex_connect(&rm, NULL, &options), 0);
-	stop_and_start_under_a_lock(rm);
+	ck_assert_int_eq(redmutex_ping(rm), 0);
+	stop_and_start();
+	ck_assert_int_eq(redmutex_ping(rm), REDMUTEX_ECLOSED);
 	ck_assert_int_eq(work(rm), REDMUTEX_ECLOSED);
 	ck_assert_str_eq(redmutex_error_text(rm), "m: " LOST HINT);
 	ck_assert_int_eq(redmutex_dispatch(rm), REDMUTEX_ECLOSED);

@@ -54,12 +54,11 @@ static void teardown(void)
 	daemon_stop(daemon_);
 }
 
-/* Like `systemctl restart`. */
-static void restart(void)
+static void restart(int signal_number)
 {
 	int status;
 
-	ck_assert_int_eq(kill(daemon_->pid, SIGTERM), 0);
+	ck_assert_int_eq(kill(daemon_->pid, signal_number), 0);
 	ck_assert_int_eq(waitpid(daemon_->pid, &status, 0), daemon_->pid);
 	ck_assert_int_eq(status, 0);
 	daemon_start(daemon_);
@@ -131,7 +130,7 @@ static int loop_create(void)
 	return loop_fd;
 }
 
-START_TEST(registered_descriptor_keeps_working_through_stops)
+START_TEST(registered_descriptor_keeps_working_through_restarts)
 {
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 	struct seen acquired = {.n = 0}, lost = {.n = 0};
@@ -141,11 +140,16 @@ START_TEST(registered_descriptor_keeps_working_through_stops)
 	options.data = &options;
 	options.wait_ms = REDMUTEX_FOREVER;
 	for (int i = 0; i < 3; i++) {
+		struct client *admin;
+
 		ck_assert_int_eq(
 			redmutex_acquire_async(rm, "m", &options, on_done, &acquired, NULL), 0);
 		loop_until(loop_fd, &acquired.n, i + 1);
 		ck_assert_int_eq(acquired.error, 0);
-		restart();
+		restart(SIGUSR1);
+		admin = client_connect(daemon_);
+		ck_assert_str_eq(REPLY_TO(admin, "BREAK m"), "OK");
+		client_close(admin);
 		loop_until(loop_fd, &lost.n, i + 1);
 		ck_assert_ptr_eq(lost.data, &options);
 		ck_assert_int_ne(lost.opened_fd, fd);
@@ -221,7 +225,7 @@ START_TEST(loop_that_reconnects_by_itself_keeps_working)
 			ck_assert_int_eq(poll(&poll_fd, 1, HARNESS_WAIT_MS), 1);
 			ck_assert_int_eq(redmutex_dispatch(rm), 0);
 		}
-		restart();
+		restart(SIGTERM);
 		while (redmutex_dispatch(rm) == 0)
 			;
 		ck_assert_int_eq(redmutex_fd(rm), REDMUTEX_ECLOSED);
@@ -254,16 +258,18 @@ START_TEST(wait_continues_through_any_kind_of_restart)
 	int errors[THREADS];
 
 	for (int way = 0; way < 3; way++) {
-		struct client *holder = client_connect(daemon_);
+		struct client *holder = client_connect_mortal(daemon_);
 
 		free(acquire(holder, "m"));
 		for (int i = 0; i < THREADS; i++)
 			pthread_create(&threads[i], NULL, wait_for_m, &errors[i]);
 		await_waiters("m", THREADS);
 		if (way == 0) {
-			restart();
+			restart(SIGTERM);
+			expect(holder, "EVENT LOST m * shutdown");
 		} else if (way == 1) {
 			daemon_kill(daemon_);
+			client_die(holder);
 			daemon_start(daemon_);
 		} else {
 			ck_assert_int_eq(kill(daemon_->pid, SIGUSR2), 0);
@@ -482,7 +488,7 @@ START_TEST(services_survive_upgrades_restarts_and_crashes)
 			ck_assert_int_eq(kill(daemon_->pid, SIGUSR2), 0);
 			daemon_expect_log(daemon_, "after a pause of ");
 		} else if (event == 2) {
-			restart();
+			restart(SIGTERM);
 		} else if (event > 2) {
 			daemon_kill(daemon_);
 			poll(NULL, 0, event == 3 ? 0 : 500);
@@ -614,7 +620,7 @@ int main(void)
 
 	tcase_add_checked_fixture(loops, setup, teardown);
 	tcase_set_timeout(loops, 60);
-	tcase_add_test(loops, registered_descriptor_keeps_working_through_stops);
+	tcase_add_test(loops, registered_descriptor_keeps_working_through_restarts);
 	tcase_add_test(loops, requests_wait_for_an_absent_daemon_and_can_be_cancelled);
 	tcase_add_test(loops, requests_for_an_absent_daemon_time_out);
 	tcase_add_test(loops, loop_that_reconnects_by_itself_keeps_working);

@@ -6,7 +6,7 @@
  * the lock and prints "held SLOT". At the next line, it releases the lock and prints "released".
  * It makes no call of the library in between, like a program that is busy computing.
  *
- * With "plain", the connection has the default options, so it cannot resume.
+ * With "plain", the connection has the default options.
  */
 #include "config.h"
 

@@ -194,7 +194,7 @@ START_TEST(holder_of_a_quiet_lock_is_notified_of_its_end)
 	table_stop(table);
 	ck_assert_uint_eq(client_of(0)->n_lost, 1);
 	ck_assert_int_eq(client_of(0)->reason, LOST_SHUTDOWN);
-	table_stop_release(table);
+	ck_assert(table_drop_holder(table, &client_of(0)->holder));
 	world_reply(STORE_RELEASE, STORE_OK);
 	end();
 }

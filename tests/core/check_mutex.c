@@ -458,7 +458,7 @@ START_TEST(half_closed_client_still_gets_a_free_lock)
 }
 END_TEST
 
-START_TEST(stop_notifies_holders_and_keeps_the_key_briefly)
+START_TEST(stop_notifies_a_holder_and_keeps_its_key_until_it_ends)
 {
 	world_begin();
 	world_hold(&acquire_a, &a);
@@ -469,8 +469,9 @@ START_TEST(stop_notifies_holders_and_keeps_the_key_briefly)
 	ck_assert_uint_eq(a.n_lost, 1);
 	ck_assert_int_eq(a.reason, LOST_SHUTDOWN);
 	ck_assert_uint_eq(world_n_open(), 0);
+	ck_assert(table_stopped(table));
+	ck_assert(table_drop_holder(table, &a.holder));
 	ck_assert(!table_stopped(table));
-	table_stop_release(table);
 	world_reply(STORE_RELEASE, STORE_OK);
 	ck_assert(table_stopped(table));
 	world_acquire(&acquire_b, &b, 0);
@@ -512,8 +513,7 @@ START_TEST(lock_granted_during_a_stop_is_reported_and_then_lost)
 	OUTCOME(acquire_a, OUTCOME_OK);
 	ck_assert_uint_eq(a.n_lost, 1);
 	ck_assert_int_eq(a.reason, LOST_SHUTDOWN);
-	table_stop_release(table);
-	world_reply(STORE_RELEASE, STORE_OK);
+	world_release_ok(acquire_a.token);
 	world_end();
 }
 END_TEST
@@ -552,7 +552,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, breaking_slot_two_spares_a_lock_without_slots);
 	tcase_add_test(tc, break_that_finds_nothing_checks_before_ending_a_lock);
 	tcase_add_test(tc, half_closed_client_still_gets_a_free_lock);
-	tcase_add_test(tc, stop_notifies_holders_and_keeps_the_key_briefly);
+	tcase_add_test(tc, stop_notifies_a_holder_and_keeps_its_key_until_it_ends);
 	tcase_add_test(tc, late_release_during_a_stop_still_removes_the_key);
 	tcase_add_test(tc, lock_granted_during_a_stop_is_reported_and_then_lost);
 	return suite;

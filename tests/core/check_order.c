@@ -514,7 +514,6 @@ START_TEST(a_stop_releases_a_reservation)
 	release_lock(call_of(0));
 	ck_assert_ptr_nonnull(mutex_lock(world_mutex())->placeholder);
 	table_stop(table);
-	table_stop_release(table);
 	world_reply(STORE_RELEASE, STORE_OK);
 	ck_assert(table_stopped(table));
 	upgrade_end();

@@ -265,12 +265,13 @@ START_TEST(free_mutex_is_not_compared)
 }
 END_TEST
 
-START_TEST(stopping_daemon_does_not_renew_a_lock_that_it_ends)
+START_TEST(stopping_daemon_renews_a_lock_whose_holder_it_has_told)
 {
 	begin_with((struct lock_options){.renew = true});
 	world_pass_ms(3000);
 	table_stop(table);
-	ck_assert_int_eq(pass_ms(500, STORE_OK), 0);
+	ck_assert_int_eq(a.reason, LOST_SHUTDOWN);
+	ck_assert_int_eq(pass_ms(500, STORE_OK), 1);
 }
 END_TEST
 
@@ -402,14 +403,14 @@ static struct lock *begin_renewal_within_hold(void)
 	return lock;
 }
 
-START_TEST(hold_does_not_renew_a_lock_that_was_stopped)
+START_TEST(hold_renews_a_lock_whose_holder_was_told_of_a_stop)
 {
 	struct lock *lock = begin_renewal_within_hold();
 	const int64_t end_us = lock_end_us(lock);
 
 	lock_stop(lock);
 	world_reply(STORE_EXTEND, STORE_REFUSED);
-	ck_assert_int_eq(lock_end_us(lock), end_us);
+	ck_assert_int_gt(lock_end_us(lock), end_us);
 }
 END_TEST
 
@@ -684,7 +685,7 @@ int main(void)
 	tcase_add_loop_test(tc, many_mutexes_are_compared_on_a_finer_grid, 0, ARRAY_SIZE(grids));
 	tcase_add_test(tc, immediate_comparison_is_due_now);
 	tcase_add_test(tc, free_mutex_is_not_compared);
-	tcase_add_test(tc, stopping_daemon_does_not_renew_a_lock_that_it_ends);
+	tcase_add_test(tc, stopping_daemon_renews_a_lock_whose_holder_it_has_told);
 	tcase_add_loop_test(tc, fence_counter_is_kept_only_while_a_holder_listens, 0, 2);
 	tcase_add_test(tc, renewal_for_a_reader_ends_the_outage);
 	tcase_add_test(tc, comparison_does_not_end_the_outage_for_a_reader);
@@ -694,7 +695,7 @@ int main(void)
 	tcase_add_test(tc, reader_that_needs_a_renewal_fails_with_it);
 	tcase_add_test(tc, reader_behind_a_writer_of_another_host_causes_no_renewal);
 	tcase_add_test(tc, hold_keeps_a_lock_through_failed_renewals_until_it_ends);
-	tcase_add_test(tc, hold_does_not_renew_a_lock_that_was_stopped);
+	tcase_add_test(tc, hold_renews_a_lock_whose_holder_was_told_of_a_stop);
 	tcase_add_test(tc, hold_does_not_renew_an_adopted_lock_without_an_owner);
 	tcase_add_test(tc, hold_leaves_a_lock_under_an_internal_claim_to_its_timer);
 	tcase_add_test(tc, hold_does_not_revive_a_lock_that_has_expired);

@@ -129,7 +129,6 @@ START_TEST(stop_releases_an_absent_holders_lock_only_if_it_is_dead)
 	table_stop(table);
 	liveness = cases[_i];
 	table_check_all_absent(table);
-	table_stop_release(table);
 	if (liveness == HOLDER_DEAD)
 		expect_release();
 	else
@@ -560,7 +559,7 @@ static void hold_and_announce(int64_t ttl_ms, bool renew)
 	table->env.lock_ended = count_end;
 	a.holder.proof = 0;
 	world_hold_ttl(&acquire_a, &a, ttl_ms, renew);
-	table_announce_restart(table, &a.holder, PROOF);
+	table_announce_stop(table, &a.holder, PROOF);
 	table_stop(table);
 	ck_assert_int_eq(a.reason, LOST_SHUTDOWN);
 }
@@ -572,29 +571,27 @@ START_TEST(unaware_client_keeps_a_lease_shorter_than_the_grace)
 	hold_and_announce(300, true);
 	ck_assert_uint_eq(recorded_proof, PROOF);
 	pass_ms(1000);
-	ck_assert_ptr_nonnull(table_keep_unaware(table, &a.holder));
-	table_stop_release(table);
+	table_orphan_aware(table, &a.holder);
 	ck_assert(table_stopped(table));
 	ck_assert_ptr_nonnull(held());
+	ck_assert_uint_eq(recorded_proof, PROOF);
 	ck_assert_uint_eq(n_ends, 0);
-	liveness = HOLDER_DEAD;
-	table_check_absent(table, "m", 1);
+	ck_assert(table_drop_holder(table, &a.holder));
 	expect_release();
 	ck_assert_uint_eq(n_ends, 1);
+	ck_assert_uint_eq(n_shutdowns, 1);
 }
 END_TEST
 
-START_TEST(lock_ends_if_its_notice_was_read_or_not_recorded)
+START_TEST(client_that_has_read_its_notice_becomes_an_orphan)
 {
-	can_record = _i;
-	liveness = can_record ? HOLDER_DEAD : HOLDER_ALIVE;
 	hold_and_announce(60000, false);
-	ck_assert_ptr_null(table_keep_unaware(table, &a.holder));
-	table_stop_release(table);
-	expect_release();
+	liveness = HOLDER_DEAD;
+	table_orphan_aware(table, &a.holder);
+	ck_assert_ptr_nonnull(held());
+	ck_assert_uint_eq(recorded_proof, 0);
 	ck_assert(table_stopped(table));
-	ck_assert_uint_eq(n_ends, 1);
-	ck_assert_uint_eq(n_shutdowns, 1);
+	ck_assert_uint_eq(n_ends, 0);
 }
 END_TEST
 
@@ -603,7 +600,7 @@ START_TEST(session_that_has_ended_keeps_no_lock_of_a_later_batch)
 	hold_and_announce(60000, false);
 	table->env.batch_size = 1;
 	ck_assert(!table_drop_holder(table, &a.holder));
-	ck_assert_ptr_null(table_keep_unaware(table, &a.holder));
+	table_orphan_aware(table, &a.holder);
 	table_continue(table);
 	expect_release();
 }
@@ -613,7 +610,7 @@ START_TEST(session_whose_notice_has_no_proof_is_not_checked)
 {
 	world_hold(&acquire_c, &c);
 	table_stop(table);
-	ck_assert_ptr_null(table_keep_unaware(table, &c.holder));
+	table_orphan_aware(table, &c.holder);
 	ck_assert_uint_eq(n_checks, 0);
 }
 END_TEST
@@ -622,7 +619,7 @@ START_TEST(lock_that_expires_after_its_notice_ends_once)
 {
 	hold_and_announce(300, false);
 	pass_ms(1000);
-	ck_assert_ptr_null(table_keep_unaware(table, &a.holder));
+	table_orphan_aware(table, &a.holder);
 	ck_assert_int_eq(a.reason, LOST_SHUTDOWN);
 	ck_assert_uint_eq(n_ends, 1);
 	ck_assert_uint_eq(n_shutdowns, 1);
@@ -665,7 +662,7 @@ int main(void)
 	tcase_add_test(cases, free_lock_waits_250_ms_for_the_oldest_waiter);
 	tcase_add_test(cases, since_counts_for_15_s);
 	tcase_add_loop_test(cases, unaware_client_keeps_a_lease_shorter_than_the_grace, 0, 2);
-	tcase_add_loop_test(cases, lock_ends_if_its_notice_was_read_or_not_recorded, 0, 2);
+	tcase_add_test(cases, client_that_has_read_its_notice_becomes_an_orphan);
 	tcase_add_test(cases, session_that_has_ended_keeps_no_lock_of_a_later_batch);
 	tcase_add_test(cases, session_whose_notice_has_no_proof_is_not_checked);
 	tcase_add_test(cases, lock_that_expires_after_its_notice_ends_once);

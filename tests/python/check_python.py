@@ -734,6 +734,7 @@ class WithLocks(Base):
         until("the callback", lambda: notified == [lock])
         client.connect()
         client.ping()
+        self.assertFalse(client.exists("a"))
         client.close()
 
     def test_call_connects_again(self):
@@ -759,11 +760,13 @@ class WithLocks(Base):
         with self.client.lock("a", owner=os.getpid()) as lock:
             self.assertTrue(lock.held)
 
-    def test_stopping_daemon_reports_shutdown(self):
+    def test_shutdown_of_the_host_is_reported(self):
         lock = self.client.acquire("a")
-        self.daemon.stop()
+        self.daemon.signal(signal.SIGPWR)
         self.assertTrue(lock.lost.wait(WAIT_S))
         self.assertEqual(lock.lost.reason, "shutdown")
+        lock.release()
+        self.daemon.wait()
         self.daemon.start()
 
     def test_upgrade_is_not_noticed(self):

@@ -168,10 +168,11 @@ class InMemory(Base):
             with self.subTest(fault.__name__), self.assertRaises(redmutex.LockLost):
                 asyncio.run(main(fault))
 
-    def test_blocked_event_loop_reports_a_stop_when_the_block_ends(self):
+    def test_blocked_event_loop_reports_a_shutdown_when_the_block_ends(self):
         async def main():
             async with redmutex.aio.Client(self.daemon.path, reconnect=0.01) as client, client.lock("a"):
-                self.daemon.stop()
+                self.daemon.signal(signal.SIGPWR)
+                self.daemon.wait()
 
         with self.assertRaises(redmutex.LockLost) as raised:
             asyncio.run(main())

@@ -292,20 +292,21 @@ class Restarts(Base):
                 self.restart(number)
                 client.ping()
                 self.assertTrue(lock.lost)
+                self.assertRaises(redmutex.LockLost, lock.release)
                 waiting[0].result(WAIT_S).release()
                 self.assertGreater(waiting[2].result(WAIT_S), 0)
                 self.assertTrue(waiting[1].result(WAIT_S))
 
-    def test_block_ends_normally_while_the_daemon_stops(self):
+    def test_block_ends_normally_at_a_shutdown(self):
         with redmutex.lock("a") as lock:
-            self.daemon.signal(signal.SIGTERM)
+            self.daemon.signal(signal.SIGPWR)
             self.assertTrue(lock.lost.wait(WAIT_S))
         self.daemon.wait()
         self.daemon.start()
 
         async def main():
             async with redmutex.aio.lock("a") as lock:
-                self.daemon.signal(signal.SIGTERM)
+                self.daemon.signal(signal.SIGPWR)
                 await lock.lost.wait()
 
         self.run_async(main())

@@ -203,14 +203,15 @@ START_TEST(lock_of_a_process_that_ended_meanwhile_is_released_promptly)
 }
 END_TEST
 
-START_TEST(lock_of_a_connection_stays_for_a_second)
+START_TEST(lock_of_a_dead_connection_stays_for_a_second)
 {
 	const char *name = mutexes[_i];
 	struct daemon *daemon = daemon_spawn("", sections);
-	struct client *client1 = client_connect(daemon);
+	struct client *client1 = client_connect_mortal(daemon);
 
 	free(acquire(client1, "%s", name));
 	test_clock_stop();
+	client_die(client1);
 	crash(daemon);
 	client_close(client1);
 	client1 = client_connect(daemon);
@@ -225,18 +226,19 @@ START_TEST(lock_of_a_connection_stays_for_a_second)
 }
 END_TEST
 
-/* The locks of connections are read later. A second crash, or an upgrade, may come before. */
-START_TEST(many_locks_of_connections_are_removed_and_others_stay)
+/* They are removed after a second. Another crash, or an upgrade, may come before. */
+START_TEST(many_locks_of_a_dead_client_are_removed_and_others_stay)
 {
 	enum { N = 1000 };
 	struct daemon *daemon = daemon_spawn("", sections);
-	struct client *client1 = client_connect(daemon);
+	struct client *client1 = client_connect_mortal(daemon);
 	char *kept = acquire(client1, "a owner=none");
 	long long killed;
 
 	for (int i = 0; i < N; i++)
 		free(acquire(client1, "fam-%d", i));
 	killed = now_ms();
+	client_die(client1);
 	crash(daemon);
 	daemon_expect_log(daemon, "1 still held, 1000 being removed");
 	if (_i == 1)
@@ -286,7 +288,7 @@ END_TEST
 START_TEST(key_from_an_earlier_configuration_is_removed)
 {
 	struct daemon *daemon = daemon_spawn("", sections);
-	struct client *client1 = client_connect(daemon);
+	struct client *client1 = client_connect_mortal(daemon);
 	char changed[512];
 
 	free(acquire(client1, "a"));
@@ -296,6 +298,7 @@ START_TEST(key_from_an_earlier_configuration_is_removed)
 	snprintf(changed, sizeof(changed), "[defaults]\nurl = %s\n[mutex a]\nkey = other\n",
 		 server.unix_url);
 	daemon_write_conf(daemon, "", changed);
+	client_die(client1);
 	crash(daemon);
 	expect_no_keys_by(now_ms() + 5000);
 	client_close(client1);
@@ -307,9 +310,11 @@ START_TEST(an_acquire_pending_at_a_silent_store_is_removed)
 {
 	struct daemon *daemon = daemon_spawn("", sections);
 	struct client *client1 = client_connect(daemon);
+	char *lock = acquire(client1, "a"); /* so that there is a connection */
 
-	say(client1, "ACQUIRE a"); /* so that there is a connection */
-	expect(client1, "OK *");
+	say(client1, "RELEASE a %s", lock);
+	expect(client1, "OK");
+	free(lock);
 	redis_server_pause(&server);
 	say(client1, "ACQUIRE b");
 	daemon_await_idle(daemon);
@@ -403,8 +408,9 @@ START_TEST(a_damaged_file_does_not_keep_the_daemon_from_starting)
 	ck_assert_int_eq(system(command), 0);
 	daemon_start(daemon);
 	daemon_expect_log(daemon, "held.bad");
-	client1 = client_connect(daemon);
+	client1 = client_connect_mortal(daemon);
 	free(acquire(client1, "a"));
+	client_die(client1);
 	crash(daemon); /* and the new file is good */
 	expect_no_keys_by(now_ms() + 5000);
 	client_close(client1);
@@ -460,7 +466,7 @@ END_TEST
 START_TEST(lock_with_an_unreadable_holder_is_left_alone)
 {
 	struct daemon *daemon = daemon_spawn("", sections);
-	struct client *client1 = client_connect(daemon);
+	struct client *client1 = client_connect_mortal(daemon);
 	char *lock = acquire(client1, "a owner=none"), path[256], byte;
 	const off_t at = STATE_FILE_HEADER_SIZE + offsetof(struct journal_cell, grant.fence);
 	int fd;
@@ -646,8 +652,8 @@ static Suite *crash_suite(void)
 	tcase_add_test(tc, lock_of_an_invisible_process_survives);
 	tcase_add_loop_test(tc, lock_of_a_process_that_ended_meanwhile_is_released_promptly, 0,
 			    N_MUTEXES);
-	tcase_add_loop_test(tc, many_locks_of_connections_are_removed_and_others_stay, 0, 3);
-	tcase_add_loop_test(tc, lock_of_a_connection_stays_for_a_second, 0, N_MUTEXES);
+	tcase_add_loop_test(tc, many_locks_of_a_dead_client_are_removed_and_others_stay, 0, 3);
+	tcase_add_loop_test(tc, lock_of_a_dead_connection_stays_for_a_second, 0, N_MUTEXES);
 	tcase_add_loop_test(tc, stop_leaves_surviving_locks_to_the_next_start, 0, N_MUTEXES);
 	tcase_add_test(tc, key_from_an_earlier_configuration_is_removed);
 	tcase_add_test(tc, an_acquire_pending_at_a_silent_store_is_removed);

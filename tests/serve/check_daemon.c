@@ -373,7 +373,7 @@ START_TEST(stop_notifies_holders_and_waiters_and_ends_after_their_releases)
 }
 END_TEST
 
-START_TEST(a_stop_waits_a_second_for_holders_and_no_longer)
+START_TEST(a_stop_waits_five_seconds_for_holders_and_no_longer)
 {
 	struct daemon *daemon = daemon_spawn("", sections);
 	struct client *client1 = client_connect(daemon);
@@ -382,7 +382,7 @@ START_TEST(a_stop_waits_a_second_for_holders_and_no_longer)
 	test_clock_stop();
 	kill(daemon->pid, SIGTERM);
 	expect(client1, "EVENT LOST a * shutdown");
-	test_clock_advance_ms(daemon, 999);
+	test_clock_advance_ms(daemon, 4999);
 	say(client1, "PING");
 	expect(client1, "OK");
 	test_clock_advance_ms(daemon, 1);
@@ -435,7 +435,7 @@ int main(void)
 	tcase_add_test(tcase, reload_adds_and_removes_mutexes);
 	tcase_add_test(tcase, invalid_reload_changes_nothing);
 	tcase_add_test(tcase, stop_notifies_holders_and_waiters_and_ends_after_their_releases);
-	tcase_add_test(tcase, a_stop_waits_a_second_for_holders_and_no_longer);
+	tcase_add_test(tcase, a_stop_waits_five_seconds_for_holders_and_no_longer);
 	tcase_add_test(tcase, losses_are_reported_first_after_a_suspend);
 	suite_add_tcase(suite, tcase);
 	test_clock_enable();

@@ -138,6 +138,8 @@ class History(unittest.TestCase):
         self.client = self.connect()
 
     def test_a_job_that_dies_with_the_daemon_has_an_unknown_result(self) -> None:
+        self.client = Client(self.daemon.path, is_dead=True)
+        self.addCleanup(self.client.close)
         self.client.run("a", "before")
         self.client.ok("JOB command=train dir=/src")
         self.client.acquire("a")

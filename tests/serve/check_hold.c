@@ -507,6 +507,8 @@ END_TEST
 
 START_TEST(start_after_a_crash_begins_the_cooldown)
 {
+	client_close(client1);
+	client1 = client_connect_mortal(daemons[0]);
 	free(acquire(client1, "a hold=%d", LONG_MS));
 	free(acquire(client1, "told"));
 	daemon_kill(daemons[0]);

@@ -39,7 +39,7 @@ class Reboot(unittest.TestCase):
 
     def crash_with_a_lock(self) -> None:
         self.daemon.start()
-        with Connection(SOCKET) as client:
+        with Connection(SOCKET, is_dead=True) as client:
             client.ok("ACQUIRE job wait=60000")
             self.daemon.kill()
         self.assertEqual(self.redis.ask("EXISTS", "job"), 1)

@@ -612,6 +612,8 @@ END_TEST
 
 START_TEST(start_after_a_crash_removes_the_old_shared_locks)
 {
+	client_close(client1);
+	client1 = client_connect_mortal(daemons[0]);
 	free(share(client1, "a"));
 	free(share(client1, "local"));
 	daemon_kill(daemons[0]);
@@ -636,11 +638,15 @@ START_TEST(shared_locks_of_processes_outlive_a_crash)
 		for (;;)
 			pause();
 	}
+	client_close(client1);
+	client1 = client_connect_mortal(daemons[0]);
 	free(share(client1, "a"));
 	for (int i = 0; i < 2; i++)
 		free(acquire(client1, "a mode=shared owner=pid:%d", (int)pids[i]));
 	for (int i = 0; i < 2; i++) { /* and the start after it another one */
 		daemon_kill(daemons[0]);
+		if (i == 0)
+			client_die(client1);
 		daemon_start(daemons[0]);
 	}
 	client_close(client1);

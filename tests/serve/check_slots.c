@@ -676,11 +676,13 @@ START_TEST(try_is_one_command_for_any_number_of_slots)
 }
 END_TEST
 
-START_TEST(the_start_after_a_crash_frees_the_slots_of_connections)
+START_TEST(the_start_after_a_crash_frees_the_slots_of_dead_clients)
 {
 	pid_t pid = getpid();
 	char *kept;
 
+	client_close(client1);
+	client1 = client_connect_mortal(daemons[0]);
 	free(take_slot(client1, "s", 1));
 	kept = acquire(client1, "s owner=pid:%d", (int)pid);
 	free(take_slot(client1, "s", 3));
@@ -771,7 +773,7 @@ static Suite *slots_suite(void)
 	tcase_add_test(redis, info_does_not_name_a_holder_whose_slot_was_released_elsewhere);
 	tcase_add_test(redis, a_slot_released_through_another_daemon_is_noticed_at_once);
 	tcase_add_test(redis, try_is_one_command_for_any_number_of_slots);
-	tcase_add_test(redis, the_start_after_a_crash_frees_the_slots_of_connections);
+	tcase_add_test(redis, the_start_after_a_crash_frees_the_slots_of_dead_clients);
 	suite_add_tcase(suite, redis);
 	quorum = tcase_create("quorum");
 	tcase_add_checked_fixture(quorum, setup_quorum, teardown);

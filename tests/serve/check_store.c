@@ -540,7 +540,7 @@ START_TEST(expiry_warning_is_repeated_after_a_late_renewal)
 }
 END_TEST
 
-START_TEST(a_stop_ends_in_two_seconds_without_a_store)
+START_TEST(a_stop_ends_in_six_seconds_without_a_store)
 {
 	free(acquire(client1, "a"));
 	redis_server_pause(&redis);
@@ -548,7 +548,7 @@ START_TEST(a_stop_ends_in_two_seconds_without_a_store)
 	daemon_await_idle(daemon_);
 	test_clock_stop();
 	kill(daemon_->pid, SIGTERM);
-	for (int i = 0; i < 20; i++)
+	for (int i = 0; i < 60; i++)
 		test_clock_advance_ms(daemon_, 100);
 	ck_assert_int_eq(daemon_await(daemon_), 0);
 	expect(client2, "@w ERR shutting_down *");
@@ -689,7 +689,7 @@ static Suite *store_suite(void)
 	tcase_add_test(tcase, quit_does_not_wait_long);
 	tcase_add_test(tcase, release_during_an_outage_counts_at_once_and_completes_later);
 	tcase_add_test(tcase, expiry_warning_is_repeated_after_a_late_renewal);
-	tcase_add_test(tcase, a_stop_ends_in_two_seconds_without_a_store);
+	tcase_add_test(tcase, a_stop_ends_in_six_seconds_without_a_store);
 	suite_add_tcase(suite, tcase);
 	return suite;
 }

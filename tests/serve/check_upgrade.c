@@ -450,6 +450,10 @@ START_TEST(a_crash_afterwards_leaves_a_good_state_file)
 {
 	char *none = acquire(client1, "b owner=none");
 
+	client_close(client1);
+	client1 = client_connect_mortal(daemon_);
+	client_close(client2);
+	client2 = client_connect_mortal(daemon_);
 	free(acquire(client1, "a"));
 	upgrade();
 	free(acquire(client2, "local"));

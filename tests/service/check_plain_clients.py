@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Promise 8 for clients without a proof of life: a restart keeps their locks until they have read of the loss."""
+"""Promise 8 for clients without a proof of life: their locks stay while they may be at work."""
 
 import os
 import signal
@@ -106,7 +106,7 @@ class PlainClients(RestartCase):
         self.assertEqual(client.read(), f"EVENT LOST job {client.token} shutdown")
         self.assert_freed("job")
 
-    def test_client_that_reads_at_once_leaves_nothing(self) -> None:
+    def test_client_that_reads_at_once_keeps_its_lock_until_it_releases(self) -> None:
         clock = self.control_clock()
         releaser, reader = self.take("released"), self.take("read")
         clock.stop()
@@ -117,11 +117,14 @@ class PlainClients(RestartCase):
         self.assertEqual(releaser.read(), "OK")
         clock.advance(1)
         self.assertEqual(self.host.wait(), 0)
-        self.assertEqual(self.redis.ask("EXISTS", "lock:released", "lock:read"), 0)
+        self.assertEqual(self.redis.ask("KEYS", "lock:re*"), [b"lock:read"])
         self.host.before = []
         self.host.start()
-        self.assertEqual(results_in_log(self.host, "LOG"), ["shutdown", "shutdown"])
-        world.until("the shared entry", lambda: results_in_log(self.other, "LOG read hosts=all") == ["shutdown"])
+        reader.close()
+        self.assert_kept("read")
+        self.assertEqual(results_in_log(self.host, "LOG"), ["shutdown"])
+        self.assertEqual(ask(self.host, f"RELEASE read {reader.token}"), "OK")
+        self.assert_freed("read")
 
     def test_lock_is_renewed_only_if_it_was_before(self) -> None:
         self.take("renewed ttl=8000 renew=yes")
@@ -179,20 +182,25 @@ class PlainClients(RestartCase):
         self.assertEqual(results_in_log(self.host, "LOG job"), ["owner_ended"])
         world.until("the shared entry", lambda: results_in_log(self.other, "LOG job hosts=all") == ["owner_ended"])
 
-    def test_stop_releases_the_locks(self) -> None:
-        clients = self.take_each_kind()
+    def test_stop_keeps_the_locks_of_busy_clients(self) -> None:
+        parent = self.take("job")
+        clients = {**self.take_each_kind(), "job": self.take(f"job nest=yes parent={parent.token}")}
         self.assertEqual(self.host.stop(), 0)
+        parent.close()
         self.host.start()
+        self.assert_kept(*clients)
+        for client in clients.values():
+            client.close()
         self.assert_freed(*clients)
 
-    def test_without_a_proof_the_lock_is_released(self) -> None:
+    def test_without_a_proof_the_client_is_an_orphan(self) -> None:
         client = self.take("job")
         proofs = Path(f"{self.host.path}.held.alive")
         proofs.chmod(0o777)  # so the daemon does not trust it
-        self.stop_for_restart()
-        self.assert_freed("job")
+        self.restart()
         self.assertEqual(client.read(), f"EVENT LOST job {client.token} shutdown")
-        self.assertIn("cannot keep the locks of", self.host.log_text())
+        self.assert_kept("job")
+        self.assertIn("stay for only one more lease", self.host.log_text())
 
     def test_locks_stay_through_upgrades_and_a_later_crash(self) -> None:
         clients = self.take_each_kind()
@@ -218,9 +226,6 @@ class PlainClients(RestartCase):
         holder.send("")
         holder.expect("error")
         self.assert_freed(name)
-
-    def test_c_with_default_options(self) -> None:
-        self.check_library("c", self.start_holder(holders.C_HOLDER, "c", "exclusive", "plain"))
 
     def test_python_that_does_not_reconnect(self) -> None:
         package = f"{world.SRCDIR}/client/python"

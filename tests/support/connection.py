@@ -3,21 +3,34 @@
 
 import os
 import socket
+import subprocess
+import sys
 from typing import Optional, Sequence
 
 import world
+
+CONNECT = "import socket, sys; socket.socket(fileno=0).connect(sys.argv[1])"
 
 
 class Connection:
     """It never reads beyond a line, so a test can also use select() or the socket."""
 
-    def __init__(self, path: str, uid: Optional[int] = None, skips_events: bool = False) -> None:
-        """uid: connect as that user, which needs root."""
+    def __init__(self, path: str, uid: Optional[int] = None, skips_events: bool = False, is_dead: bool = False) -> None:
+        """uid: connect as that user, which needs root.
+
+        is_dead: a child connects and exits. So after a crash, the next daemon finds that this client has died.
+        """
         self.skips_events = skips_events
         self.items: list[str] = []  # of the last reply, without the word ITEM
         self.proofs: list[int] = []  # the descriptors that have arrived
         self.socket = socket.socket(socket.AF_UNIX)
+        if is_dead:
+            subprocess.run([sys.executable, "-ISc", CONNECT, path], stdin=self.socket, check=True)
         self.socket.settimeout(world.WAIT_S)
+        if not is_dead:
+            self._connect_as(path, uid)
+
+    def _connect_as(self, path: str, uid: Optional[int]) -> None:
         own_uid = os.geteuid()
         os.seteuid(own_uid if uid is None else uid)
         try:

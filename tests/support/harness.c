@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/select.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -424,9 +425,42 @@ struct client *client_connect(struct daemon *daemon)
 
 	ck_assert_ptr_nonnull(client);
 	client->at = client->len = 0;
+	client->pid = 0;
 	client->fd = socket_connect(daemon->socket_path);
 	ck_assert_msg(client->fd >= 0, "cannot connect to the daemon");
 	return client;
+}
+
+struct client *client_connect_mortal(struct daemon *daemon)
+{
+	struct client *client = calloc(1, sizeof(*client));
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	int status;
+
+	ck_assert_ptr_nonnull(client);
+	snprintf(address.sun_path, sizeof(address.sun_path), "%s", daemon->socket_path);
+	client->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	client->pid = fork();
+	ck_assert_int_ge(client->pid, 0);
+	if (client->pid == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		if (connect(client->fd, (struct sockaddr *)&address, sizeof(address)) < 0)
+			_exit(EXIT_FAILURE);
+		/* Its copies would keep the test's other connections open. */
+		for (int fd = STDERR_FILENO + 1; fd < FD_SETSIZE; fd++)
+			close(fd);
+		raise(SIGSTOP);
+		_exit(EXIT_FAILURE);
+	}
+	ck_assert_int_eq(waitpid(client->pid, &status, WUNTRACED), client->pid);
+	ck_assert_msg(WIFSTOPPED(status), "cannot connect to the daemon");
+	return client;
+}
+
+void client_die(struct client *client)
+{
+	sleeper_kill(client->pid);
+	client->pid = 0;
 }
 
 struct client *client_connect_as(struct daemon *daemon, uid_t uid, gid_t gid, gid_t group)
@@ -453,6 +487,8 @@ struct client *client_connect_limited(struct daemon *daemon)
 
 void client_close(struct client *client)
 {
+	if (client->pid)
+		client_die(client);
 	close(client->fd);
 	free(client);
 }

@@ -60,6 +60,7 @@ int daemon_await(struct daemon *daemon);
 
 struct client {
 	int fd;
+	pid_t pid;	/* of client_connect_mortal(), until client_die(); otherwise 0 */
 	size_t at, len; /* the unread part of `bytes` */
 	char bytes[65536];
 	char line[4097];
@@ -73,6 +74,14 @@ struct client *client_connect(struct daemon *daemon);
 struct client *client_connect_as(struct daemon *daemon, uid_t uid, gid_t gid, gid_t group);
 /* Connects as a user with limits, which root does not have. Needs `socket_mode = 0666`. */
 struct client *client_connect_limited(struct daemon *daemon);
+/*
+ * A child makes the connection, so the daemon takes that child for the client. A lock that outlives
+ * its daemon stays for as long as its client lives.
+ */
+struct client *client_connect_mortal(struct daemon *daemon);
+/* Kills that child, and waits until it has ended. The socket stays open. */
+void client_die(struct client *client);
+/* Also kills the child of client_connect_mortal(). */
 void client_close(struct client *client);
 
 /* Sends a line. The function adds the LF. */

@@ -269,12 +269,9 @@ class Faults(ImpoliteCase):
             self.assert_kept()
 
     @can_stop
-    def test_stop_is_noticed(self) -> None:
+    def test_lock_outlasts_a_stop(self) -> None:
         self.stop_daemon()
-        if (self.client, self.daemon_kind) == ("node", "service"):  # its lock belongs to the process
-            self.assert_kept()
-        else:
-            self.assert_lost()
+        self.assert_kept()
 
 
 @for_clients(list(IMPOLITE))
@@ -319,12 +316,12 @@ class Job(Faults):
 @for_clients(list(IMPOLITE))
 @service_only
 class Program(ImpoliteCase):
-    def test_block_that_ends_after_a_stop_reports_the_loss(self) -> None:
+    def test_block_that_ends_after_a_stop_succeeds(self) -> None:
         self.impolite("a", "busy", "log", queues=False)
         self.stop_daemon()
-        is_kept = self.client == "node"  # its lock belongs to the process
-        self.assert_rivals_get(not is_kept)
-        self.assert_blocks_end("ok" if is_kept else "lost")
+        self.assert_rivals_get(False)
+        self.assert_blocks_end("ok")
+        self.assert_rivals_get(True)
 
     def test_expiry_callback_extends_its_lock(self) -> None:
         holder = self.impolite("a", "idle", "call")

@@ -162,9 +162,10 @@ class Service(SimpleCase):
         world.until("the loss", lambda: holder.ask("check").startswith("error"))
         self.assert_lost(holder, f"expired; cannot connect to {self.service.path}: No such file")
 
-    def test_stop_is_a_loss(self) -> None:
+    def test_shutdown_of_the_host_is_a_loss(self) -> None:
         holder = self.locked()
-        self.service.stop()
+        self.service.signal(signal.SIGPWR)
+        self.service.wait()
         self.assert_lost(holder, "shutdown")
 
     def test_unlock_between_two_daemons_succeeds(self) -> None:
