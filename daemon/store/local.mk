@@ -29,6 +29,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/login.c \
 	daemon/store/redis/patience.c \
 	daemon/store/redis/redis.c \
+	daemon/store/redis/replica_rule.c \
 	daemon/store/redis/replicas.c \
 	daemon/store/redis/resolve.c \
 	daemon/store/redis/resp.c \

@@ -36,7 +36,11 @@ check_PROGRAMS += tests/sim/machine
 tests_sim_machine_SOURCES = tests/sim/machine.c tests/sim/machine_checks.c
 tests_sim_machine_LDADD = $(tests_sim_sim_LDADD)
 
-TESTS += tests/sim/machine tests/sim/seeds.sh tests/sim/mistakes.sh
+# The number of replicas that must confirm a lock, through lags, splits and promotions.
+check_PROGRAMS += tests/sim/failover
+tests_sim_failover_LDADD = $(tests_sim_sim_LDADD)
+
+TESTS += tests/sim/failover tests/sim/machine tests/sim/seeds.sh tests/sim/mistakes.sh
 
 # The simulated server, compared with the scripts in a real Redis.
 check_PROGRAMS += tests/sim/scripts/check_scripts

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "store/redis/replica_rule.h"
+
+#include "core/clock.h"
+#include "proto/basics.h"
+
+/* A short WAIT. An idle Redis may end a WAIT this much late. */
+#define SLICE_US (100 * MS_US)
+/* The longest WAIT without judges. */
+#define OPTIONAL_US (400 * MS_US)
+/* A replica may have come and gone between two counts that are further apart. */
+#define WATCHED_US (10 * SECOND_US)
+/* What the judges said longer ago does not count. */
+#define VERDICT_US (5 * SECOND_US)
+/* What they said this long before the connection to a new master counts. */
+#define FIRST_VERDICT_US (1500 * MS_US)
+/* A sentinel may take this long to learn that a replica has its data. */
+#define JOINING_US (12 * SECOND_US)
+/* The pause after a verdict that has changed nothing. Hundreds of daemons may be asking. */
+#define VERDICT_PAUSE_US SECOND_US
+/* The pause between the tries of a replica that was too slow. */
+#define RETRY_US (10 * SECOND_US)
+/* The most time that counts between two shortfalls, since nobody knows what happened in between. */
+#define SHORTFALL_US (5 * SECOND_US)
+/* Shortfalls that are further apart don't add up. */
+#define UNRELATED_US (60 * SECOND_US)
+
+static unsigned n_unexcused(const struct replica_counts *counts)
+{
+	return counts->n_listed - counts->n_excused;
+}
+
+static void set_needed(struct replica_rule *rule, unsigned n)
+{
+	rule->n_needed = n;
+	rule->asked_us = 0;
+}
+
+/* ------------------------------------------------------------------ N rises */
+
+static void raise_to(struct replica_rule *rule, unsigned n)
+{
+	if (n > rule->n_needed)
+		set_needed(rule, n);
+}
+
+static bool has_lost_track(const struct replica_rule *rule, int64_t now_us)
+{
+	return now_us - rule->counted_us > WATCHED_US;
+}
+
+void replica_rule_init_fixed(struct replica_rule *rule, unsigned n_needed)
+{
+	*rule = (struct replica_rule){.mode = REPLICAS_FIXED, .n_needed = n_needed};
+}
+
+void replica_rule_init(struct replica_rule *rule, enum replica_mode mode,
+		       const struct replica_counts *counts, unsigned n_known, int64_t now_us)
+{
+	*rule = (struct replica_rule){.mode = mode, .counted_us = now_us};
+	replica_rule_take_known(rule, n_known, now_us);
+	replica_rule_take_counts(rule, counts, now_us);
+	rule->joined_us = 0;
+	if (rule->n_needed > counts->n_in_step)
+		rule->asked_us = now_us - FIRST_VERDICT_US;
+}
+
+void replica_rule_take_known(struct replica_rule *rule, unsigned n_known, int64_t now_us)
+{
+	if (rule->mode != REPLICAS_JUDGED)
+		return;
+	if (n_known > rule->n_known || has_lost_track(rule, now_us))
+		raise_to(rule, n_known);
+	rule->n_known = n_known;
+}
+
+static void judged_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
+			       int64_t now_us)
+{
+	/* WAIT only counts, so a newcomer's confirmation could pass for that of another replica. */
+	if (counts->unexcused_hash != rule->counts.unexcused_hash || has_lost_track(rule, now_us)) {
+		raise_to(rule, n_unexcused(counts));
+		raise_to(rule, rule->n_known);
+		rule->asked_us = 0; /* earlier words of the judges were about other replicas */
+	}
+	if (n_unexcused(counts) > n_unexcused(&rule->counts)) {
+		rule->joined_us = now_us;
+		rule->short_us = 0; /* the newcomer gets the full patience */
+	}
+	if (!rule->retry_us)
+		raise_to(rule, counts->n_in_step);
+	else if (counts->n_in_step <= rule->n_needed)
+		rule->retry_us = 0; /* the slow replica has gone */
+}
+
+static void optional_take_counts(struct replica_rule *rule, const struct replica_counts *counts)
+{
+	if (counts->n_in_step == 0)
+		rule->retry_us = 0;
+	/* A second replica would add no certainty, only its delay. */
+	rule->n_needed = counts->n_in_step > 0 && !rule->retry_us;
+}
+
+void replica_rule_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
+			      int64_t now_us)
+{
+	if (rule->mode == REPLICAS_JUDGED)
+		judged_take_counts(rule, counts, now_us);
+	else if (rule->mode == REPLICAS_OPTIONAL)
+		optional_take_counts(rule, counts);
+	rule->counts = *counts;
+	rule->counted_us = now_us;
+}
+
+/* ------------------------------------------------------------------ WAIT */
+
+unsigned replica_rule_begin_wait(struct replica_rule *rule, int64_t now_us)
+{
+	if (!rule->retry_us || now_us < rule->retry_us)
+		return rule->n_needed;
+	rule->retry_us = now_us + RETRY_US;
+	return rule->n_needed + 1;
+}
+
+/*
+ * No WAIT gets more than half of the time, since a missed deadline closes the connection.
+ *
+ * With judges, the first WAIT is short, so that there is time for a verdict if a replica has died.
+ * If all replicas are in step, a long one follows. Many short ones would not do: before Redis 7.2,
+ * each waits for all that the master has written by then.
+ */
+int64_t replica_rule_wait_us(const struct replica_rule *rule, int64_t timeout_us, int64_t left_us,
+			     bool is_repeat)
+{
+	const int64_t usual_us = min_i64(2 * rule->took_us, timeout_us / 3);
+
+	if (rule->mode == REPLICAS_OPTIONAL) {
+		const int64_t spare_us = left_us - timeout_us / 2 - SLICE_US;
+
+		return min_i64(spare_us, rule->retry_us ? SLICE_US : OPTIONAL_US);
+	}
+	if (rule->mode == REPLICAS_FIXED || (is_repeat && rule->counts.n_in_step >= rule->n_needed))
+		return left_us / 2;
+	return min_i64(left_us / 2, max_i64(usual_us, SLICE_US));
+}
+
+bool replica_rule_fits_timeout(int64_t timeout_us)
+{
+	return timeout_us >= 4 * SLICE_US;
+}
+
+static void note_shortfall(struct replica_rule *rule, unsigned n_confirmed, int64_t now_us)
+{
+	const int64_t pause_us = now_us - rule->last_short_us;
+
+	if (pause_us > UNRELATED_US)
+		rule->short_us = 0;
+	else if (rule->is_short)
+		rule->short_us += min_i64(pause_us, SHORTFALL_US);
+	rule->is_short = true;
+	rule->n_confirmed = n_confirmed;
+	rule->last_short_us = now_us;
+	rule->took_us = 0;
+}
+
+static void note_success(struct replica_rule *rule, unsigned n_confirmed, int64_t took_us)
+{
+	rule->is_short = false;
+	rule->asked_us = 0;
+	rule->took_us = took_us;
+	if (took_us < SLICE_US && !rule->retry_us)
+		rule->short_us = 0; /* the replicas are well again */
+	if (rule->retry_us && n_confirmed > rule->n_needed) {
+		rule->n_needed++;
+		if (rule->n_needed >= rule->counts.n_in_step)
+			rule->retry_us = 0;
+	}
+}
+
+void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int64_t took_us,
+			    int64_t now_us)
+{
+	if (rule->mode == REPLICAS_FIXED)
+		return;
+	if (rule->mode == REPLICAS_OPTIONAL) {
+		rule->n_needed = n_confirmed > 0 && took_us <= SLICE_US;
+		rule->retry_us = rule->n_needed > 0 ? 0 : now_us + RETRY_US;
+	} else if (n_confirmed < rule->n_needed) {
+		note_shortfall(rule, n_confirmed, now_us);
+	} else {
+		note_success(rule, n_confirmed, took_us);
+	}
+}
+
+/* ------------------------------------------------------------------ N falls */
+
+static bool has_lost_patience(const struct replica_rule *rule, int64_t now_us)
+{
+	return rule->is_short && now_us - rule->last_short_us <= SHORTFALL_US &&
+	       rule->short_us >= REPLICA_PATIENCE_S * SECOND_US;
+}
+
+bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64_t *since_us)
+{
+	if (rule->mode != REPLICAS_JUDGED)
+		return false;
+	if (rule->counts.n_in_step >= rule->n_needed && !has_lost_patience(rule, now_us))
+		return false;
+	if (!rule->asked_us || now_us - rule->asked_us > VERDICT_US)
+		rule->asked_us = now_us;
+	*since_us = rule->asked_us;
+	return now_us >= rule->asked_us;
+}
+
+/* Return: how many replicas could be promoted, as far as the numbers tell. */
+static unsigned n_candidates(const struct replica_rule *rule, unsigned n_alive, int64_t now_us)
+{
+	const struct replica_counts *counts = &rule->counts;
+	const bool has_newcomer =
+		counts->n_in_step > 0 && rule->joined_us && now_us - rule->joined_us <= JOINING_US;
+	/* The judges may not count a newcomer yet, and they may or may not count an excused one. */
+	const int64_t n_listed = min_i64(n_alive + has_newcomer, n_unexcused(counts));
+	const int64_t n_reached = max_i64((int64_t)n_alive - counts->n_excused, n_listed);
+
+	return (unsigned)max_i64(counts->n_in_step, n_reached);
+}
+
+void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_us)
+{
+	const unsigned n = n_candidates(rule, n_alive, now_us);
+
+	if (n < rule->n_needed) {
+		set_needed(rule, n);
+		rule->short_us = 0;
+		rule->is_short = false;
+	} else if (has_lost_patience(rule, now_us)) {
+		set_needed(rule, rule->n_confirmed);
+		rule->retry_us = now_us + RETRY_US;
+		rule->is_short = false;
+	} else {
+		rule->asked_us = now_us + VERDICT_PAUSE_US;
+	}
+}

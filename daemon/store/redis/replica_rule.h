@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_REPLICA_RULE_H
+#define REDMUTEXD_STORE_REDIS_REPLICA_RULE_H
+/*
+ * The rule for N, the number of a master's replicas that must confirm each lock. It does no I/O:
+ * the caller reports what the servers have said, and reads `n_needed`.
+ *
+ * A lock survives a failover if each replica that can be promoted has it. But a master cannot tell
+ * a dead replica from one that is being promoted on the other side of a split. Only the *judges*
+ * know that: the sentinels, or the masters of a cluster. So with judges:
+ *
+ * 1. N rises without anybody's consent. It rises to the replicas that are in step. It rises to all
+ *    that the master or the judges know, if the master is new, if a replica comes or goes, or if
+ *    the replicas have not been counted for a while.
+ * 2. N falls only after a *verdict*: the judges, asked afresh, vouch that they still reach the
+ *    master, and are not replacing it. So a master that is cut off keeps its N, and grants nothing.
+ * 3. After a verdict, N covers the replicas that are in step, and those that the judges reach and
+ *    that are not excused. If locks have lacked confirmations for REPLICA_PATIENCE_S, N is the
+ *    number that does confirm, and one more replica is tried from time to time.
+ *
+ * Without judges, no N makes a split safe. A lock then waits for one replica, but is granted
+ * without it too. After a slow confirmation, locks stop waiting, except for those tries.
+ */
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+	/* A replica reports every second. The judges notice a silent master within this time. */
+	REPLICA_LAG_S = 3,
+	/* This exceeds a cluster's usual node timeout, and leaves time to renew a usual lease. */
+	REPLICA_PATIENCE_S = 25,
+};
+
+/* The replicas that a master lists. One that is late, but not for long, is only in n_listed. */
+struct replica_counts {
+	unsigned n_listed;
+	unsigned n_in_step;	 /* have the data, and have reported in the last REPLICA_LAG_S */
+	unsigned n_excused;	 /* are still copying the data, or silent for REPLICA_PATIENCE_S */
+	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
+};
+
+enum replica_mode {
+	REPLICAS_FIXED,	   /* N never changes */
+	REPLICAS_JUDGED,   /* the three steps above */
+	REPLICAS_OPTIONAL, /* there are no judges */
+};
+
+/* All of this is about one master. */
+struct replica_rule {
+	enum replica_mode mode;
+	unsigned n_needed;
+	unsigned n_known; /* by the judges, dead or alive */
+	struct replica_counts counts;
+	int64_t counted_us;
+	int64_t joined_us; /* when a count last showed a further unexcused replica; 0: never */
+	int64_t asked_us;  /* a verdict must be younger than this; 0: none is awaited */
+	int64_t retry_us;  /* when to try a replica again that was too slow; 0: none was */
+	int64_t took_us;   /* by the last WAIT, if it has succeeded; otherwise 0 */
+
+	/* A shortfall is a WAIT that fewer than N replicas have confirmed. */
+	bool is_short;	       /* the last WAIT was one */
+	unsigned n_confirmed;  /* at the last shortfall */
+	int64_t last_short_us; /* when that was */
+	int64_t short_us;      /* how long recent shortfalls have lasted, in sum */
+};
+
+void replica_rule_init_fixed(struct replica_rule *rule, unsigned n_needed);
+/* Starts the rule for a master that the daemon has just connected to. */
+void replica_rule_init(struct replica_rule *rule, enum replica_mode mode,
+		       const struct replica_counts *counts, unsigned n_known, int64_t now_us);
+
+/* ---- events; each may change n_needed ---- */
+
+/* To be called before each batch of locks. */
+void replica_rule_take_known(struct replica_rule *rule, unsigned n_known, int64_t now_us);
+void replica_rule_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
+			      int64_t now_us);
+/* @took_us: how long the WAIT has blocked */
+void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int64_t took_us,
+			    int64_t now_us);
+/*
+ * Return: whether a verdict could lower N. If so, the caller asks the judges.
+ * @since_us: out; only what the judges have said since then counts
+ */
+bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64_t *since_us);
+/* The judges have vouched for the master. @n_alive: the most replicas that one of them reaches */
+void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_us);
+
+/* ---- what the caller has to do ---- */
+
+/* Return: the number of confirmations without which a lock is not granted. */
+static inline unsigned replica_rule_n_required(const struct replica_rule *rule)
+{
+	return rule->mode == REPLICAS_OPTIONAL ? 0 : rule->n_needed;
+}
+
+/*
+ * Must the replicas be counted even while no locks are taken? A missing replica may return, and the
+ * daemon has to notice that before a split hides the replica again.
+ */
+static inline bool replica_rule_misses_replicas(const struct replica_rule *rule)
+{
+	return rule->mode == REPLICAS_JUDGED && rule->n_needed < rule->n_known;
+}
+
+/* Must each WAIT be followed by a count? An excused replica may begin to confirm at any time. */
+static inline bool replica_rule_doubts_waits(const struct replica_rule *rule)
+{
+	return rule->mode == REPLICAS_JUDGED && rule->n_needed > 0 && rule->counts.n_excused > 0;
+}
+
+/* Must a WAIT follow the next batch of locks? */
+static inline bool replica_rule_wants_wait(const struct replica_rule *rule, int64_t now_us)
+{
+	return rule->n_needed > 0 || (rule->retry_us && now_us >= rule->retry_us);
+}
+
+/* Return: the number of replicas for the WAIT that is being written; 0: write none. */
+unsigned replica_rule_begin_wait(struct replica_rule *rule, int64_t now_us);
+/*
+ * Return: the timeout for that WAIT.
+ * @timeout_us: the command timeout, of which the batch has @left_us
+ * @is_repeat: an earlier WAIT or count has not been enough for this batch
+ */
+int64_t replica_rule_wait_us(const struct replica_rule *rule, int64_t timeout_us, int64_t left_us,
+			     bool is_repeat);
+/* Does that command timeout leave time for REPLICAS_OPTIONAL to wait without failing a lock? */
+bool replica_rule_fits_timeout(int64_t timeout_us);
+
+#endif
