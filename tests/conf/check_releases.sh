@@ -30,6 +30,9 @@ for file in "$srcdir"/tests/data/conf-*/*.ini; do
 	fi
 	settings "$work/dump" >"$work/now"
 	settings "${file%.ini}.dump" >"$work/then"
+	# Up to 1.0.8, the default of wait_replicas was 0. A file that says 0 keeps that value.
+	grep -q '^wait_replicas *= *0' "$file" ||
+		sed -i 's/ wait_replicas = 0$/ wait_replicas = auto/' "$work/then"
 	comm -23 "$work/then" "$work/now" >"$work/lost"
 	[ ! -s "$work/lost" ] || {
 		echo "$file means something else than in its release, which had:"
