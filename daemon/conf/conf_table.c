@@ -92,7 +92,7 @@ const struct conf_row conf_rows[] = {
 	 .max = 3600000},
 	{MUTEX(store.command_timeout_ms), "command_timeout_ms", &conf_type_ms, "1000", .min = 1,
 	 .max = 3600000},
-	{MUTEX(store.wait_replicas), "wait_replicas", &conf_type_number, "0", .max = 1000},
+	{MUTEX(store.wait_replicas), "wait_replicas", &conf_type_replicas, "auto", .max = 1000},
 	{MUTEX(settings.announce), "announce", &conf_type_enum, "no", .words = bool_words},
 	{MUTEX(shared_history), "shared_history", &conf_type_enum, "no", .words = bool_words},
 	{MUTEX(settings.listen_for_loss), "listen_for_loss", &conf_type_enum, "yes",

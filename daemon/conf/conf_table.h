@@ -46,7 +46,8 @@ struct conf_type {
 
 /* In conf_types.c. */
 extern const struct conf_type conf_type_number;
-extern const struct conf_type conf_type_seconds;	  /* stored as milliseconds */
+extern const struct conf_type conf_type_replicas; /* store.wait_replicas: a number, or "auto" */
+extern const struct conf_type conf_type_seconds;  /* stored as milliseconds */
 extern const struct conf_type conf_type_optional_seconds; /* the same, or 0 for "off" */
 extern const struct conf_type conf_type_ms; /* a number without a unit means milliseconds */
 extern const struct conf_type conf_type_mode;

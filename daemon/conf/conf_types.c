@@ -70,6 +70,28 @@ static char *integer_format(const struct conf_row *row, const void *field)
 
 const struct conf_type conf_type_number = {CONF_PLAIN, integer_parse, integer_format};
 
+static bool replicas_parse(const struct conf_row *row, const char *text, void *field, char *why)
+{
+	struct store_settings *store = container_of(field, struct store_settings, wait_replicas);
+	const bool is_auto = strcasecmp(text, "auto") == 0;
+
+	if (!integer_parse(row, is_auto ? "0" : text, field, why))
+		return refuse(why, CONF_ERROR_MAX,
+			      "expected auto or a number from 0 to %" PRId64 ", got \"%s\"",
+			      row->max, text);
+	store->never_waits = !is_auto && store->wait_replicas == 0;
+	return true;
+}
+
+static char *replicas_format(const struct conf_row *row, const void *field)
+{
+	if (store_settings_is_auto(container_of(field, const struct store_settings, wait_replicas)))
+		return xstrdup("auto");
+	return integer_format(row, field);
+}
+
+const struct conf_type conf_type_replicas = {CONF_PLAIN, replicas_parse, replicas_format};
+
 /* Sets a field in milliseconds, rounded down. */
 static bool ms_take(const struct conf_row *row, const char *text, int64_t us, void *field,
 		    char *why)

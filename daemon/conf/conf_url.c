@@ -325,6 +325,7 @@ static void add_sections(const struct url_reader *r, const char *urls)
 {
 	const char *announce = find_value(r, "announce");
 	const char *wait_replicas = find_value(r, "wait_replicas");
+	const bool spreads_ops = wait_replicas && strtol(wait_replicas, NULL, 10) > 0;
 	struct conf_load *load = r->load;
 
 	conf_on_section(load, "redmutexd");
@@ -336,7 +337,7 @@ static void add_sections(const struct url_reader *r, const char *urls)
 	if (!find_value(r, "shared_history"))
 		conf_on_entry(load, "shared_history", announce ? announce : "yes");
 	/* Each container has a daemon, so spare connections would use up a small server's limit. */
-	if (!find_value(r, "pool_size") && (!wait_replicas || strcmp(wait_replicas, "0") == 0))
+	if (!find_value(r, "pool_size") && !spreads_ops)
 		conf_on_entry(load, "pool_size", "1");
 	conf_on_section(load, "mutex *");
 	for (size_t i = 0; i < r->n_parameters; i++) {

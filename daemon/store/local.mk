@@ -2,6 +2,7 @@
 noinst_LIBRARIES += daemon/store/libstore.a
 daemon_store_libstore_a_SOURCES = \
 	daemon/store/cluster/cluster.c \
+	daemon/store/cluster/judges.c \
 	daemon/store/cluster/map.c \
 	daemon/store/cluster/redirect.c \
 	daemon/store/memory.c \
@@ -15,6 +16,8 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/quorum/scan.c \
 	daemon/store/quorum/slots.c \
 	daemon/store/quorum/watch.c \
+	daemon/store/redis/census.c \
+	daemon/store/redis/confirm.c \
 	daemon/store/redis/conn.c \
 	daemon/store/redis/error_reply.c \
 	daemon/store/redis/handshake.c \

@@ -23,6 +23,7 @@ const struct record_row store_settings_rows[] = {
 	RECORD_NUMBER(struct store_settings, command_timeout_ms, "command_timeout_ms", 1, INT32_MAX,
 		      1000),
 	RECORD_NUMBER(struct store_settings, wait_replicas, "wait_replicas", 0, INT32_MAX, 0),
+	RECORD_FLAG(struct store_settings, never_waits, "never_waits"),
 	RECORD_STRING(struct store_settings, tls_ca, "tls_ca"),
 	RECORD_STRING(struct store_settings, tls_cert, "tls_cert"),
 	RECORD_STRING(struct store_settings, tls_key, "tls_key"),

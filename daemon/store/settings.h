@@ -17,7 +17,12 @@ struct store_settings {
 	char *password_file;	      /* read at each connect; final line ends are ignored */
 	char *sentinel_username;      /* for the sentinels, which have their own users */
 	char *sentinel_password_file; /* as password_file */
-	unsigned wait_replicas;	      /* replicas that must have a lock before it is granted */
+	/*
+	 * The replicas that must have a lock before it is granted. 0 stands for "auto" unless
+	 * never_waits is set, so that the stores of an upgrade's older records get the default.
+	 */
+	unsigned wait_replicas;
+	bool never_waits;
 	/*
 	 * Settings for TLS, which rediss urls use. With sentinels or a cluster, any of these
 	 * settings turns on TLS, too (with sentinels, only for the master). The files are read at
@@ -31,6 +36,12 @@ struct store_settings {
 
 /* The members as fields of a record. The value of `url` may contain a password. */
 extern const struct record_row store_settings_rows[];
+
+/* Is wait_replicas "auto"? Then the store finds the number, see redis/replica_rule.h. */
+static inline bool store_settings_is_auto(const struct store_settings *settings)
+{
+	return settings->wait_replicas == 0 && !settings->never_waits;
+}
 
 /* Do both settings lead to the same store? */
 bool store_settings_equal(const struct store_settings *a, const struct store_settings *b);

@@ -502,6 +502,7 @@ static const struct {
 	{"host_timeout_seconds = 0", true, false},
 	{"expiration_in_seconds = 3600", true, false},
 	{"wait_replicas = 0", false, true},
+	{"wait_replicas = auto", false, true},
 };
 
 START_TEST(the_text_for_reloading_accepts_no_further_risk)

@@ -29,6 +29,8 @@ static const struct {
 	{"redis://h?announce=yes&shared_history=no", "shared_history", "no"},
 	{"redis://h", "pool_size", "1"},
 	{"redis://h?pool_size=3", "pool_size", "3"},
+	{"redis://h", "wait_replicas", "auto"},
+	{"redis://h?wait_replicas=auto", "pool_size", "1"},
 	{"redis://h?wait_replicas=0", "pool_size", "1"},
 	{"redis://h?wait_replicas=1", "pool_size", "2"},
 	{"redis://h?wait_replicas=1&pool_size=1", "pool_size", "1"},

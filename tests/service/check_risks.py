@@ -96,11 +96,20 @@ class Failover(RiskCase):
         self.assert_named(FAILOVER, 1)
         self.assertRegex(self.status(), rf"warning: {PLAIN_URL}: {FAILOVER}.*\nhint: set 'wait_replicas' to")
 
-    def test_sentinel_is_named(self) -> None:
+    def test_sentinel_is_named_only_if_wait_is_refused(self) -> None:
+        add_replica(self.redis)
         self.start_service(f"[mutex *]\nurl = {start_sentinel()}\n")
+        self.assert_named(FAILOVER, 0)
+        self.redis.ask("ACL", "SETUSER", "default", "-wait")
+
+        def is_named_after_a_lock() -> bool:
+            self.command("-s", self.service.path, "run", "a", "true", url=None)
+            return FAILOVER in self.service.log_text()
+
+        world.until("the warning", is_named_after_a_lock)
         self.assert_named(FAILOVER, 1)
 
-    def test_only_a_cluster_with_a_replica_is_named(self) -> None:
+    def test_a_cluster_is_named_only_if_it_hides_its_replicas(self) -> None:
         url = f"redis-cluster://127.0.0.1:{PORT + 1}"
         master = self.start_node(PORT + 1)
         replica = self.start_node(PORT + 2)
@@ -112,6 +121,9 @@ class Failover(RiskCase):
         world.until("the map", lambda: replica.ask("CLUSTER", "SLOTS"))
         replica.ask("CLUSTER", "REPLICATE", master.ask("CLUSTER", "MYID"))
         world.until("the replica", lambda: len(master.ask("CLUSTER", "SLOTS")[0]) > 3)
+        self.start_service(f"[mutex *]\nurl = {url}\n")
+        self.assert_named(FAILOVER, 0)
+        master.ask("ACL", "SETUSER", "default", "-info")
         self.start_service(f"[mutex *]\nurl = {url}\n")
         self.assert_named(FAILOVER, 1)
 
@@ -127,6 +139,7 @@ class Failover(RiskCase):
         for sections in (
             "[mutex *]\nwait_replicas = 1",
             "[mutex *]\nwait_replicas = 0",
+            "[mutex *]\nwait_replicas = auto",
             "wait_replicas = 0\n[mutex *]",
         ):
             self.start_service(f"[defaults]\nurl = {PLAIN_URL}\n{sections}\n")
@@ -190,7 +203,7 @@ class Both(RiskCase):
         check = subprocess.run([DAEMON, "-t", "--strict", "-c", self.service.ini], capture_output=True, text=True)
         self.assertEqual((check.returncode, check.stdout, check.stderr), (0, "", ""))
         dump = subprocess.check_output([DAEMON, "--dump-config", "-c", self.service.ini], text=True)
-        for line in ("wait_replicas = 0", "expiration_in_seconds = 3600"):
+        for line in ("wait_replicas = auto", "expiration_in_seconds = 3600"):
             self.assertIn(f"\n{line}\n", dump)
 
     def test_the_new_program_names_them_after_an_upgrade(self) -> None:

@@ -216,11 +216,75 @@ START_TEST(the_commands_for_one_key_stay_in_order)
 }
 END_TEST
 
-START_TEST(a_request_without_a_connection_is_refused_in_time)
+START_TEST(locks_that_are_written_together_share_one_wait)
 {
-	enum { N = 100 };
+	enum { N = 50 };
 	static struct answer answers[N];
 	struct store_key keys[N];
+
+	open_store(2, 1);
+	ck_assert_int_eq(ASK(STORE_CHECK, 'a'), STORE_GONE);
+	redis_server_ask(&master, "CONFIG RESETSTAT");
+	for (int i = 0; i < N; i++) {
+		char name[16];
+
+		snprintf(name, sizeof(name), "key%d", i);
+		store_key_init(&keys[i], name);
+		answer_init(&answers[i], STORE_ACQUIRE, &keys[i], 'a');
+		fixture_submit(&fixture, &answers[i]);
+	}
+	for (int i = 0; i < N; i++) {
+		fixture_await(&fixture, &answers[i]);
+		ck_assert_msg(answers[i].op.status == STORE_OK, "%s", answers[i].text);
+		ck_assert_int_eq(redis_server_ask(&replicas[i % 2], "GET key%d", i)[0], 'a');
+		store_key_deinit(&keys[i]);
+	}
+	ck_assert_ptr_nonnull(
+		strstr(redis_server_ask(&master, "INFO commandstats"), "cmdstat_wait:calls=1,"));
+}
+END_TEST
+
+START_TEST(a_cooldown_that_a_replica_lacks_is_unconfirmed)
+{
+	const struct answer *answer;
+
+	open_store(2, 2);
+	expect_ok(STORE_ACQUIRE, 'a');
+	redis_server_pause(&replicas[0]);
+	answer = fixture_do(&fixture, STORE_COOLDOWN, &key, 'a');
+	ck_assert_int_eq(answer->op.status, STORE_UNKNOWN);
+	ck_assert(answer->op.is_unreplicated);
+	/* A new connection has written nothing that a WAIT could wait for, unless the repeat does.
+	 */
+	fixture_close(&fixture);
+	open_store(2, 2);
+	ck_assert_int_eq(ASK(STORE_COOLDOWN, 'a'), STORE_UNKNOWN);
+	redis_server_resume(&replicas[0]);
+	expect_ok(STORE_COOLDOWN, 'a');
+	ck_assert_int_eq(redis_server_ask(&replicas[0], "GET k")[0], 'b');
+}
+END_TEST
+
+START_TEST(the_error_names_the_replica_and_its_lag)
+{
+	char named[64];
+
+	snprintf(named, sizeof(named), ": replica 127.0.0.1:%d lags by ", replicas[_i].port);
+	open_store(2, 2);
+	redis_server_pause(&replicas[_i]);
+	expect_unconfirmed(STORE_ACQUIRE, named);
+	snprintf(named, sizeof(named), ": replica 127.0.0.1:%d is not connected",
+		 replicas[_i].port);
+	redis_server_kill(&replicas[_i]);
+	expect_unconfirmed(STORE_ACQUIRE, named);
+}
+END_TEST
+
+START_TEST(a_request_without_a_connection_is_refused_in_time)
+{
+	enum { N = 1000 }; /* several batches */
+	static struct answer answers[N];
+	static struct store_key keys[N];
 	int64_t began_ms = now_ms();
 	int n_queued = 0;
 
@@ -239,7 +303,8 @@ START_TEST(a_request_without_a_connection_is_refused_in_time)
 		fixture_await(&fixture, &answers[i]);
 		ck_assert(answers[i].op.status == STORE_REFUSED ||
 			  answers[i].op.status == STORE_UNKNOWN);
-		n_queued += strstr(answers[i].text, "pool_size = 1") != NULL;
+		n_queued += answers[i].op.status == STORE_REFUSED;
+		ck_assert_msg(strstr(answers[i].text, "replicas") != NULL, "%s", answers[i].text);
 	}
 	ck_assert_int_gt(n_queued, 0);
 	ck_assert_int_lt(now_ms() - began_ms, 2 * COMMAND_MS);
@@ -368,6 +433,9 @@ int main(void)
 	tcase_add_test(tcase, unreplicated_renewal_is_unknown_and_may_be_retried);
 	tcase_add_test(tcase, waiting_for_replicas_delays_no_other_command);
 	tcase_add_test(tcase, the_commands_for_one_key_stay_in_order);
+	tcase_add_test(tcase, locks_that_are_written_together_share_one_wait);
+	tcase_add_test(tcase, a_cooldown_that_a_replica_lacks_is_unconfirmed);
+	tcase_add_loop_test(tcase, the_error_names_the_replica_and_its_lag, 0, N_REPLICAS);
 	tcase_add_test(tcase, a_request_without_a_connection_is_refused_in_time);
 	tcase_add_test(tcase, connection_lost_while_waiting_leaves_the_command_to_be_settled);
 	tcase_add_test(tcase, a_lock_whose_wait_is_not_answered_is_unconfirmed);

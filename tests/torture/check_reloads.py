@@ -64,7 +64,7 @@ VALUES = {
     "slots": ["2", "3"],
     "turns": ["no", "users"],
     "pool_size": ["1", "3"],
-    "wait_replicas": ["0"],
+    "wait_replicas": ["0", "auto"],
     "username": ["ann", "bob"],
     "sentinel_username": ["ann"],
     "tls_server_name": ["localhost"],

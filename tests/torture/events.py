@@ -23,6 +23,8 @@ from connection import Connection
 RANDOM_S = 3
 # A rival's first request may be refused because its daemon has not yet connected to a new server.
 UNTIL_CONNECTED_MS = 30000
+# After this time, a master shows that a silent replica is late, and the judges have been asked about it.
+OUT_OF_STEP_S = 6
 # A cluster gives a master another replica after it has had none for this long.
 REPLICA_MIGRATION_DELAY_S = 5
 
@@ -107,17 +109,21 @@ class Events:
 
     # ---- servers with replicas
 
-    def are_enough(self, n_replicas: int) -> bool:
-        return n_replicas >= self.store.setup.wait_replicas
-
     def take_from_old_master(self, contest: Contest, n_replicas: int) -> None:
         """n_replicas: how many the master still reaches."""
-        contest.take(refusal=None if self.are_enough(n_replicas) else TOO_FEW_REPLICAS)
+        setup = self.store.setup
+        if setup.wait_replicas is not None:
+            contest.take(refusal=None if n_replicas >= setup.wait_replicas else TOO_FEW_REPLICAS)
+            return
+        # The daemon would lower its number only after a while, when the missing replicas are no longer in step.
+        end = time.monotonic() + OUT_OF_STEP_S
+        while time.monotonic() < end:
+            contest.take(refusal=TOO_FEW_REPLICAS)
 
     def fail_over(self, contest: Contest, successor: Server, followers: Sequence[Server]) -> None:
         """Promotes the successor. followers: the replicas that it can reach."""
         self.store.promote(successor, followers)
-        if self.are_enough(len(followers)):
+        if len(followers) >= (self.store.setup.wait_replicas or 0):
             contest.challenge()
         else:
             contest.expect_too_few_replicas()

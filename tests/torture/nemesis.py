@@ -34,7 +34,7 @@ url = {url}
 connect_timeout_ms = 1000
 command_timeout_ms = 500
 expiration_in_seconds = {expiration_s}
-wait_replicas = {wait_replicas}
+{wait_replicas}
 pool_size = {pool_size}
 key = {{name}}
 [mutex store-*]
@@ -107,7 +107,7 @@ class Nemesis:
         text = CONFIGURATION.format(
             url=self.store.url,
             expiration_s=self.expiration_s,
-            wait_replicas=wait_replicas,
+            wait_replicas="" if wait_replicas is None else f"wait_replicas = {wait_replicas}",
             pool_size=len(self.names) + 1 if wait_replicas else 2,
             slots=slots,
             limit=limit,

@@ -16,6 +16,7 @@ import socket
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Optional
 
 import world
 
@@ -32,12 +33,13 @@ class Setup:
     store: str  # a key of FORMS
     n_servers: int = 1  # of a quorum
     n_replicas: int = 0  # of each master
-    wait_replicas: int = 0
+    wait_replicas: Optional[int] = None  # None: the default, auto
     is_durable: bool = True  # False: the servers write no file
     uses_sockets: bool = False  # daemons may use the servers' Unix sockets, which no split of the network cuts
 
     def __str__(self) -> str:
-        replicas = f"-{self.wait_replicas}-of-{self.n_replicas}" if self.n_replicas else ""
+        number = "auto" if self.wait_replicas is None else self.wait_replicas
+        replicas = f"-{number}-of-{self.n_replicas}" if self.n_replicas else ""
         return self.store + replicas + ("" if self.is_durable else "-volatile")
 
 
@@ -452,7 +454,7 @@ class Cluster(Store):
     # A setting that a claim depends on must be in the documentation.
     SETTINGS = {
         "cluster-require-full-coverage": "no",  # redmutexd.ini(5)
-        "cluster-allow-replica-migration": "no",  # safety.md
+        "cluster-allow-replica-migration": "no",  # redmutexd.ini(5), for a number in wait_replicas
         # With these two, the test decides when a failover happens, and may promote even a stale replica.
         "cluster-node-timeout": str(NEVER_MS),
         "cluster-replica-validity-factor": "0",

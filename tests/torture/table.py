@@ -7,7 +7,7 @@ claim, and that the round can fail.
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 import procedures
 import rules
@@ -54,13 +54,22 @@ def row(setups: Sequence[Setup], failover: Sequence[Case], split: Sequence[Case]
     return Row(*([Claim(setup, *case) for setup in setups for case in cases] for cases in cells))
 
 
-def replicated(wait_replicas: int, n_replicas: int) -> list[Setup]:
+def replicated(n_replicas: int, wait_replicas: Optional[int] = None) -> list[Setup]:
     return [Setup(store, n_replicas=n_replicas, wait_replicas=wait_replicas) for store in ("sentinel", "cluster")]
+
+
+def replicated_row(store: str) -> Row:
+    """With default settings. Some events need a second replica."""
+    one, two = (Setup(store, n_replicas=n) for n in (1, 2))
+    return Row(
+        crashes=[Claim(two, Events.crashes, 1)],
+        failover=[Claim(one, Events.master_dies, 1), Claim(two, Events.stale_replica_promoted, 1)],
+        split=[Claim(one, Events.master_split_off, 1), Claim(two, Events.master_split_off_with_a_replica, 1)],
+    )
 
 
 ONE = Setup("one")
 THREE = Setup("quorum", n_servers=3)
-SENTINEL, CLUSTER = replicated(0, 2)
 
 # The first table under "Several servers", by the text of its first column.
 ROWS = {
@@ -70,21 +79,8 @@ ROWS = {
         failover=[(Events.server_replaced_after_leases, 1), (Events.server_replaced_at_once, 2)],
         split=[(Events.host_split_off, 1)],
     ),
-    "Sentinel": row([SENTINEL], failover=[(Events.master_dies, 2)], split=[(Events.master_split_off, 2)]),
-    "A cluster": row([CLUSTER], failover=[(Events.master_dies, 2)], split=[(Events.master_split_off, 2)]),
-    "Sentinel or a cluster, with one replica and `wait_replicas = 1`": row(
-        replicated(1, 1), failover=[(Events.master_dies, 1)], split=[(Events.master_split_off, 1)]
-    ),
-    "The same, with two replicas and `wait_replicas = 1`": row(
-        replicated(1, 2),
-        failover=[(Events.master_dies, 1), (Events.stale_replica_promoted, 2)],
-        split=[(Events.master_split_off, 1), (Events.master_split_off_with_a_replica, 2)],
-    ),
-    "The same, with two replicas and `wait_replicas = 2`": row(
-        replicated(2, 2),
-        failover=[(Events.stale_replica_promoted, 1)],
-        split=[(Events.master_split_off_with_a_replica, 1)],
-    ),
+    "Sentinel": replicated_row("sentinel"),
+    "A cluster": replicated_row("cluster"),
 }
 CELLS = [claim for cells in ROWS.values() for claims in cells for claim in claims]
 
@@ -96,15 +92,22 @@ CHANGES_OF_SERVERS = [
     Claim(ONE, Events.servers_changed_without_a_pause, 2),
 ]
 
-# The page's two conditions for a cluster. Without the second, locks are not lost, but refused.
-CLUSTER_CONDITIONS = [
-    Claim(
-        Setup("cluster", n_replicas=1, wait_replicas=1),
-        Events.master_dies_while_a_hash_slot_moves,
-        1 if procedures.replicas_know_of_moves() else 2,
-    ),
+# What redmutexd.ini(5) says of a number in wait_replicas: it is safe only if it covers all replicas.
+NUMBERS = [
+    *(Claim(setup, Events.master_split_off, 1) for setup in replicated(1, wait_replicas=1)),
+    *(Claim(setup, Events.stale_replica_promoted, 2) for setup in replicated(2, wait_replicas=1)),
+    *(Claim(setup, Events.stale_replica_promoted, 1) for setup in replicated(2, wait_replicas=2)),
+    # If replicas migrate, locks are not lost, but refused.
     Claim(Setup("cluster", n_replicas=2, wait_replicas=2), Events.replicas_return, 1),
     Claim(Setup("cluster", n_replicas=2, wait_replicas=2), Events.replicas_return_after_another_migrated, 1),
+]
+
+RESHARDING = [
+    Claim(
+        Setup("cluster", n_replicas=1),
+        Events.master_dies_while_a_hash_slot_moves,
+        1 if procedures.replicas_know_of_moves() else 2,
+    )
 ]
 
 PROCEDURES = [Claim(Setup("stock-cluster"), procedure, 1) for procedure in procedures.available()]
@@ -113,6 +116,11 @@ PROCEDURES = [Claim(Setup("stock-cluster"), procedure, 1) for procedure in proce
 TWINS = [
     *(Claim(replace(one.setup, is_durable=False), one.event, 2) for one in CELLS if one.event is Events.crashes),
     *(Claim(setup, Events.host_split_off_and_keys_expire_early, 2) for setup in (ONE, THREE)),
+    *(
+        Claim(replace(one.setup, wait_replicas=0), one.event, 2)
+        for one in CELLS
+        if one.setup.n_replicas and one.event is not Events.crashes
+    ),
 ]
 
-CLAIMS = {claim.name: claim for claim in CELLS + CHANGES_OF_SERVERS + CLUSTER_CONDITIONS + PROCEDURES + TWINS}
+CLAIMS = {claim.name: claim for claim in CELLS + CHANGES_OF_SERVERS + NUMBERS + RESHARDING + PROCEDURES + TWINS}

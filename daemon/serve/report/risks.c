@@ -14,13 +14,13 @@
 char *risk_of_failover(const struct server_store *store)
 {
 	const char *hint = "set 'wait_replicas' to the number of replicas, which must then all "
-			   "stay up, or to 0 to accept the risk";
+			   "stay up, or to auto to accept the risk";
 
 	if (!store->lacks_wait_replicas || !store->store->can_fail_over)
 		return NULL;
 	if (store->server->store_env.is_for_url)
 		hint = "add wait_replicas=N to the URL for N replicas, which must then all stay "
-		       "up, or =0 to accept the risk";
+		       "up, or =auto to accept the risk";
 	return xasprintf("%s: a failover can lose locks that no replica has yet, so two jobs can "
 			 "overlap" PROTO_TEXT_HINT "%s",
 			 store->store->name, hint);

@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_SERVE_REPORT_RISKS_H
 #define REDMUTEXD_SERVE_REPORT_RISKS_H
 /*
- * Two defaults that are risky in Redis: no wait_replicas in a store that can fail over, and the
- * lease of an hour. Writing the key, with any value, accepts the risk.
+ * Two defaults that can be risky in Redis: wait_replicas in a store whose failovers it cannot make
+ * safe, and the lease of an hour. Writing the key, with any value, accepts the risk.
  *
  * Only `status` and the log name them. They are no warnings of the configuration, which clients and
  * `redmutexd -t` would print.

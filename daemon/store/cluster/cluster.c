@@ -121,6 +121,8 @@ static struct node *node_open(struct cluster *cluster, const char *host, int por
 		.stats = &cluster->front->stats,
 		.n_nodes = &cluster->n_nodes,
 		.tls = cluster->tls,
+		.judges = node_judges(node),
+		.can_fail_over = &cluster->front->can_fail_over,
 	};
 
 	node->cluster = cluster;
@@ -167,6 +169,7 @@ static void node_close(struct node *node)
 			hash_slot->redirect->unsettled = NULL;
 	}
 	store_free(node->store);
+	judge_free(node->judge);
 	free(node->host);
 	free(node->shown_host);
 	free(node);
@@ -464,11 +467,27 @@ static void cluster_warnings(const struct store *store, store_warning_fn *fn, vo
 		if (node->n_hash_slots > 0)
 			store_warnings(node->store, fn, arg);
 	}
+	if (cluster->refuses_views)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_NO_VIEWS);
 	if (cluster_is_unverified(cluster))
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_UNVERIFIED);
 }
 
+static int cluster_n_confirming(const struct store *store)
+{
+	const struct cluster *cluster = container_of(store, const struct cluster, store);
+	const struct node *node;
+	int n = -1;
+
+	LIST_FOREACH (node, &cluster->nodes, entry) {
+		if (node->n_hash_slots > 0)
+			n = store_fewer_confirming(n, store_n_confirming(node->store));
+	}
+	return n;
+}
+
 static const struct store_class cluster_class = {
+	.n_confirming = cluster_n_confirming,
 	.refusal = cluster_refusal,
 	.warnings = cluster_warnings,
 	.take_login = cluster_take_login,

@@ -7,6 +7,7 @@
  *	cluster.c		the nodes, and the store that consists of them
  *	redirect.c	commands for hash slots that move from one node to another
  *	map.c		which node serves which hash slot
+ *	judges.c	whether the other masters vouch for one that lacks a replica
  */
 #include "store/cluster/cluster.h"
 
@@ -28,7 +29,12 @@ enum {
 	IDLE_NODE_US = 10 * 1000000,
 };
 
+#define WARNING_NO_VIEWS                                                                           \
+	"CLUSTER NODES is not allowed, so a failed replica stops grants until the node timeout; "  \
+	"hint: add +cluster|nodes to the ACL rule, see redmutexd(8)"
+
 struct cluster;
+struct judge;
 
 /* A node that serves hash slots, or that served some until a moment ago. */
 struct node {
@@ -43,6 +49,9 @@ struct node {
 	unsigned n_ops;	       /* number of ops that the node has not answered yet */
 	bool is_scanned;       /* used inside scan_next_node() only */
 	int64_t idle_since_us;
+	char id[SERVER_ID_SIZE]; /* empty: not known */
+	unsigned n_replicas;	 /* in the last map */
+	struct judge *judge;	 /* owned; NULL: the node was never asked about another one */
 };
 
 /* The state of a hash slot while it moves to another node, or has an unsettled command. */
@@ -86,6 +95,7 @@ struct cluster {
 	bool changed; /* hash slots got another master since the last STORE_EVENT_CHANGED */
 	bool watches_may_move; /* some watches may have to move to another node */
 	bool sweep;	       /* close unused nodes in the next flush */
+	bool refuses_views;    /* the last answer to CLUSTER NODES was a refusal */
 	bool ending;
 
 	/*
@@ -170,5 +180,15 @@ bool cluster_continue(struct cluster *cluster);
 void cluster_map_init(struct cluster *cluster);
 /* Asks the nodes for a new map, but not sooner than REFRESH_SOON_MS after the last round. */
 void cluster_refresh(struct cluster *cluster);
+
+/* ------------------------------------------------------------------ judges.c */
+/* Return: the other masters, as the judges of this one. */
+struct judges node_judges(struct node *node);
+void judge_free(struct judge *judge);
+/*
+ * Does a reply to CLUSTER NODES show the node as a master that answers, and that has hash slots?
+ * @n_alive: out; the number of its replicas that answer
+ */
+bool cluster_view_vouches(const char *view, const char *master_id, unsigned *n_alive);
 
 #endif

@@ -174,7 +174,8 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 	node = cluster_node(cluster, host, range.master.port);
 	if (!node)
 		return;
-	cluster->front->can_fail_over |= range.has_replicas;
+	node->n_replicas = range.n_replicas;
+	snprintf(node->id, sizeof(node->id), "%s", range.master_id);
 	/* Stop at an overlap. Thousands of overlapping ranges would hold up the event loop. */
 	for (unsigned i = range.first; i <= range.last && !map[i]; i++)
 		map[i] = node;

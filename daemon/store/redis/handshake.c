@@ -161,8 +161,7 @@ static void handshake_read_info(struct handshake *shake, const char *info)
 	shake->n_clients = strtoll(value, NULL, 10);
 	info_field(info, "role", value, sizeof(value));
 	shake->is_replica = strcmp(value, "slave") == 0;
-	info_field(info, "connected_slaves", value, sizeof(value));
-	shake->has_replicas = strtoll(value, NULL, 10) > 0;
+	census_read(&shake->census, info);
 	info_field(info, "master_replid", shake->history, sizeof(shake->history));
 	/* INFO has min_slaves_good_slaves if min-replicas-to-write is set (server.c). */
 	shake->needs_replicas = strstr(info, "min_slaves_good_slaves:");

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "store/redis/census.h"
 #include "store/redis/error_reply.h"
 #include "store/redis/resp.h"
 #include "store/redis/script.h"
@@ -26,7 +27,8 @@ struct handshake {
 	char history[SERVER_ID_SIZE]; /* replication id (master_replid); empty: not known */
 	int64_t n_clients;	      /* connections of all clients; 0: not known */
 	bool is_stale;		      /* see handshake_resume() */
-	bool is_replica, has_replicas;
+	bool is_replica;
+	struct census census;
 	bool may_be_cluster; /* INFO says so, or was refused */
 	bool asks_map;	     /* handshake_ask_map() was called */
 	unsigned n_masters; /* in the map of the cluster: 1, or 2 for several; 0: there is no map */

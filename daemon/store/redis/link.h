@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "store/backoff.h"
+#include "store/redis/confirm.h"
 #include "store/redis/conn.h"
 #include "store/redis/counters.h"
 #include "store/redis/handshake.h"
@@ -38,6 +39,7 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *	returned	a node has redirected the op, or a former master has refused it
  *	probes_publish	the first of the n_ahead replies is to a PUBLISH, see link_pubsub.c
  *	probes_loss	the next of them is to the probe of the loss channel
+ *	waits		a success is answered only when the replicas have confirmed the batch
  */
 
 /* How to write an op that a node of a cluster has redirected. */
@@ -61,13 +63,6 @@ enum link_pubsub {
 	LINK_REPORT_LOSS,     /* PUBSUB NUMSUB and PUBLISH, on the loss channel */
 	LINK_LISTEN_FOR_LOSS, /* SUBSCRIBE to that channel */
 	N_LINK_PUBSUB
-};
-
-/* The result of a WAIT. */
-struct link_wait {
-	const char *failure; /* NULL: enough replicas have the connection's writes */
-	bool is_refused;     /* the reply was no number of replicas */
-	bool is_for_lock;    /* the command before it has stored or renewed a lock */
 };
 
 /*
@@ -104,8 +99,6 @@ struct link_class {
 			     const char *error);
 	/* The server has answered a write. @error: why it refused; NULL: the write succeeded. */
 	void (*wrote)(const struct link_setup *setup, const struct error_reply *error);
-	/* The server has answered a WAIT. */
-	void (*waited)(struct link *link, const struct link_wait *wait);
 	/* Does this daemon subscribe to that key's channel? */
 	enum link_listens (*listens)(struct link *link, const struct store_key *key);
 	/*
@@ -123,7 +116,7 @@ struct link_setup {
 	const char *name; /* name of the store, for messages */
 	struct login login;
 	int db;
-	unsigned wait_replicas; /* replicas that must have a lock before it is granted */
+	struct replicas *replicas;
 	unsigned n_links;
 	bool has_no_valid_host; /* as in redis://$HOST, so each failure is lasting */
 	bool detects_cluster;	/* the handshake counts the masters of a cluster */
@@ -152,22 +145,21 @@ enum link_state {
 	LINK_DRAINING,	 /* writes no more ops, and closes after the last answer */
 };
 
-/*
- * With wait_replicas, one op at a time is in flight, since WAIT blocks all later commands of its
- * connection. The phase tells which reply comes next.
- */
+/* Tells which replies are outstanding besides those to the ops. */
 enum link_phase {
-	PHASE_COMMAND, /* the reply to an op's command */
-	PHASE_WAIT,    /* the reply to a WAIT; an op that has failed does not wait for it */
-	PHASE_PROBE,   /* the reply to link_send_probe() */
+	PHASE_COMMAND, /* none */
+	PHASE_CONFIRM, /* after the ops' replies: those to INFO or WAIT, see confirm.h */
+	PHASE_PROBE,   /* before the ops' replies: that to link_send_probe() */
 };
 
 struct link {
 	const struct link_setup *setup;
 	struct conn conn;
 	enum link_state state;
-	struct link_ops waiting; /* not written yet; ops with link.again come first */
-	struct link_ops sent;	 /* written and not answered, in the order of their replies */
+	struct link_ops waiting;     /* not written yet; ops with link.again come first */
+	struct link_ops sent;	     /* written and not answered, in the order of their replies */
+	struct link_ops unconfirmed; /* carried out by the master; they wait for the replicas */
+	struct confirmation confirmation;
 	enum link_phase phase;
 	int64_t phase_deadline_us;   /* for a WAIT or a probe, if no op waits for its reply */
 	struct error_reply declined; /* the last error in reply to MULTI or a queued command */
@@ -242,8 +234,8 @@ bool link_is_settled(struct link *link);
  * STORE_UNSETTLED_US, even if the link can't connect, for example because of too many clients.
  */
 void link_note_server_alive(struct link *link);
-/* Sends a WAIT that does not block, if the link is up and idle. waited() gets the result. */
-void link_count_replicas(struct link *link);
+/* If the link is up and idle, asks about the replicas. See confirmation_begin_probe(). */
+void link_probe_replicas(struct link *link, bool is_in_outage);
 /* Sends a test write on a link that is up and idle. Later, wrote() gets the result. */
 void link_send_probe(struct link *link, const struct store_key *key);
 /* Writes the waiting ops. Return: whether done() was called. */

@@ -60,11 +60,6 @@ static inline bool link_probes_write(const struct link *link, const struct store
 	       handshake_allows_transactions(&link->shake);
 }
 
-static inline bool link_waits_for_replicas(const struct link *link, const struct store_op *op)
-{
-	return link->setup->wait_replicas > 0 && script_needs_replicas(op);
-}
-
 /* ------------------------------------------------------------------ link.c */
 /* Closes the connection. Commands in flight are answered UNKNOWN. */
 void link_fail(struct link *link, const char *why, bool lasting);
@@ -80,11 +75,14 @@ void link_answer(struct link *link, struct store_op *op);
 /* Answers REFUSED or UNKNOWN. */
 void link_answer_failure(struct link *link, struct store_op *op, enum store_status status,
 			 bool lasting, const char *why);
+/* Counts the reply to an op, and its latency. */
+void link_count_reply(struct link *link, const struct store_op *op);
 /*
- * Answers an op that the master has carried out, but not enough replicas. The value must not be
+ * Answers the ops that have waited for the replicas. After a failure, their values must not be
  * removed from here: only the core knows whether it will send the same value again.
+ * @failure: NULL: the replicas have confirmed the ops
  */
-void link_answer_unreplicated(struct link *link, struct store_op *op, const char *why);
+void link_answer_unconfirmed(struct link *link, const char *failure);
 /*
  * Answers all ops of a list, but none that done() submits meanwhile.
  * Return: true if there were any.
@@ -93,11 +91,13 @@ bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status 
 		     bool lasting, const char *why);
 /* Callback of deadline_timer. Fails expired ops; a timeout in flight closes the connection. */
 void link_deadline_cb(evutil_socket_t fd, short what, void *arg);
+/* Return: the earliest deadline of the ops that are written and not answered, or CLOCK_NEVER. */
+int64_t link_batch_deadline_us(const struct link *link);
 /* Refuses the waiting ops with a deadline up to @until_us. Return: whether there were any. */
 bool link_refuse_late(struct link *link, int64_t until_us);
 /* Sets the timer for the first deadline of all ops, if there is any. */
 void link_arm_deadline(struct link *link);
-/* Notes that the next reply is to a WAIT or a lone probe. */
+/* Notes that replies are outstanding which belong to no op. */
 void link_expect(struct link *link, enum link_phase phase);
 /*
  * Called when the server has done nothing, for example because it lacks the op's script. Queues the

@@ -10,6 +10,7 @@
 
 #include "proto/basics.h"
 #include "store/message.h"
+#include "util/histogram.h"
 
 /* ------------------------------------------------------------------ answers */
 
@@ -35,12 +36,31 @@ void link_answer_failure(struct link *link, struct store_op *op, enum store_stat
 	link_answer(link, op);
 }
 
-void link_answer_unreplicated(struct link *link, struct store_op *op, const char *why)
+void link_count_reply(struct link *link, const struct store_op *op)
 {
-	message_format(link->text, sizeof(link->text), "%s: %s", link->setup->name, why);
-	link_fail_op(op, STORE_UNKNOWN, false, link->text);
-	op->is_unreplicated = true;
-	link_answer(link, op);
+	struct store_stats *stats = link->setup->stats;
+	const int64_t latency_us = link_now_us(link) - op->submitted_us;
+
+	HISTOGRAM_COUNT(stats->latency_buckets, stats->latency_us_sum, latency_us);
+	stats->replies++;
+}
+
+void link_answer_unconfirmed(struct link *link, const char *failure)
+{
+	struct store_op *op;
+
+	while ((op = TAILQ_FIRST(&link->unconfirmed))) {
+		TAILQ_REMOVE(&link->unconfirmed, op, entry);
+		link_count_reply(link, op);
+		if (failure) {
+			message_format(link->text, sizeof(link->text), "%s: %s", link->setup->name,
+				       failure);
+			link_fail_op(op, STORE_UNKNOWN, false, link->text);
+			op->is_unreplicated = true;
+			link->setup->stats->errors++;
+		}
+		link_answer(link, op);
+	}
 }
 
 bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status status,
@@ -71,12 +91,20 @@ static int64_t link_first_deadline_us(const struct link_ops *ops)
 	return first_us;
 }
 
+int64_t link_batch_deadline_us(const struct link *link)
+{
+	return min_i64(link_first_deadline_us(&link->unconfirmed),
+		       link_first_deadline_us(&link->sent));
+}
+
 /* Return: the earliest deadline of the commands in flight. */
 static int64_t link_reply_deadline_us(const struct link *link)
 {
-	if (link->phase != PHASE_COMMAND && TAILQ_EMPTY(&link->sent))
+	const int64_t first_us = link_batch_deadline_us(link);
+
+	if (link->phase != PHASE_COMMAND && first_us == CLOCK_NEVER)
 		return link->phase_deadline_us;
-	return link_first_deadline_us(&link->sent);
+	return first_us;
 }
 
 static void link_wake_at(struct link *link, int64_t deadline_us)
@@ -114,11 +142,13 @@ bool link_refuse_late(struct link *link, int64_t until_us)
 			snprintf(text, sizeof(text), "%s", link->last_failure);
 		else if (link->state == LINK_CONNECTING && link->conn.is_overdue)
 			conn_describe_timeout(&link->conn, text, sizeof(text));
-		else if (link->state == LINK_UP && setup->wait_replicas > 0)
+		else if (link->state == LINK_UP && setup->replicas->refusal)
+			snprintf(text, sizeof(text), "%s", setup->replicas->failure);
+		else if (link->state == LINK_UP && setup->replicas->rule.n_needed > 0)
 			snprintf(text, sizeof(text),
-				 "all connections (pool_size = %u) have been waiting for replicas "
-				 "for more than %lld ms",
-				 setup->n_links, ms);
+				 "earlier locks have been waiting for replicas for more than %lld "
+				 "ms",
+				 ms);
 		else
 			snprintf(text, sizeof(text), "%s within %lld ms",
 				 link->hung ? "no reply" : "not connected", ms);
@@ -134,16 +164,17 @@ bool link_refuse_late(struct link *link, int64_t until_us)
 /* Closes the connection, since a reply is overdue. */
 static void link_time_out(struct link *link)
 {
-	struct store_op *op = TAILQ_FIRST(&link->sent);
 	char text[LINK_TEXT_SIZE];
 
 	link->setup->stats->timeouts++;
 	snprintf(text, sizeof(text), "no reply within %lld ms",
 		 (long long)link->setup->command_timeout_ms);
 	/* An idle Redis ends a WAIT up to 100 ms late, which may be after the op's deadline. */
-	if (op && link->phase == PHASE_WAIT) {
-		TAILQ_REMOVE(&link->sent, op, entry);
-		link_answer_unreplicated(link, op, text);
+	if (link->phase == PHASE_CONFIRM && TAILQ_EMPTY(&link->sent)) {
+		const bool is_granted =
+			confirmation_abandon(&link->confirmation, link->state == LINK_UP);
+
+		link_answer_unconfirmed(link, is_granted ? NULL : text);
 	}
 	link->hung = true;
 	link_fail(link, text, false);
@@ -245,6 +276,10 @@ bool link_has_op_for_mutex(const struct link *link, const struct store_op *op)
 	const struct store_op *other;
 
 	TAILQ_FOREACH (other, &link->sent, entry) {
+		if (ops_share_mutex(other, op))
+			return true;
+	}
+	TAILQ_FOREACH (other, &link->unconfirmed, entry) {
 		if (ops_share_mutex(other, op))
 			return true;
 	}

@@ -4,10 +4,7 @@
 
 #include "store/redis/link_private.h"
 
-#include <stdio.h>
-
 #include "store/slots.h"
-#include "util/histogram.h"
 #include "util/log.h"
 
 /* ------------------------------------------------------------------ probes */
@@ -121,24 +118,10 @@ static void link_count_others(struct link *link, struct store_op *op)
 
 /* ------------------------------------------------------------------ replies */
 
-/* Takes the first op out of `sent`, and counts its reply. */
-static inline struct store_op *link_take_sent(struct link *link)
-{
-	struct store_stats *stats = link->setup->stats;
-	struct store_op *op = TAILQ_FIRST(&link->sent);
-	const int64_t latency_us = link_now_us(link) - op->submitted_us;
-
-	TAILQ_REMOVE(&link->sent, op, entry);
-	HISTOGRAM_COUNT(stats->latency_buckets, stats->latency_us_sum, latency_us);
-	stats->replies++;
-	return op;
-}
-
 static void link_op_reply(struct link *link, const redisReply *reply)
 {
 	struct store_op *op = TAILQ_FIRST(&link->sent);
-	const bool waits = link_waits_for_replicas(link, op);
-	bool in_transaction = script_is_transaction(op), is_error, is_read;
+	bool in_transaction = script_is_transaction(op), is_error, is_read, waits;
 	const struct error_reply *error = &link->conn.error;
 	struct error_reply nested;
 
@@ -164,18 +147,21 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 			counters_note_new(link->setup->counters, op->link.counter_ttl,
 					  link_now_us(link));
 	}
-	if (waits)
-		link_expect(link, PHASE_WAIT);
+	TAILQ_REMOVE(&link->sent, op, entry);
+	if (link->phase == PHASE_CONFIRM)
+		link->confirmation.blocked_us = link_now_us(link);
 	/* A success is answered after the replicas have confirmed it, other answers at once. */
-	if (waits && is_read && op->status == STORE_OK)
-		return;
-	link_take_sent(link);
+	waits = op->link.waits && is_read && op->status == STORE_OK;
+	if (!waits)
+		link_count_reply(link, op);
 	if (link_has_again(link) && !is_error && link_overtakes(link, op, is_read))
 		return;
 	if (is_error && in_transaction) {
 		link_transaction_error(link, op, error);
 	} else if (is_error) {
 		link_op_error(link, op, error);
+	} else if (waits) {
+		TAILQ_INSERT_TAIL(&link->unconfirmed, op, entry);
 	} else if (is_read) {
 		link_answer(link, op);
 	} else {
@@ -187,49 +173,38 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 	}
 }
 
-/* Handles the reply to WAIT: the number of replicas that have the lock. */
-static void link_wait_reply(struct link *link, const redisReply *reply)
+/* Handles the reply to an INFO or a WAIT. After the last one, the batch is answered. */
+static void link_confirmation_reply(struct link *link, const redisReply *reply)
 {
-	char text[LINK_TEXT_SIZE];
-	struct link_wait wait = {
-		.failure = text,
-		.is_refused = reply->type != REDIS_REPLY_INTEGER,
-		.is_for_lock = !TAILQ_EMPTY(&link->sent),
+	struct confirmation *confirmation = &link->confirmation;
+	const int64_t now_us = link_now_us(link);
+	const struct confirm_facts facts = {
+		.now_us = now_us,
+		.left_us = link_batch_deadline_us(link) - now_us,
+		.round_trip_us = link->round_trip_us,
+		.has_locks = !TAILQ_EMPTY(&link->unconfirmed),
+		.is_current = link->state == LINK_UP,
 	};
 
-	link->phase = PHASE_COMMAND;
-	if (wait.is_refused)
-		snprintf(text, sizeof(text), "cannot wait for replicas: %s",
-			 reply->type == REDIS_REPLY_ERROR ? reply->str : "expected an integer");
-	else if (reply->integer < (long long)link->setup->wait_replicas)
-		snprintf(text, sizeof(text), "only %lld of %u replicas confirmed the lock",
-			 reply->integer, link->setup->wait_replicas);
-	else
-		wait.failure = NULL;
-	link->setup->class->waited(link, &wait);
-	if (!wait.is_for_lock)
+	if (!confirmation_take(confirmation, reply, link->conn.error.raw, &facts)) {
+		if (resp_len(&link->conn.out) > 0)
+			conn_flush_later(&link->conn);
 		return;
-	if (wait.failure) {
-		link->setup->stats->errors++;
-		link_answer_unreplicated(link, link_take_sent(link), wait.failure);
-	} else {
-		link_answer(link, link_take_sent(link));
 	}
+	link->phase = PHASE_COMMAND;
+	replicas_note_outcome(link->setup->replicas, link, &confirmation->outcome);
+	link_answer_unconfirmed(link, confirmation->outcome.failure);
 }
 
 void link_command_reply(struct link *link, const redisReply *reply)
 {
 	link->hung = false;
-	switch (link->phase) {
-	case PHASE_COMMAND:
-		link_op_reply(link, reply);
-		break;
-	case PHASE_PROBE:
+	if (link->phase == PHASE_PROBE) {
 		link->phase = PHASE_COMMAND;
 		link_probe_reply(link, reply);
-		break;
-	case PHASE_WAIT:
-		link_wait_reply(link, reply);
-		break;
+	} else if (!TAILQ_EMPTY(&link->sent)) {
+		link_op_reply(link, reply);
+	} else {
+		link_confirmation_reply(link, reply);
 	}
 }

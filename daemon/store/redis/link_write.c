@@ -8,6 +8,8 @@
 
 #include "proto/basics.h"
 
+enum { BATCH_MAX = 128 }; /* the most ops that share one WAIT */
+
 /* Notes whether the server will count this daemon among the channel's subscribers. */
 static void link_note_listens(struct link *link, struct store_op *op)
 {
@@ -65,21 +67,12 @@ static struct script_caller link_caller(const struct link *link)
 	};
 }
 
-static void link_write_wait(struct link *link, unsigned n_replicas, int64_t wait_ms)
+void link_probe_replicas(struct link *link, bool is_in_outage)
 {
-	resp_command(&link->conn.out, "WAIT", 2);
-	resp_integer(&link->conn.out, n_replicas);
-	resp_integer(&link->conn.out, wait_ms > 0 ? wait_ms : 1); /* 0: no timeout */
-	link->setup->stats->commands++;
-}
-
-void link_count_replicas(struct link *link)
-{
-	if (link->state != LINK_UP || !link_has_no_ops(link))
+	if (link->state != LINK_UP || !link_has_no_ops(link) ||
+	    !confirmation_begin_probe(&link->confirmation, is_in_outage))
 		return;
-	/* Asked for no replicas, Redis answers at once, and sends nothing to the replicas. */
-	link_write_wait(link, 0, 0);
-	link_expect(link, PHASE_WAIT);
+	link_expect(link, PHASE_CONFIRM);
 	link_arm_deadline(link);
 	conn_flush(&link->conn);
 }
@@ -111,38 +104,62 @@ static void link_write_first(struct link *link)
 	op->written = true;
 	TAILQ_INSERT_TAIL(&link->sent, op, entry);
 	link->setup->stats->commands++;
-	if (link_waits_for_replicas(link, op)) {
-		/* Only half of the time, since a missed deadline closes the connection. */
-		const int64_t wait_ms = (op->deadline_us - link_now_us(link)) / 2 / MS_US;
-
-		link_write_wait(link, link->setup->wait_replicas, wait_ms);
-	}
 }
 
-/* A glance has no WAIT, and a LIST may send thousands. So the next op need not await its answer. */
-static bool link_may_follow_glance(const struct link *link)
+/* Would the op's answer overtake that of an op of its mutex which waits for the replicas? */
+static bool op_would_overtake(const struct store_op *op, struct store_op *const *batch, unsigned n)
 {
-	return !link->hung && TAILQ_LAST(&link->sent, link_ops)->is_glance;
+	for (unsigned i = 0; i < n; i++) {
+		if (ops_share_mutex(batch[i], op))
+			return true;
+	}
+	return false;
+}
+
+/* Writes waiting ops, and then the commands by which the replicas confirm their locks. */
+static void link_write_batch(struct link *link)
+{
+	const int64_t now_us = link_now_us(link);
+	struct store_op *batch[BATCH_MAX], *op;
+	unsigned n = 0;
+
+	while ((op = TAILQ_FIRST(&link->waiting)) && n < BATCH_MAX &&
+	       !op_would_overtake(op, batch, n)) {
+		op->link.waits = script_needs_replicas(op) || op->verb == STORE_COOLDOWN;
+		if (op->link.waits)
+			batch[n++] = op;
+		link_write_first(link);
+		if (link->hung)
+			break;
+	}
+	if (n == 0)
+		return;
+	confirmation_begin(&link->confirmation, now_us, link_batch_deadline_us(link) - now_us);
+	link_expect(link, PHASE_CONFIRM);
 }
 
 static void link_write(struct link *link)
 {
+	if (link->phase == PHASE_CONFIRM)
+		return;
 	/*
-	 * In two cases, only one op is written before the next answer. With wait_replicas, a WAIT
-	 * blocks the connection. After a timeout, the server may hang: each lock that it grants
-	 * late has to be removed again, so it gets no more ops until it answers.
-	 */
-	const bool one_by_one = link->setup->wait_replicas > 0 || link->hung;
-
-	/*
+	 * After a timeout, the server may hang: each lock that it grants late has to be removed
+	 * again, so it gets only one op until it answers.
+	 *
 	 * Before ops are written again, wait for the answers to all ops in flight. The server may
 	 * lack their scripts, too. Then these ops are written again as well, in the original order.
 	 */
-	if ((one_by_one || link_has_again(link)) && !link_nothing_in_flight(link))
+	if ((link->hung || link_has_again(link)) && !link_nothing_in_flight(link))
 		return;
-	do
+	if (replicas_prepare(link->setup->replicas, link_now_us(link))) {
+		if (link->phase == PHASE_COMMAND)
+			link_write_batch(link);
+		return;
+	}
+	do {
+		TAILQ_FIRST(&link->waiting)->link.waits = false;
 		link_write_first(link);
-	while (!TAILQ_EMPTY(&link->waiting) && (!one_by_one || link_may_follow_glance(link)));
+	} while (!TAILQ_EMPTY(&link->waiting) && !link->hung);
 }
 
 /*
@@ -154,7 +171,9 @@ static int64_t link_least_time_us(const struct link *link)
 	const int64_t timeout_us = link->setup->command_timeout_ms * MS_US;
 	const int64_t least_us = min_i64(link->round_trip_us * 5 / 4, timeout_us / 2);
 
-	return link->setup->wait_replicas > 0 ? max_i64(least_us, timeout_us / 8) : least_us;
+	if (replica_rule_n_required(&link->setup->replicas->rule) == 0)
+		return least_us;
+	return max_i64(least_us, timeout_us / 8);
 }
 
 bool link_flush(struct link *link)

@@ -2,8 +2,8 @@
 /*
  * Locks in one Redis server: links for commands, and a watcher for messages.
  *
- * Usually one link has all ops, and the others are spares. With wait_replicas an op blocks its link
- * until the replicas have answered, so the ops are spread over all links.
+ * Usually one link has all ops, and the others are spares. With a number for wait_replicas, a
+ * missing replica blocks a link for as long as it is missing, so the ops are spread over all links.
  */
 #include "config.h"
 
@@ -44,6 +44,11 @@ static struct redis *redis_of_link(struct link *link)
 
 /* ------------------------------------------------------------------ links */
 
+static bool redis_spreads_ops(const struct redis *redis)
+{
+	return redis->settings.wait_replicas > 0;
+}
+
 /* Return: a link without ops that is up, or NULL if there is none. */
 static struct link *redis_find_quiet(const struct redis *redis)
 {
@@ -57,7 +62,7 @@ static struct link *redis_find_quiet(const struct redis *redis)
 }
 
 /*
- * Chooses a link for an op with wait_replicas: the link that has earlier ops of the same mutex,
+ * Chooses a link if ops are spread: the link that has earlier ops of the same mutex,
  * otherwise one without ops, otherwise the next link, round-robin.
  */
 static struct link *redis_choose_link(struct redis *redis, const struct store_op *op)
@@ -74,7 +79,7 @@ static struct link *redis_choose_link(struct redis *redis, const struct store_op
 	return &redis->links[redis->current];
 }
 
-/* With wait_replicas: moves the waiting ops of disconnected links to idle links. */
+/* If ops are spread: moves the waiting ops of disconnected links to idle links. */
 static void redis_move_ops(struct redis *redis)
 {
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
@@ -114,8 +119,8 @@ void redis_submit_again(struct store *store, struct store_op *op)
 	struct redis *redis = redis_of(store);
 
 	op->written = false;
-	link_submit(redis->setup.wait_replicas > 0 ? redis_choose_link(redis, op)
-						   : redis_current_link(redis),
+	link_submit(redis_spreads_ops(redis) ? redis_choose_link(redis, op)
+					     : redis_current_link(redis),
 		    op);
 }
 
@@ -243,11 +248,6 @@ static void redis_wrote(const struct link_setup *setup, const struct error_reply
 	}
 }
 
-static void redis_waited(struct link *link, const struct link_wait *wait)
-{
-	replicas_note_wait(&redis_of_link(link)->replicas, link, wait);
-}
-
 static void redis_done(struct link *link, struct store_op *op)
 {
 	struct redis *redis = redis_of_link(link);
@@ -361,7 +361,8 @@ static void redis_up(struct link *link)
 	redis->shake = link->shake;
 	redis->setup.n_clients = link->shake.n_clients;
 	redis->was_up = true;
-	redis->store.can_fail_over |= link->shake.has_replicas;
+	if (!handshake_needs_cluster(&link->shake))
+		replicas_meet(&redis->replicas, &link->shake.census, first || changed);
 	redis_note_serving(redis, &link->conn.peer);
 	if (redis->down_told)
 		log_info("%s: connection restored", redis->store.name);
@@ -383,10 +384,10 @@ static void redis_up(struct link *link)
 		store_notify(&redis->store, STORE_EVENT_UP);
 }
 
-/* Return: the delay before a spare link connects. With wait_replicas, no link is a spare. */
+/* Return: the delay before a spare link connects. If ops are spread, no link is a spare. */
 static int64_t redis_spare_ms(const struct redis *redis)
 {
-	return redis->setup.wait_replicas > 0
+	return redis_spreads_ops(redis)
 		       ? 0
 		       : backoff_spread_ms(redis->setup.env->entropy, SPARE_AFTER_MS);
 }
@@ -396,7 +397,7 @@ static void redis_idled(struct link *link)
 {
 	struct redis *redis = redis_of_link(link);
 
-	if (redis->setup.wait_replicas == 0 && redis_is_up(&redis->store) && link_is_settled(link))
+	if (!redis_spreads_ops(redis) && redis_is_up(&redis->store) && link_is_settled(link))
 		link_postpone(link, SPARE_IDLE_MS);
 }
 
@@ -419,7 +420,7 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 		link_postpone(link, SPARE_REFUSED_MS);
 		return;
 	}
-	if (link != &redis->links[redis->current] && redis->setup.wait_replicas == 0)
+	if (link != &redis->links[redis->current] && !redis_spreads_ops(redis))
 		link_postpone(link, redis_spare_ms(redis));
 	redis_wake_spares(redis);
 	if (redis->sentinel)
@@ -480,7 +481,6 @@ static const struct link_class redis_link_class = {
 	.denied = redis_denied,
 	.tried_pubsub = redis_tried_pubsub,
 	.wrote = redis_wrote,
-	.waited = redis_waited,
 	.listens = redis_listens,
 	.redirected = redis_redirected,
 };
@@ -501,10 +501,10 @@ static bool redis_flush(struct store *store)
 		redis_become_cluster(redis);
 		return true;
 	}
-	if (redis->setup.wait_replicas == 0)
-		redis_current_link(redis); /* another link takes over the ops of a lost one */
-	else
+	if (redis_spreads_ops(redis))
 		redis_move_ops(redis);
+	else
+		redis_current_link(redis); /* another link takes over the ops of a lost one */
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
 		struct link *link = &redis->links[i];
 
@@ -616,7 +616,13 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_UNVERIFIED);
 }
 
+static int redis_n_confirming(const struct store *store)
+{
+	return replicas_n_confirming(&container_of(store, const struct redis, store)->replicas);
+}
+
 static const struct store_class redis_class = {
+	.n_confirming = redis_n_confirming,
 	.refusal = redis_refusal,
 	.warnings = redis_warnings,
 	.is_down = redis_is_down,
@@ -642,6 +648,49 @@ int64_t redis_n_clients(struct store *store)
 struct watcher *redis_watcher(struct store *store)
 {
 	return &redis_of(store)->watcher;
+}
+
+static void redis_probe_replicas(void *arg, struct link *failed_link)
+{
+	const bool is_in_outage = failed_link && failed_link->state == LINK_UP;
+	struct link *link = is_in_outage ? failed_link : redis_find_quiet(arg);
+
+	if (link)
+		link_probe_replicas(link, is_in_outage);
+}
+
+static unsigned redis_n_known_replicas(void *arg)
+{
+	return sentinel_n_replicas(arg);
+}
+
+static bool redis_vouch(void *arg, int64_t since_us, unsigned n_listed, unsigned *n_alive)
+{
+	return sentinel_vouch(arg, since_us, n_listed, n_alive);
+}
+
+/* The servers of a quorum protect each other's locks, so "auto" ignores their replicas. */
+static void redis_init_replicas(struct redis *redis)
+{
+	const bool is_node = redis->owner.done;
+	const bool is_in_quorum = redis->is_one_of_several && !is_node;
+	struct replicas_setup setup = {
+		.store = &redis->store,
+		.env = redis->setup.env,
+		.login = &redis->setup.login,
+		.command_timeout_ms = redis->settings.command_timeout_ms,
+		.is_auto = store_settings_is_auto(&redis->settings) && !is_in_quorum,
+		.n_fixed = redis->settings.wait_replicas,
+		.judges = redis->owner.judges,
+		.can_fail_over = is_node ? redis->owner.can_fail_over : &redis->store.can_fail_over,
+		.probe = redis_probe_replicas,
+		.arg = redis,
+	};
+
+	if (redis->sentinel)
+		setup.judges =
+			(struct judges){redis_n_known_replicas, redis_vouch, redis->sentinel};
+	replicas_init(&redis->replicas, &setup);
 }
 
 struct store *redis_open(const struct store_env *env, const struct store_settings *settings,
@@ -671,14 +720,13 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 		.listener = listener,
 		.name = redis->url.name,
 		.has_queue = true,
-		.can_fail_over = redis->url.scheme == URL_SENTINEL,
 	};
 	redis->setup = (struct link_setup){
 		.env = env,
 		.class = &redis_link_class,
 		.name = redis->url.name,
 		.db = redis->url.db,
-		.wait_replicas = settings->wait_replicas,
+		.replicas = &redis->replicas,
 		.n_links = settings->pool_size,
 		.has_no_valid_host = url_has_no_valid_host(&redis->url),
 		.connect_timeout_ms = settings->connect_timeout_ms,
@@ -695,12 +743,13 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 			.login = &redis->sentinel_login,
 			.tls = redis->own_tls,
 			.connect_timeout_ms = settings->connect_timeout_ms,
+			.counts_replicas = store_settings_is_auto(settings),
 			.moved = redis_moved,
 			.is_up = redis_master_is_up,
 			.arg = redis,
 		});
 	event_assign(&redis->cluster_timer, env->base, -1, 0, redis_cluster_cb, redis);
-	replicas_init(&redis->replicas, &redis->store, env->base);
+	redis_init_replicas(redis);
 	watcher_init(&redis->watcher, &redis->setup);
 	redis->links = xcalloc(redis->setup.n_links, sizeof(*redis->links));
 	for (unsigned i = 0; i < redis->setup.n_links; i++)

@@ -29,6 +29,8 @@ struct redis_owner {
 	struct store_stats *stats; /* statistics of the whole cluster */
 	const unsigned *n_nodes;   /* the number of its nodes */
 	struct tls *tls;	   /* borrowed; NULL: no TLS */
+	struct judges judges;
+	bool *can_fail_over; /* of the whole cluster */
 };
 
 /*

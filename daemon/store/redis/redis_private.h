@@ -31,7 +31,7 @@ struct redis {
 	struct handshake shake;	  /* of the link that came up last */
 	struct counters counters; /* for setup.counters */
 	struct link *links;	  /* an array of setup.n_links links */
-	/* Index of the link that gets the ops. With wait_replicas: the round-robin position. */
+	/* Index of the link that gets the ops. If ops are spread: the round-robin position. */
 	unsigned current;
 	struct watcher watcher;
 	struct replicas replicas;

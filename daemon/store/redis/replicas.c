@@ -1,21 +1,50 @@
 /* SPDX-License-Identifier: MIT */
-/* Notices when a server's replicas stop confirming locks, and when they are back. */
 #include "config.h"
 
 #include "store/redis/replicas.h"
 
 #include <stdio.h>
 
+#include "proto/error_texts.h"
+#include "store/backoff.h"
 #include "store/message.h"
+#include "store/redis/error_reply.h"
 
 /* The longest pause between probes. Half of it exceeds the second in which replicas report. */
 enum { PROBE_PAUSE_MS = 4000 };
 
+/* The pause between two censuses, and the same for a plain server that never had a replica. */
+#define CENSUS_US SECOND_US
+#define CENSUS_ALONE_US (60 * SECOND_US)
+
+static int64_t replicas_now_us(const struct replicas *replicas)
+{
+	return clock_now_us(replicas->setup.env->clock);
+}
+
+static unsigned replicas_n_known(const struct replicas *replicas)
+{
+	const struct judges *judges = &replicas->setup.judges;
+
+	return judges->arg ? judges->n_known(judges->arg) : 0;
+}
+
+static bool replicas_exist(const struct replicas *replicas)
+{
+	return replicas->has_seen_any || replicas_n_known(replicas) > 0;
+}
+
+/* ------------------------------------------------------------------ probes */
+
 static void replicas_plan_probe(struct replicas *replicas)
 {
-	struct entropy *entropy = replicas->failed_link->setup->env->entropy;
+	struct entropy *entropy = replicas->setup.env->entropy;
 
-	timer_in_us(&replicas->probe_timer, backoff_spread_ms(entropy, PROBE_PAUSE_MS) * MS_US);
+	if (replicas->failed_link || replica_rule_misses_replicas(&replicas->rule))
+		timer_in_us(&replicas->probe_timer,
+			    backoff_spread_ms(entropy, PROBE_PAUSE_MS) * MS_US);
+	else
+		event_del(&replicas->probe_timer);
 }
 
 static void replicas_probe_cb(evutil_socket_t fd, short what, void *arg)
@@ -24,15 +53,16 @@ static void replicas_probe_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	store_env_tick(replicas->failed_link->setup->env);
+	store_env_tick(replicas->setup.env);
 	replicas_plan_probe(replicas);
-	link_count_replicas(replicas->failed_link);
+	replicas->setup.probe(replicas->setup.arg, replicas->failed_link);
 }
 
-void replicas_init(struct replicas *replicas, const struct store *store, struct event_base *base)
+void replicas_init(struct replicas *replicas, const struct replicas_setup *setup)
 {
-	*replicas = (struct replicas){.store = store};
-	event_assign(&replicas->probe_timer, base, -1, 0, replicas_probe_cb, replicas);
+	*replicas = (struct replicas){.setup = *setup, .census_due_us = CLOCK_NEVER};
+	replica_rule_init_fixed(&replicas->rule, setup->n_fixed);
+	event_assign(&replicas->probe_timer, setup->env->base, -1, 0, replicas_probe_cb, replicas);
 }
 
 void replicas_deinit(struct replicas *replicas)
@@ -40,22 +70,178 @@ void replicas_deinit(struct replicas *replicas)
 	event_del(&replicas->probe_timer);
 }
 
-void replicas_note_wait(struct replicas *replicas, struct link *link, const struct link_wait *wait)
+/* ------------------------------------------------------------------ the rule's events */
+
+/* Lets the judges lower the number, if the rule wants that. */
+static void replicas_consult(struct replicas *replicas)
 {
-	if (!wait->is_for_lock && link != replicas->failed_link)
+	const struct judges *judges = &replicas->setup.judges;
+	struct replica_rule *rule = &replicas->rule;
+	const unsigned n_before = rule->n_needed;
+	const int64_t now_us = replicas_now_us(replicas);
+	int64_t since_us;
+	unsigned n_alive;
+
+	if (!replica_rule_wants_verdict(rule, now_us, &since_us) ||
+	    !judges->vouch(judges->arg, since_us, rule->counts.n_listed, &n_alive))
 		return;
-	if (wait->failure) {
+	replica_rule_take_verdict(rule, n_alive, now_us);
+	if (rule->n_needed == n_before)
+		return;
+	store_log(replicas->setup.store, LOG_LEVEL_INFO,
+		  "a replica is down or too slow, so locks wait for %u instead of %u",
+		  rule->n_needed, n_before);
+	replicas_plan_probe(replicas);
+}
+
+static void replicas_check_risk(struct replicas *replicas)
+{
+	if (replicas->setup.is_auto && replicas->rule.mode != REPLICAS_JUDGED)
+		*replicas->setup.can_fail_over |= replicas_exist(replicas);
+}
+
+static void replicas_keep_census(struct replicas *replicas, const struct census *census)
+{
+	const char *departed = census_find_departed(&replicas->census, census);
+
+	if (departed)
+		snprintf(replicas->departed, sizeof(replicas->departed), "%s", departed);
+	else if (census->counts.n_listed > replicas->census.counts.n_listed)
+		replicas->departed[0] = '\0';
+	replicas->census = *census;
+	replicas->has_seen_any |= census->counts.n_listed > 0;
+}
+
+/* To be called when the rule has taken a census. */
+static void replicas_after_census(struct replicas *replicas)
+{
+	const enum replica_mode mode = replicas->rule.mode;
+	const bool is_alone = mode == REPLICAS_OPTIONAL && !replicas->has_seen_any;
+
+	replicas->census_due_us = CLOCK_NEVER;
+	if (mode != REPLICAS_FIXED)
+		replicas->census_due_us =
+			replicas_now_us(replicas) + (is_alone ? CENSUS_ALONE_US : CENSUS_US);
+	replicas_check_risk(replicas);
+	replicas_consult(replicas);
+	replicas_plan_probe(replicas);
+}
+
+static enum replica_mode replicas_choose_mode(const struct replicas *replicas)
+{
+	if (!replicas->census.is_known)
+		return REPLICAS_FIXED;
+	if (replicas->setup.judges.arg)
+		return REPLICAS_JUDGED;
+	if (replica_rule_fits_timeout(replicas->setup.command_timeout_ms * MS_US))
+		return REPLICAS_OPTIONAL;
+	return REPLICAS_FIXED;
+}
+
+void replicas_meet(struct replicas *replicas, const struct census *census, bool is_new)
+{
+	struct replica_rule *rule = &replicas->rule;
+	const int64_t now_us = replicas_now_us(replicas);
+
+	replicas_keep_census(replicas, census);
+	if (is_new)
+		replicas->departed[0] = '\0';
+	if (!replicas->setup.is_auto)
+		return;
+	if (is_new || rule->mode == REPLICAS_FIXED)
+		replica_rule_init(rule, replicas_choose_mode(replicas), &census->counts,
+				  replicas_n_known(replicas), now_us);
+	else if (census->is_known)
+		replica_rule_take_counts(rule, &census->counts, now_us);
+	replicas_after_census(replicas);
+}
+
+bool replicas_prepare(struct replicas *replicas, int64_t now_us)
+{
+	if (replicas->rule.mode == REPLICAS_JUDGED) {
+		replica_rule_take_known(&replicas->rule, replicas_n_known(replicas), now_us);
+		/* A verdict that has come meanwhile may save a WAIT that cannot succeed. */
+		if (now_us < replicas->census_due_us)
+			replicas_consult(replicas);
+	}
+	return now_us >= replicas->census_due_us ||
+	       replica_rule_wants_wait(&replicas->rule, now_us);
+}
+
+void replicas_take_census(struct replicas *replicas, const char *info)
+{
+	const int64_t now_us = replicas_now_us(replicas);
+	struct census census;
+
+	census_read(&census, info ? info : "");
+	if (census.is_known)
+		replicas_keep_census(replicas, &census);
+	replica_rule_take_known(&replicas->rule, replicas_n_known(replicas), now_us);
+	replica_rule_take_counts(&replicas->rule, &replicas->census.counts, now_us);
+	replicas_after_census(replicas);
+}
+
+void replicas_take_wait(struct replicas *replicas, unsigned n_confirmed, int64_t took_us)
+{
+	replica_rule_take_wait(&replicas->rule, n_confirmed, took_us, replicas_now_us(replicas));
+}
+
+void replicas_give_up(struct replicas *replicas)
+{
+	if (!replicas->setup.is_auto)
+		return;
+	replica_rule_init_fixed(&replicas->rule, 0);
+	replicas->census_due_us = CLOCK_NEVER;
+	replicas_check_risk(replicas);
+}
+
+/* ------------------------------------------------------------------ reports */
+
+void replicas_describe_shortfall(const struct replicas *replicas, unsigned n_confirmed,
+				 unsigned n_required, char text[REPLICAS_TEXT_SIZE])
+{
+	const char *hint = "check that replica, and its link to the master";
+	char cause[2 * CENSUS_ADDRESS_SIZE + 16];
+
+	if (!replicas->census.is_known) {
+		snprintf(text, REPLICAS_TEXT_SIZE, "only %u of %u replicas confirmed the lock",
+			 n_confirmed, n_required);
+		return;
+	}
+	if (!census_blame(&replicas->census, n_confirmed, cause, sizeof(cause)))
+		snprintf(cause, sizeof(cause), "%s%s is not connected",
+			 *replicas->departed ? "replica " : "a replica", replicas->departed);
+	error_reply_mask(cause, replicas->setup.login);
+	message_format(text, REPLICAS_TEXT_SIZE,
+		       "only %u of %u replicas confirmed the lock: %s" PROTO_TEXT_HINT "%s",
+		       n_confirmed, n_required, cause, hint);
+}
+
+void replicas_note_outcome(struct replicas *replicas, struct link *link,
+			   const struct replicas_outcome *outcome)
+{
+	if (!outcome->is_for_lock && link != replicas->failed_link)
+		return;
+	if (outcome->failure) {
 		if (!replicas->failed_link)
-			store_log(replicas->store, LOG_LEVEL_ERROR, "%s", wait->failure);
+			store_log(replicas->setup.store, LOG_LEVEL_ERROR, "%s", outcome->failure);
 		replicas->failed_link = link;
-		replicas->refusal = wait->is_refused ? "cannot_wait" : "too_few_replicas";
-		snprintf(replicas->failure, sizeof(replicas->failure), "%s", wait->failure);
+		replicas->refusal = outcome->is_refused ? "cannot_wait" : "too_few_replicas";
+		snprintf(replicas->failure, sizeof(replicas->failure), "%s", outcome->failure);
 		replicas_plan_probe(replicas);
 	} else if (replicas->failed_link) {
-		store_log(replicas->store, LOG_LEVEL_INFO,
-			  "the replicas are confirming locks again");
+		store_log(replicas->setup.store, LOG_LEVEL_INFO, "%s",
+			  replicas->rule.n_needed > 0 ? "the replicas are confirming locks again"
+						      : "locks are granted again");
 		replicas->failed_link = NULL;
 		replicas->refusal = NULL;
-		event_del(&replicas->probe_timer);
+		replicas_plan_probe(replicas);
 	}
+}
+
+int replicas_n_confirming(const struct replicas *replicas)
+{
+	const unsigned n = replicas->rule.n_needed;
+
+	return n > 0 || replicas_exist(replicas) ? (int)n : -1;
 }

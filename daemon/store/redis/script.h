@@ -130,7 +130,7 @@ void script_write(struct resp *out, const struct store_op *op, const struct scri
  */
 const redisReply *script_probed_reply(const redisReply *reply);
 
-/* Do wait_replicas and min-replicas-to-write apply to the op? */
+/* Does the op grant or renew a lock? Then wait_replicas and min-replicas-to-write apply. */
 bool script_needs_replicas(const struct store_op *op);
 
 /* Is the op written as a transaction? Then SCRIPT_N_QUEUED replies come before its answer. */

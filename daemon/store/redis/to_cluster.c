@@ -43,6 +43,11 @@ static void forward_warnings(const struct store *store, store_warning_fn *fn, vo
 	store_warnings(const_redis_of(store)->cluster, fn, arg);
 }
 
+static int forward_n_confirming(const struct store *store)
+{
+	return store_n_confirming(const_redis_of(store)->cluster);
+}
+
 /* @other has the same url, so it will find the cluster, too. */
 static bool forward_take_login(struct store *store, const struct store *other)
 {
@@ -65,6 +70,7 @@ static const struct store_class forward_class = {
 	.flush = forward_flush,
 	.refusal = forward_refusal,
 	.warnings = forward_warnings,
+	.n_confirming = forward_n_confirming,
 	.take_login = forward_take_login,
 	.free = forward_free,
 };
@@ -89,6 +95,7 @@ void redis_become_cluster(struct redis *redis)
 					     leaves_late_commands(redis));
 	store->class = &forward_class;
 	store->has_hash_slots = true;
+	store->can_fail_over = false; /* the other masters may be judges */
 	watcher_pass_on(&redis->watcher, redis->cluster);
 	/* The waiting ops go first: the answers to ops in flight may cause later ones. */
 	for (unsigned i = 0; i < redis->setup.n_links; i++)

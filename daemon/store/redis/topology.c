@@ -90,7 +90,8 @@ bool topology_read_range(const redisReply *reply, unsigned n_hash_slots,
 		return false;
 	range->first = (unsigned)first;
 	range->last = (unsigned)last;
-	range->has_replicas = count_elements(reply) > 3;
+	range->master_id = count_elements(master) > 2 ? text_of(master->element[2]) : "";
+	range->n_replicas = (unsigned)count_elements(reply) - 3;
 	return true;
 }
 

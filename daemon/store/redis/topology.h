@@ -16,7 +16,8 @@ struct named_server {
 struct hash_slot_range {
 	unsigned first, last;
 	struct named_server master;
-	bool has_replicas;
+	const char *master_id; /* points into the reply; "": not given */
+	unsigned n_replicas;   /* without those that most masters have found failing */
 };
 
 bool named_server_equals(const struct named_server *a, const struct named_server *b);

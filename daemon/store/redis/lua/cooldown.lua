@@ -22,7 +22,12 @@ local value, new_value, ttl_ms, channel, message, queue_flags, queue_key, daemon
 local current, refusal = read_lock(lock_key)
 if refusal then return refusal end
 if not current then return {SCRIPT_GONE} end
-if current == new_value then return {SCRIPT_DONE} end
+if current == new_value then
+  -- A repeat must write too, since WAIT covers only the writes of its own connection.
+  local left_ms = redis.call('PTTL', lock_key)
+  if left_ms > 0 then redis.pcall('PEXPIRE', lock_key, left_ms) end
+  return {SCRIPT_DONE}
+end
 if current ~= value then return {SCRIPT_HELD} end
 
 -- A full server refuses a SET only as the first write of a script, so another write comes first.

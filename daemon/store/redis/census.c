@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "store/redis/census.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/basics.h"
+#include "util/keyed_hash.h"
+
+/* Return: the text after @key in a line, or "". */
+static const char *line_value(const char *line, const char *key)
+{
+	const char *at = strstr(line, key);
+
+	return at ? at + strlen(key) : "";
+}
+
+static int64_t line_number(const char *line, const char *key)
+{
+	return max_i64(strtoll(line_value(line, key), NULL, 10), 0);
+}
+
+static bool replica_is_excused(const struct census_replica *replica)
+{
+	return replica->is_copying || replica->lag_s >= REPLICA_PATIENCE_S;
+}
+
+/* @line: as "slave0:ip=10.0.0.2,port=6379,state=online,offset=123,lag=0" */
+static void census_add(struct census *census, const char *line)
+{
+	const char *host = line_value(line, "ip=");
+	const int host_len = (int)strcspn(host, ",");
+	struct census_replica replica = {
+		.lag_s = line_number(line, ",lag="),
+		.offset = line_number(line, ",offset="),
+	};
+
+	snprintf(replica.address, sizeof(replica.address),
+		 memchr(host, ':', host_len) ? "[%.*s]:%lld" : "%.*s:%lld", host_len, host,
+		 (long long)line_number(line, ",port="));
+	/* Until it has loaded the data, a replica is online with the offset 0. */
+	replica.is_copying =
+		!strstr(line, ",state=online") || (replica.offset == 0 && census->offset > 0);
+	census->counts.n_listed++;
+	if (replica_is_excused(&replica)) {
+		census->counts.n_excused++;
+	} else {
+		census->counts.n_in_step += replica.lag_s <= REPLICA_LAG_S;
+		census->counts.unexcused_hash +=
+			keyed_hash(replica.address, strlen(replica.address));
+	}
+	if (census->n_named < CENSUS_NAMED_MAX)
+		census->named[census->n_named++] = replica;
+}
+
+void census_read(struct census *census, const char *info)
+{
+	const char *at = strstr(info, "connected_slaves:");
+
+	*census = (struct census){
+		.is_known = at != NULL,
+		.offset = line_number(info, "\nmaster_repl_offset:"),
+	};
+	while (at && (at = strstr(at, "\nslave"))) {
+		char line[512];
+
+		at++;
+		snprintf(line, sizeof(line), "%.*s", (int)strcspn(at, "\r\n"), at);
+		if (strstr(line, ",lag="))
+			census_add(census, line);
+	}
+}
+
+static bool census_names(const struct census *census, const char *address)
+{
+	for (unsigned i = 0; i < census->n_named; i++) {
+		if (strcmp(census->named[i].address, address) == 0)
+			return true;
+	}
+	return false;
+}
+
+const char *census_find_departed(const struct census *before, const struct census *after)
+{
+	for (unsigned i = 0; i < before->n_named; i++) {
+		if (!census_names(after, before->named[i].address))
+			return before->named[i].address;
+	}
+	return NULL;
+}
+
+bool census_blame(const struct census *census, unsigned n_confirmed, char *text, size_t size)
+{
+	/* An excused replica is to blame only if all others have confirmed the lock. */
+	const bool blames_excused =
+		census->counts.n_listed - census->counts.n_excused <= n_confirmed;
+	const struct census_replica *last = NULL;
+
+	for (unsigned i = 0; i < census->n_named; i++) {
+		const struct census_replica *replica = &census->named[i];
+
+		if (replica_is_excused(replica) != blames_excused)
+			continue;
+		if (!last || replica->offset < last->offset)
+			last = replica;
+	}
+	if (!last)
+		return false;
+	if (last->is_copying)
+		snprintf(text, size, "replica %s is still copying the data", last->address);
+	else
+		snprintf(text, size, "replica %s lags by %llds and %lld bytes", last->address,
+			 (long long)last->lag_s,
+			 (long long)max_i64(census->offset - last->offset, 0));
+	return true;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_CENSUS_H
+#define REDMUTEXD_STORE_REDIS_CENSUS_H
+/* A census is the list of a master's replicas, from its reply to INFO. */
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "store/redis/replica_rule.h"
+
+enum { CENSUS_NAMED_MAX = 8, CENSUS_ADDRESS_SIZE = 64 };
+
+struct census_replica {
+	char address[CENSUS_ADDRESS_SIZE];
+	bool is_copying;
+	int64_t lag_s; /* since its last report */
+	int64_t offset;
+};
+
+struct census {
+	bool is_known; /* false: the server does not tell its replicas */
+	struct replica_counts counts;
+	int64_t offset; /* of the master */
+	unsigned n_named;
+	struct census_replica named[CENSUS_NAMED_MAX]; /* the first replicas, for messages */
+};
+
+void census_read(struct census *census, const char *info);
+/* Return: the address of a replica that @before lists and @after does not, or NULL. */
+const char *census_find_departed(const struct census *before, const struct census *after);
+/*
+ * Names the replica that has probably kept a lock from getting more than @n_confirmed
+ * confirmations, as in "replica 10.0.0.2:6379 lags by 4s and 312 bytes".
+ * Return: false if all listed replicas have confirmed the lock.
+ */
+bool census_blame(const struct census *census, unsigned n_confirmed, char *text, size_t size);
+
+#endif
