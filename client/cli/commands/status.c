@@ -30,8 +30,9 @@ enum store_state { STATE_UNKNOWN, STATE_LOCAL, STATE_CONNECTED, STATE_FAILING };
 struct section_status {
 	char *name, *url, *key; /* url and key: NULL if not sent */
 	enum store_state state;
-	char *failure;	    /* with STATE_FAILING */
-	int64_t latency_us; /* with STATE_CONNECTED; -1: the store was not asked */
+	char *failure;	       /* with STATE_FAILING */
+	int64_t latency_us;    /* with STATE_CONNECTED; -1: the store was not asked */
+	int64_t wait_replicas; /* the replicas that confirm each lock; -1: the store has none */
 	int64_t asked_us;
 	struct exchange exchange;
 };
@@ -96,7 +97,7 @@ static void status_deinit(struct status *status)
 	set_deinit(&status->warnings);
 }
 
-/* The items `url` and `key` describe the `section` before them. */
+/* The items `url`, `key` and `wait_replicas` describe the `section` before them. */
 static void collect_section(struct status *status, const char *key, const char *value)
 {
 	struct section_status *last;
@@ -104,8 +105,11 @@ static void collect_section(struct status *status, const char *key, const char *
 	if (strcmp(key, "section") == 0) {
 		status->sections = check_allocation(
 			realloc(status->sections, (status->n_sections + 1) * sizeof(*last)));
-		status->sections[status->n_sections++] =
-			(struct section_status){.name = copy_text(value), .latency_us = -1};
+		status->sections[status->n_sections++] = (struct section_status){
+			.name = copy_text(value),
+			.latency_us = -1,
+			.wait_replicas = -1,
+		};
 	}
 	if (status->n_sections == 0)
 		return;
@@ -114,6 +118,8 @@ static void collect_section(struct status *status, const char *key, const char *
 		last->url = copy_text(value);
 	else if (strcmp(key, "key") == 0 && last->key == NULL)
 		last->key = copy_text(value);
+	else if (strcmp(key, "wait_replicas") == 0)
+		last->wait_replicas = strtoll(value, NULL, 10);
 }
 
 static void collect_item(void *arg, const char *key, const char *value)
@@ -156,13 +162,6 @@ static void on_item(redmutex_t *rm, const char *key, const char *value, void *ar
 {
 	(void)rm;
 	collect_item(arg, key, value);
-}
-
-static void on_warning(redmutex_t *rm, const char *key, const char *value, void *arg)
-{
-	(void)rm;
-	if (strcmp(key, "warning") == 0)
-		set_add(arg, value);
 }
 
 static void print_heading(const struct status *status)
@@ -247,17 +246,23 @@ static bool is_remote(const struct section_status *section)
 	return section->url != NULL && section->key != NULL;
 }
 
-/* A store's warnings change when it connects. The old list stays if the daemon does not reply. */
-static void refresh_warnings(struct status *status, struct connection *conn)
+/*
+ * A store's warnings and its number of replicas change when it connects. The old ones stay if the
+ * daemon does not reply.
+ */
+static void refresh_stores(struct status *status, struct connection *conn)
 {
-	struct string_set current = {NULL, 0};
+	struct status current;
 
-	if (redmutex_status(conn->rm, on_warning, &current) < 0) {
-		set_deinit(&current);
-		return;
+	status_init(&current);
+	if (redmutex_status(conn->rm, on_item, &current) >= 0) {
+		set_deinit(&status->warnings);
+		status->warnings = current.warnings;
+		current.warnings = (struct string_set){NULL, 0};
+		for (size_t i = 0; i < current.n_sections && i < status->n_sections; i++)
+			status->sections[i].wait_replicas = current.sections[i].wait_replicas;
 	}
-	set_deinit(&status->warnings);
-	status->warnings = current;
+	status_deinit(&current);
 }
 
 /*
@@ -292,7 +297,7 @@ static void ask_stores(struct status *status, struct connection *conn)
 	if (conn->url != NULL && has_asked && status->sections[0].state == STATE_CONNECTED)
 		redmutex_log(conn->rm, NULL, stop_reading, NULL);
 	if (has_asked)
-		refresh_warnings(status, conn);
+		refresh_stores(status, conn);
 }
 
 /* ---- text ---- */
@@ -330,15 +335,25 @@ static void print_daemon(const struct status *status, const struct connection *c
 	print_field("Locks", text_of("%s%s", locks_text(status).s, connection_scope(conn)).s);
 }
 
+static struct text connected_text(const struct section_status *section)
+{
+	struct text text = text_of("connected");
+
+	if (section->latency_us >= 0)
+		text_add(&text, ", %.1f ms", (double)section->latency_us / 1000);
+	if (section->wait_replicas >= 0)
+		text_add(&text, ", waits for %jd replica%s", (intmax_t)section->wait_replicas,
+			 section->wait_replicas == 1 ? "" : "s");
+	return text;
+}
+
 static struct text state_text(const struct section_status *section)
 {
 	switch (section->state) {
 	case STATE_LOCAL:
 		return text_of("this host only");
 	case STATE_CONNECTED:
-		if (section->latency_us < 0)
-			return text_of("connected");
-		return text_of("connected, %.1f ms", (double)section->latency_us / 1000);
+		return connected_text(section);
 	case STATE_FAILING:
 		return text_of("failing: %s",
 			       without_hint(error_reason(section->url, 0, section->failure)).s);
@@ -426,6 +441,7 @@ static void json_section(const struct section_status *section)
 	json_text("key", section->key != NULL ? section->key : "");
 	json_text("state", states[section->state]);
 	json_number("latency_us", section->latency_us);
+	json_number("wait_replicas", section->wait_replicas);
 	json_text("failure", section->failure != NULL ? section->failure : "");
 	putchar('}');
 }
