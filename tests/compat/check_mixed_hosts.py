@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A daemon of the last release and one of this release share every kind of lock, in both directions."""
+"""A daemon of the last release and one of this release share every kind of lock, and one takes over from the other."""
 
 import itertools
 import os
@@ -39,23 +39,46 @@ def fence(grant: str) -> int:
     return int(re.findall(r" fence=(\d+)", grant)[0])
 
 
-class Downgrade(unittest.TestCase):
-    def test_it_is_refused_in_place_and_works_with_a_restart(self) -> None:
-        old = f"{releases.prefix(releases.last())}/sbin/redmutexd"
+class InPlace(unittest.TestCase):
+    def setUp(self) -> None:
+        self.old = f"{releases.prefix(releases.last())}/sbin/redmutexd"
+        directory = tempfile.mkdtemp()
+        self.addCleanup(shutil.rmtree, directory)
         self.addCleanup(world.clean_up)
-        with tempfile.TemporaryDirectory() as directory:
-            program = shutil.copy(world.DAEMON, directory)
-            daemon = world.Daemon("[mutex *]\nurl = local:\n", program=program)
-            with Connection(daemon.path) as holder:
-                held = token(holder.ok("ACQUIRE held"))
-                detached = token(holder.ok("ACQUIRE detached owner=none"))
-                os.unlink(program)
-                shutil.copy(old, program)
-                daemon.signal(signal.SIGUSR2)
-                daemon.until_it_logs(f"cannot downgrade to {releases.last()} in place")
-                holder.ok(f"RELEASE held {held}")
-            daemon.stop()
-            daemon.start()
+        self.installed = f"{directory}/redmutexd"
+
+    def start(self, program: str) -> world.Daemon:
+        shutil.copy(program, self.installed)
+        return world.Daemon("[defaults]\nurl = local:\n[mutex *]\n[mutex pool]\nslots = 2\n", program=self.installed)
+
+    def replace(self, daemon: world.Daemon, program: str) -> None:
+        os.unlink(self.installed)
+        shutil.copy(program, self.installed)
+        daemon.signal(signal.SIGUSR2)
+
+    def test_upgrades_keep_unusual_names_and_several_slots(self) -> None:
+        daemon = self.start(self.old)
+        with Connection(daemon.path) as holder, Connection(daemon.path) as other:
+            requests = {"B%C3%BCcher": "", "a+b": "", "pool": " take=2"}
+            tokens = {name: token(holder.ok(f"ACQUIRE {name}{options}")) for name, options in requests.items()}
+            for n_upgrades in 1, 2:
+                self.replace(daemon, world.DAEMON)
+                daemon.until_it_logs("took over", n_upgrades)
+                for name in tokens:
+                    self.assertRegex(other.ask(f"ACQUIRE {name}"), BUSY)
+            for name, held in tokens.items():
+                holder.ok(f"RELEASE {name} {held}")
+
+    def test_downgrade_is_refused_but_works_with_a_restart(self) -> None:
+        daemon = self.start(world.DAEMON)
+        with Connection(daemon.path) as holder:
+            held = token(holder.ok("ACQUIRE held"))
+            detached = token(holder.ok("ACQUIRE detached owner=none"))
+            self.replace(daemon, self.old)
+            daemon.until_it_logs(f"cannot downgrade to {releases.last()} in place")
+            holder.ok(f"RELEASE held {held}")
+        daemon.stop()
+        daemon.start()
         with Connection(daemon.path) as client:
             self.assertIn(f"version={releases.last()}", client.ok("HELLO"))
             client.ok(f"RELEASE detached {detached}")

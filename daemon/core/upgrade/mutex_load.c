@@ -275,8 +275,7 @@ bool mutex_load_begin(struct table_loader *load)
 {
 	struct table *table = load->table;
 	char name[PROTO_NAME_MAX + 1];
-	/* Release 1.0.8 writes the other two for unusual names, and for locks with several slots.
-	 */
+	/* 1.0.8 writes the other two for unusual names, and for locks with several slots. */
 	const char *field = record_has(load->record, "name")	   ? "name"
 			    : record_has(load->record, "any_name") ? "any_name"
 								   : "name_0_5";
