@@ -67,7 +67,7 @@ spec:
               image: shop
               imagePullPolicy: IfNotPresent
               # Repeat schedule and timeZone here. For a zone other than UTC, the image needs tzdata.
-              command: [redmutex, run, --once-per, "0 3 * * * Etc/UTC", nightly, --,
+              command: [redmutex, run, --once-per, "0 3 * * * Etc/UTC", --note, report, nightly, --,
                         python3, -m, flask, --app, shop, report]
               envFrom: [{secretRef: {name: shop}}]
               volumeMounts: [{name: tmp, mountPath: /tmp}]
@@ -106,7 +106,7 @@ spec:
           image: shop
           imagePullPolicy: IfNotPresent
           # The schedule of shop-report. This Job starts off its tick on purpose, so --quiet hides the warning.
-          command: [redmutex, run, --quiet, --once-per, "0 3 * * * Etc/UTC", nightly, --,
+          command: [redmutex, run, --quiet, --once-per, "0 3 * * * Etc/UTC", --note, report, nightly, --,
                     python3, -m, flask, --app, shop, report]
           envFrom: [{secretRef: {name: shop}}]
           volumeMounts: [{name: tmp, mountPath: /tmp}]

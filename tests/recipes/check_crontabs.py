@@ -45,6 +45,7 @@ $1
 def recipe(cron: str, page: str) -> tuple[str, str]:
     """Return the settings, and the command up to the lock's name."""
     text = next(each.text for each in examples_of(PAGES[page]) if each.kind == "cron")
+    text = re.sub("@reboot.*\n", "", text)  # tests/systemd/boot.sh runs that line
     text = re.sub(r"cache\.example\.org:6379", f"app@127.0.0.1:{PORT}", text)
     if page == "inline":
         text = re.sub("LOCKS=.*\n", "", text).replace('"$LOCKS"', f"redis://127.0.0.1:{PORT}")

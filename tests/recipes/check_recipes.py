@@ -191,6 +191,12 @@ class BadDays(RecipeCase):
         self.age_redis(2 * HOUR_S)
         self.assert_alerts(CRITICAL)
 
+    @row("application_cron", "unit_nightly_url", "shop_report", unless="it has no schedule with a time limit")
+    def history_names_the_job(self) -> None:
+        self.boot()
+        self.finish(self.working())
+        self.assertRegex(self.shell("redmutex log --all-hosts nightly"), r"exit 0 +(dump|(nightly-)?report)\n")
+
     @row("*_cron", "unit_nightly_url", unless="it needs no REDMUTEX_URL")
     def url_is_missing(self) -> None:
         self.url = None
@@ -315,6 +321,37 @@ class BackgroundJob(RecipeCase):
         self.shell(recipes.substitute(self.recipe.script, "work'", "false'"), 1)
         self.shell(recipes.substitute(self.recipe.script, "work'", "false &'"))
         self.assertEqual(self.shell(self.recipe.script), "")
+
+
+class Boot(RecipeCase):
+    recipe = RECIPES["application_cron"]
+
+    def assert_boot_skips(self) -> None:
+        job = self.start(recipes.AT_BOOT)
+        job.exit()
+        self.assertEqual((job.reply(), job.errors()), ("", ""))
+
+    def test_both_lines_run_the_same_job(self) -> None:
+        self.assertEqual(recipes.AT_BOOT.replace(" --quiet", ""), self.recipe.script)
+
+    def test_first_host_to_boot_repeats_a_job_that_was_cut_off(self) -> None:
+        self.kill_host(self.working())
+        self.pass_hours(1)
+        self.finish(self.working(recipes.AT_BOOT))
+        self.assert_boot_skips()
+
+    def test_first_boot_runs_the_job_and_costs_no_tick(self) -> None:
+        self.pass_hours(10)
+        self.finish(self.working(recipes.AT_BOOT))
+        self.pass_hours(14)
+        self.finish(self.working())
+
+    def test_recorded_success_makes_the_first_boot_skip(self) -> None:
+        self.pass_hours(10)
+        self.shell(recipes.RECORD_SUCCESS)
+        self.assert_boot_skips()
+        self.pass_hours(14)
+        self.finish(self.working())
 
 
 class Cleanup(RecipeCase):

@@ -148,9 +148,9 @@ def handle(order, step):
     return Recipe("url", lock, python(f"{source}\nhandle(7, step)"), checks_between_steps=True, events=events)
 
 
-def crontab(page: str) -> str:
+def crontab(page: str, beginning: str = r"0 3 \* \* \* +") -> str:
     """The test's URL, if it has one, takes the place of the page's."""
-    command = quote(page, r"^0 3 \* \* \* +(.*)")
+    command = quote(page, f"^{beginning}(.*)")
     command = substitute(command.replace("/srv", "."), r"dump > [\w.]+", "work")
     return re.sub(r"--url \S+", '--url "$URL_OPTION"', command)
 
@@ -310,6 +310,8 @@ RESERVE = quote(JOBS, r"^.* acquire --detach .*")
 EXTEND = quote(JOBS, "^redmutex --user extend .*")
 RELEASE = quote(JOBS, "^redmutex --user release .*")
 REMOVE_DAEMON = block(JOBS, "redmutex --user stop")
+AT_BOOT = crontab(SCHEDULED, "@reboot +sleep 60; ")
+RECORD_SUCCESS = quote(SCHEDULED, "^redmutex run .* -- true$")
 TRIAL = quote(SERVICE, r"^first\$ +(.* --) ") + " work"
 IS_SHARED = quote(SERVICE, r"^second\$ (.*)")
 CLEANUP_CONDITION = unit("cleanup.service", "ExecCondition")

@@ -292,7 +292,7 @@ boot
 ok "booted"
 # shellcheck source=tests/systemd/packages.sh
 [ -z "${DEBS:-}" ] || . "$tests/systemd/packages.sh"
-[ $# -gt 0 ] || set -- service restart user url samples schedule
+[ $# -gt 0 ] || set -- service restart user url samples schedule boot
 for part; do
 	# shellcheck source=/dev/null
 	. "$tests/systemd/$part.sh"

@@ -37,7 +37,7 @@ add_crontab()
 	inside useradd --groups redmutex --create-home "$1"
 	# shellcheck disable=SC2016
 	sed -n '/^```cron/,/^```/{/^```/!p}' "$tests/../$2" |
-		sed "s|cache.example.org:6379|127.0.0.1:6391|; s| nightly -c | ${1%-*} -c |" |
+		sed "/^@reboot/d; s|cache.example.org:6379|127.0.0.1:6391|; s| nightly -c | ${1%-*} -c |" |
 		sed "s|/srv|/home/$1|; ${3:-}" |
 		sed '$s|$|; echo $? >/var/tmp/runs/$LOGNAME.status|' | inside crontab -u "$1" -
 }
@@ -52,7 +52,8 @@ for host in a b; do
 	add_crontab "zoned-$host" doc/scheduled-jobs.md "$inline_url; 1s|^|TZ=Other\n|; s|\*' |* Test' |"
 	for unit in "timed-service-$host" "timed-url-$host"; do
 		cp "$examples/nightly.service" "$units/$unit.service"
-		sed 's/^RandomizedDelaySec=.*/AccuracySec=1s/' "$examples/nightly.timer" >"$units/$unit.timer"
+		sed '/^OnStartupSec=/d; s/^RandomizedDelaySec=.*/AccuracySec=1s/' "$examples/nightly.timer" \
+			>"$units/$unit.timer"
 		timers+=("$unit.timer")
 	done
 	install -D -m 644 -t "$units/timed-url-$host.service.d" "$examples/url.conf"

@@ -216,7 +216,7 @@ def zone_at_3() -> str:
 
 def run_cron(example, _machine):
     """Runs the line of a crontab as ten hosts would. One of them runs the job, and all succeed."""
-    *settings, line = example.text.rstrip("\n").split("\n")
+    *settings, line = re.sub("@reboot.*\n", "", example.text).rstrip("\n").split("\n")
     assert all(re.fullmatch(r"\w+=\S+", setting) for setting in settings), settings
     fields, command = re.fullmatch(r"((?:\S+ +){5})(.*)", line).groups()
     schedule = re.search(r"--once-per '(.*?)'", command)
