@@ -25,6 +25,7 @@ from recipes import INSTALLED_INI, RECIPES, TEN_HOSTS_INI, UNITS_INI, Recipe
 from timeouts import default_timeouts
 
 CRITICAL = 2
+MARGIN_S = 5  # by which a key outlasts a renewed lease, unless the lock is that of `redmutex run`
 TAKES_LOCK = r"redmutex\b.* (run|acquire)\b"
 
 Test = Callable[[Any], None]
@@ -103,7 +104,8 @@ class BadDays(RecipeCase):
         if self.recipe.uses_redis:
             key = self.recipe.key or key_of(self.recipe.lock)
             self.assertTrue(self.redis.ask("EXISTS", key))
-            self.age_redis(self.recipe.dead_host_s)
+            is_job = re.search(r"redmutex.* run ", self.recipe.script + self.recipe.setup)
+            self.age_redis(self.recipe.dead_host_s + (0 if is_job else MARGIN_S))
             self.assertFalse(self.redis.ask("EXISTS", key))
         self.boot()
         self.finish(self.working())
