@@ -159,6 +159,17 @@ class Local(Base):
         [entry] = until("the entry in the history", lambda: self.ask("log"))
         self.assertEqual(entry["status"], 7)
 
+    def test_a_long_grace_ends_with_the_lease_of_another_lock(self) -> None:
+        script = "trap ': >signalled' TERM; echo $PPID >pids; while :; do read -r _; done"
+        job = self.start("-t", "1m", "--grace", "1h", "a,b", "sh", "-c", script)
+        self.ask("break", "a")
+        until("SIGTERM", lambda: self.has("signalled"))
+        self.clock.advance(54)
+        self.pass_time(5)
+        self.assertIsNone(job.poll())
+        self.pass_time(0.95)
+        self.assertEqual(job.wait(world.WAIT_S), 76)
+
     def test_a_condition_keeps_the_status_for_a_busy_lock(self) -> None:
         self.ask("acquire", "--detach", "m")
         self.assertEqual(self.call("wait", "--condition", "-n", "-E", "69", "m").returncode, 69)

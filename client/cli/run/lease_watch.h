@@ -15,6 +15,7 @@ struct lease_watch {
 	const struct run *run;
 	const struct lock_wait *wait;
 
+	bool is_lost;	 /* the guard has dealt with the end of this lock */
 	int64_t due_us;	 /* when lease_watch_check() has something to do */
 	int64_t left_ms; /* of the lease, at the last check */
 
