@@ -15,7 +15,6 @@
 
 #include "client_shell.h"
 #include "proto/basics.h"
-#include "tests/support/stopwatch.h"
 #include "tests/support/suite.h"
 
 START_TEST(run_waits_its_turn)
@@ -184,29 +183,6 @@ START_TEST(broken_lock_brings_sigterm_and_then_sigkill)
 	ck_assert_int_eq(sh("$R break m"), 0);
 	ck_assert_int_eq(status_of(run), 76);
 	ck_assert_int_ge(now_ms() - begin, 1490);
-}
-END_TEST
-
-START_TEST(stopping_daemon_kills_the_group_within_half_a_second)
-{
-	struct stopwatch watch;
-	long long took_us = 0;
-	pid_t run, command;
-
-	run = start("$R run --grace 9 m -- sh -c 'trap \"\" TERM; echo $$ > $D/pid; "
-		    "while :; do sleep 0.01; done' 2>/dev/null");
-	command = await_pid("pid");
-	stopwatch_start(&watch, guard_of(run));
-	kill(daemon_->pid, SIGTERM);
-	/* In laps, since the guard's delays cannot be read once it has exited. */
-	while (is_alive(command)) {
-		took_us += stopwatch_lap_us(&watch);
-		poll(NULL, 0, 1);
-	}
-	ck_assert_int_lt(took_us + stopwatch_stop_us(&watch), 500000);
-	ck_assert_int_eq(status_of(run), 76);
-	daemon_await(daemon_);
-	shell_setup();
 }
 END_TEST
 
@@ -544,7 +520,6 @@ int main(void)
 	tcase_add_test(run, renewed_lock_continues_even_if_run_is_stopped);
 	tcase_add_test(run, a_lock_lasts_as_long_as_the_work);
 	tcase_add_test(run, broken_lock_brings_sigterm_and_then_sigkill);
-	tcase_add_test(run, stopping_daemon_kills_the_group_within_half_a_second);
 	tcase_add_test(run, a_command_is_never_started_without_its_lock);
 	tcase_add_test(run, killing_by_the_name_of_run_spares_the_guard);
 	tcase_add_test(run, detached_process_outlives_the_command_but_not_a_lost_lease);

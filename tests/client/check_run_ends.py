@@ -18,6 +18,8 @@ from shared_clock import SharedClock
 from world import state_of, until
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
+# Outlasts SIGTERM, and exits when it reads a line.
+STUBBORN = ("sh", "-c", "trap ': >signalled' TERM; echo $PPID >pids; until read -r _; do :; done")
 
 
 class Base(unittest.TestCase):
@@ -160,8 +162,7 @@ class Local(Base):
         self.assertEqual(entry["status"], 7)
 
     def test_a_long_grace_ends_with_the_lease_of_another_lock(self) -> None:
-        script = "trap ': >signalled' TERM; echo $PPID >pids; while :; do read -r _; done"
-        job = self.start("-t", "1m", "--grace", "1h", "a,b", "sh", "-c", script)
+        job = self.start("-t", "1m", "--grace", "1h", "a,b", *STUBBORN)
         self.ask("break", "a")
         until("SIGTERM", lambda: self.has("signalled"))
         self.clock.advance(54)
@@ -191,6 +192,36 @@ class Local(Base):
         self.clock.advance(1)
         job.send_signal(signal.SIGUSR1)
         until("the forwarded signal", lambda: got.read_text() == "12121")
+
+
+class Stop(Base):
+    def setUp(self) -> None:
+        self.serve("url = local:")
+
+    def stop_during(self, *options: str) -> "subprocess.Popen[bytes]":
+        job = self.start(*options, "m", *STUBBORN)
+        self.daemon.signal(signal.SIGTERM)
+        until("SIGTERM", lambda: self.has("signalled"))
+        return job
+
+    def assert_killed_after(self, job: "subprocess.Popen[bytes]", seconds: float) -> None:
+        [command, *_] = world.children_of(self.guard)
+        self.clock.advance(seconds - 0.05)
+        self.wake_guard()
+        self.assertEqual(until("the command", lambda: state_of(command).strip("R")), "S")
+        self.clock.advance(0.1)
+        self.wake_guard()
+        self.assertEqual(job.wait(world.WAIT_S), 76)
+        self.assertEqual(self.daemon.wait(), 0)
+
+    def test_a_job_gets_its_grace(self) -> None:
+        self.assert_killed_after(self.stop_during(), 1)
+
+    def test_a_long_grace_ends_before_the_stop_does(self) -> None:
+        self.assert_killed_after(self.stop_during("--grace", "1h"), 4.5)
+
+    def test_a_long_grace_ends_before_the_lease_does(self) -> None:
+        self.assert_killed_after(self.stop_during("--grace", "1h", "-t", "2s"), 1.5)
 
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
