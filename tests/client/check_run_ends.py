@@ -223,6 +223,25 @@ class Stop(Base):
     def test_a_long_grace_ends_before_the_lease_does(self) -> None:
         self.assert_killed_after(self.stop_during("--grace", "1h", "-t", "2s"), 1.5)
 
+    def assert_keeps_lock_until_its_end(self, job: "subprocess.Popen[bytes]") -> None:
+        self.daemon.stop()
+        self.daemon.start()
+        self.clock.advance(2 * 3600)  # outlasts the lease of an orphan
+        self.assertEqual(self.call("run", "-w1", "m", "true").returncode, 1)
+        job.communicate()
+        until("the release", lambda: not self.is_busy("m"))
+
+    def test_background_work_keeps_its_lock(self) -> None:
+        self.clock.times.stopped_ns = 0
+        job = self.start("m", "sh", "-c", "exec 3<&0; cat <&3 & echo $PPID >pids")
+        job.wait(world.WAIT_S)
+        self.assert_keeps_lock_until_its_end(job)
+
+    def test_a_job_that_ignores_the_loss_keeps_its_lock(self) -> None:
+        self.clock.times.stopped_ns = 0
+        job = self.start("--on-lost=ignore", "m", "sh", "-c", "echo $PPID >pids; exec cat")
+        self.assert_keeps_lock_until_its_end(job)
+
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 class Outage(Base):
