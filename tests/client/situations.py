@@ -199,7 +199,7 @@ def outcome(event_name: str, work: Work, holder: Holder) -> Outcome:
         says.append("the helper process rmx-guard was killed, so the command was killed too")
     return Outcome(
         living,
-        locked=event.kind != "loss" and (kept or waits),
+        locked=(event.kind != "loss" or event_name == "the daemon stops") and (kept or waits),
         status=event.status or (0 if waits and command_lives else status),
         waits=waits,
         goes_on=event.kind == "finish" or command_lives,
