@@ -114,6 +114,7 @@ struct lock {
 	 * serve/holders/lineage.h.
 	 */
 	pid_t command_pid;
+	pid_t drain_pid;    /* during a drain: its key in the index of drain_locks.h */
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */
 	struct lease lease; /* of this lock; the claim's lease may be longer */
 	uint64_t proof; /* of the acquirer, recorded in the journal; 0: the lock is not resumable */

@@ -8,6 +8,8 @@ core_sources = \
 	daemon/core/claim.c \
 	daemon/core/claim_replies.c \
 	daemon/core/cleanup.c \
+	daemon/core/drain.c \
+	daemon/core/drain_locks.c \
 	daemon/core/extend.c \
 	daemon/core/fairness.c \
 	daemon/core/goodbye.c \
@@ -26,6 +28,7 @@ core_sources = \
 	daemon/core/next_action.c \
 	daemon/core/once.c \
 	daemon/core/order.c \
+	daemon/core/park.c \
 	daemon/core/placeholder.c \
 	daemon/core/queue.c \
 	daemon/core/released.c \

@@ -15,6 +15,8 @@
 void once_note_end(struct lock *lock, const struct lock_request *release);
 /* Answers the waiters with once=, after an attempt has found a mark. @period: of that mark */
 void once_refuse_waiters(struct mutex *mutex, int64_t period);
+/* The same for parked waiters. @looked_us: when the LOOK was sent that has found the mark */
+void once_refuse_parked(struct mutex *mutex, int64_t period, int64_t looked_us);
 bool once_has_waiters(const struct mutex *mutex);
 
 #endif

@@ -11,6 +11,7 @@
  *			and among equals the one whose last grant is oldest. Each user passes a
  *			waiter for several slots at most once.
  *	kept places	See placeholder.h.
+ *	parked waiters	They come last in queue->line, and are never queue_first(). See park.h.
  *
  * Each request brings one place to queue->line. A user's ordinary waiters pool their places: the
  * user's nth waiter occupies the user's nth place, whichever request that place is stored in. So a
@@ -40,6 +41,12 @@ static inline bool request_is_try(const struct lock_request *request)
 	return request->wait_us == 0;
 }
 
+/* True if a drain keeps the request from a grant. */
+static inline bool request_is_held_back(const struct lock_request *request)
+{
+	return request->mutex->is_drained && !request->is_exempt;
+}
+
 /*
  * These functions add a request to the queue of its mutex. The caller has set request->round.
  *
@@ -52,6 +59,8 @@ void order_add_at(struct lock_request *request, const struct lock_request *other
 void order_restore(struct lock_request *request);
 /* Removes a request. Its `position` is then the place that it had, for order_restore(). */
 void order_remove(struct lock_request *request);
+/* Parks a waiter, or returns it to the place that it had. */
+void order_set_parked(struct lock_request *request, bool is_parked);
 /* Turns a waiter into a try, which is answered with the next result. */
 void order_make_try(struct lock_request *request);
 /* Applies the setting `turns` to the waiters, after a reload or an upgrade. O(n log n). */

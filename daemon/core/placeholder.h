@@ -62,6 +62,8 @@ void placeholder_reservation_ended(struct lock *lock);
 void placeholder_cancel(struct placeholder *placeholder);
 /* Frees all placeholders. Their reservations end with their leases. */
 void placeholders_free(struct mutex *mutex);
+/* Ends all reservations at the next tick. Their placeholders become dormant. */
+void placeholders_stop_reserving(struct mutex *mutex);
 /* Frees the placeholders of users whom the mutex's section no longer allows. */
 void placeholders_check_access(struct mutex *mutex);
 

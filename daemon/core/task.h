@@ -16,6 +16,7 @@ enum task_kind {
 	TASK_RENEW,   /* extends a held claim, or compares it with the store */
 	TASK_INSPECT,
 	TASK_WAIT_CHECK, /* looks whether the mutex is free, for all requests of WAIT */
+	TASK_MARK_CHECK, /* looks for the mark of a success, for parked waiters */
 	TASK_EXTEND,
 	TASK_BREAK,
 	TASK_SERVE, /* serves the queue of hosts, or leaves it */

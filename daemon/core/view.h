@@ -51,6 +51,8 @@ const struct lock *mutex_next_lock(const struct mutex *mutex, const struct lock 
 unsigned mutex_n_locks(const struct mutex *mutex);
 /* The valid lock with that token, unless it has ended for its holder; NULL: none. */
 const struct lock *mutex_find_lock(const struct mutex *mutex, const char *token);
+/* The process that holds the lock; 0 or less: there is none, or the daemon can't see it. */
+pid_t lock_holder_pid(const struct lock *lock);
 /* When the lock ends: with its own lease, or earlier with its parent or its claim. */
 int64_t lock_end_us(const struct lock *lock);
 /* How many locks enclose this one; 0: it is not nested. */

@@ -9,6 +9,7 @@ core_tests = \
 	tests/core/check_key_conflicts \
 	tests/core/check_cleanup \
 	tests/core/check_crash \
+	tests/core/check_drain \
 	tests/core/check_fairness \
 	tests/core/check_regressions \
 	tests/core/check_host_queue \
@@ -40,6 +41,7 @@ tests_core_check_backlog_LDADD = $(core_world_libs)
 tests_core_check_key_conflicts_LDADD = $(core_world_libs)
 tests_core_check_cleanup_LDADD = $(core_world_libs)
 tests_core_check_crash_LDADD = $(core_world_libs)
+tests_core_check_drain_LDADD = $(core_world_libs)
 tests_core_check_fairness_LDADD = $(core_world_libs)
 tests_core_check_regressions_LDADD = $(core_world_libs)
 tests_core_check_host_queue_LDADD = $(core_world_libs)

@@ -10,6 +10,7 @@ world_sources = \
 	tests/sim/main.c \
 	tests/sim/nodes.c \
 	tests/sim/oracle.c \
+	tests/sim/oracle_drain.c \
 	tests/sim/oracle_grants.c \
 	tests/sim/oracle_loss.c \
 	tests/sim/oracle_margin.c \

@@ -20,6 +20,8 @@ choose_simulation()
 	fleet_quorum_*) simulation=("$sim" --fleet --nodes 3) all_seeds=0-63 ;;
 	fleet_*) simulation=("$sim" --fleet) all_seeds=0-63 ;;
 	quorum_*) simulation=("$sim" --nodes 3) all_seeds=1-2000 ;;
+	drain_once_*) simulation=("$sim" --drains --once --slow) all_seeds=1-2000 ;;
+	drain_*) simulation=("$sim" --drains) all_seeds=1-2000 ;;
 	once_* | wait_misses_message) simulation=("$sim" --once --slow) all_seeds=1-2000 ;;
 	*_polled | deleted_* | detached_* | listen_* | grace_* | wait_mis*) simulation=("$sim" --slow) all_seeds=1-2000 ;;
 	unreplicated_*) simulation=("$sim" --replicas) all_seeds=1-2000 ;;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "drain.h"
 #include "nodes.h"
 #include "proto/basics.h"
 #include "restart.h"
@@ -387,6 +388,7 @@ void oracle_check(struct world *world)
 			continue;
 		oracle_check_waiters(daemon);
 		oracle_check_once_waiters(daemon);
+		oracle_check_drain(daemon);
 		oracle_check_comparisons(daemon);
 		oracle_check_listening(daemon);
 		oracle_check_budget(daemon);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/state.h"
+#include "drain.h"
 #include "nodes.h"
 #include "proto/basics.h"
 #include "server_queue.h"
@@ -197,7 +198,7 @@ void oracle_check_order(const struct sim_request *request)
 	for (other = TAILQ_FIRST(&request->daemon->requests); other != request;
 	     other = TAILQ_NEXT(other, entry)) {
 		if (other->mutex == request->mutex && other->request.kind == REQUEST_ACQUIRE &&
-		    other->request.state == REQUEST_WAITING)
+		    other->request.state == REQUEST_WAITING && !oracle_is_held_back(other))
 			world_fail(request->daemon->world,
 				   "d%d: %s was granted to one who came %lld us after another that "
 				   "waits",
@@ -227,7 +228,8 @@ static const struct sim_request *contender(struct daemon *daemon, int key)
 		     world->now_us - daemon->yielded_us[request->mutex] < known))
 			return NULL;
 		if (request->key == key && request->request.kind == REQUEST_ACQUIRE &&
-		    request->request.state == REQUEST_WAITING && request->wait_us > 0)
+		    request->request.state == REQUEST_WAITING && request->wait_us > 0 &&
+		    !oracle_is_held_back(request))
 			return world->now_us - request->arrived_us > known ? request : NULL;
 	}
 	return NULL;
@@ -292,7 +294,7 @@ static void check_turns(const struct sim_lock *held, const struct sim_request *r
 		key->streak[i] = 0;
 		waiter = contender(&world->daemons[i], held->key);
 		others = others ||
-			 (waiter && waiter->arrived_us < queued_us &&
+			 (waiter && !waiter->met_drain && waiter->arrived_us < queued_us &&
 			  !awaits_fewer_slots(&world->daemons[i], held->mutex, settings->n_slots));
 	}
 	if (!others || held->shared || world->now_us - daemon->trouble_us < SECOND) {
@@ -312,7 +314,7 @@ static struct sim_request *first_waiting(struct daemon *daemon, int key)
 
 	TAILQ_FOREACH (request, &daemon->requests, entry)
 		if (request->key == key && request->request.kind == REQUEST_ACQUIRE &&
-		    request->request.state == REQUEST_WAITING)
+		    request->request.state == REQUEST_WAITING && !oracle_is_held_back(request))
 			return request;
 	return NULL;
 }
@@ -368,7 +370,8 @@ void oracle_acquired(struct daemon *daemon, int key)
 			contender(other, key) ? first_waiting(other, key) : NULL;
 
 		if (other == daemon || !waiter || world->traits.outsiders & 1u << i ||
-		    other->reloads || !is_refused(waiter) || !waiter->request.wait_us ||
+		    other->reloads || waiter->met_drain || !is_refused(waiter) ||
+		    !waiter->request.wait_us ||
 		    queued_since_us(waiter) + world->server.keys[key].entry_delay_us[i] >
 			    winner->arrived_us - 10 * MS ||
 		    was_ahead(daemon, key, waiter) ||

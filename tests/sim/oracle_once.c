@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "drain.h"
 #include "oracle.h"
 #include "proto/basics.h"
 
@@ -162,8 +163,10 @@ void oracle_check_once_waiters(struct daemon *daemon)
 	TAILQ_FOREACH (request, &daemon->requests, entry) {
 		const struct sim_key *key = &world->server.keys[request->key];
 		const int64_t since_us = max_i64(request->arrived_us, key->mark.written_us);
-		/* During another host's turn, a quorum's advisor does not report the mark. */
-		const int64_t bound_us = key->last_deferred_us >= since_us ? 1500 * MS : 100 * MS;
+		/* During another host's turn, a quorum's advisor does not report the mark. A
+		 * drained daemon looks for it once a second. */
+		const bool is_late = key->last_deferred_us >= since_us || request->met_drain;
+		const int64_t bound_us = is_late ? 1500 * MS : 100 * MS;
 
 		if (world->traits.faultless && is_done_for(request) &&
 		    world->now_us > since_us + bound_us)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/placeholder.h"
+#include "drain.h"
 
 /* A daemon with a fast clock may give up a kept place this much too early. */
 #define KEEP_SLACK_US (20 * MS)
@@ -167,8 +168,9 @@ static const char *why_first(const struct sim_request *other, const struct sim_r
 			return NULL;
 		if (uid_of(other) == uid_of(served))
 			return is_older ? "came earlier" : NULL;
+		/* A parked waiter takes no turns. */
 		return oracle_n_slots(served->daemon->world, served->mutex) == 1 &&
-				       !served->daemon->reloads &&
+				       !other->met_drain && !served->daemon->reloads &&
 				       user_of(served)->alone_no > user_of(other)->served_no &&
 				       user_of(served)->alone_us > other->request.arrived_us
 			       ? "is of a user whose turn it is"
@@ -189,6 +191,8 @@ void oracle_check_exceptions(const struct sim_request *request)
 		if (other->mutex != request->mutex || other->request.kind != REQUEST_ACQUIRE ||
 		    other->request.state != REQUEST_WAITING || !other->request.wait_us ||
 		    other->request.arrived_us >= request->request.lock->granted_us)
+			continue;
+		if (oracle_is_held_back(other))
 			continue;
 		why = why_first(other, request);
 		if (why)

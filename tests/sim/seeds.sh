@@ -18,4 +18,7 @@ divisor=10
 "$sim" --seeds "${SIM_REPLICAS_SEEDS:-1-$((300 / divisor))}" --replicas || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --replicas --nodes 3 || exit
 "$sim" --seeds "${SIM_SLOW_SEEDS:-1-$((50 / divisor))}" --replicas --once --slow || exit
+"$sim" --seeds "${SIM_DRAINS_SEEDS:-1-$((300 / divisor))}" --drains || exit
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --drains --nodes 3 || exit
+"$sim" --seeds "${SIM_SLOW_SEEDS:-1-$((50 / divisor))}" --drains --once --slow || exit
 exec "$sim" --seeds "${SIM_NODES_SEEDS:-1-$((150 / divisor))}" --nodes 5

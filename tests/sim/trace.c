@@ -95,6 +95,8 @@ void world_fail(struct world *world, const char *format, ...)
 		printf(" --once");
 	if (world->replicas)
 		printf(" --replicas");
+	if (world->drains)
+		printf(" --drains");
 	puts(" --trace");
 	fflush(stdout);
 	_Exit(1);

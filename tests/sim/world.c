@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "drain.h"
 #include "fleet.h"
 #include "jobs.h"
 #include "nodes.h"
@@ -343,7 +344,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	struct event_queue queue = world->queue;
 	const bool verbose = world->verbose, nested = world->nested;
 	const bool only_fleets = world->only_fleets, slow_jobs = world->slow_jobs;
-	const bool once = world->once, replicas = world->replicas;
+	const bool once = world->once, replicas = world->replicas, drains = world->drains;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
@@ -353,6 +354,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	world->slow_jobs = slow_jobs;
 	world->once = once;
 	world->replicas = replicas;
+	world->drains = drains;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -371,6 +373,8 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	nodes_init(world);
 	if (replicas)
 		add_replicas(world);
+	if (drains)
+		drains_begin(world);
 	if (nested) {
 		world->traits.n_clients = 0;
 		world->traits.reloads = false;
@@ -473,6 +477,7 @@ static void world_deinit(struct world *world)
 	event_cancel(world, &world->mishap);
 	event_cancel(world, &world->foreigner);
 	event_cancel(world, &world->replica_outage);
+	drains_end(world);
 	jobs_end(world);
 	for (int i = 0; i < N_SLOT_KEYS; i++) {
 		struct sim_lock *held;

@@ -75,6 +75,7 @@ const struct record_row lock_rows[] = {
 	RECORD_FLAG(struct lock, reclaim, "reclaim"),
 	COUNT(struct lock, journal_cell, "slot"),
 	/* No row: placeholder. The record of the placeholder names the lock. */
+	/* No row: drain_pid. slot_add_lock() sets it. */
 	RECORD_FLAG(struct lock, job, "job"),
 	RECORD_NUMBER(struct lock, job_pid, "job_pid", 0, INT32_MAX, 0),
 	RECORD_NUMBER(struct lock, command_pid, "command_pid", 0, INT32_MAX, 0),
@@ -185,6 +186,8 @@ const struct record_row waiter_rows[] = {
 	RECORD_FLAG(struct lock_request, lacks_deadlock, "lacks_deadlock"),
 	RECORD_TEXT(struct lock_request, token, "enclosing"),
 	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
+	RECORD_FLAG(struct lock_request, is_exempt, "exempt"),
+	/* No row: is_parked. It follows from is_exempt and the drain. */
 	/* No row: enclosing, parent. The first is used on arrival; save_waiter() has the other. */
 	/* No row: enclosing_slots, enclosed_entry. save_waiter() writes the mask in two halves. */
 	TIME(struct lock_request, queued_us, "queued_us"),
@@ -221,6 +224,7 @@ static const struct record_row queue_rows[] = {
 	 * is_reordered, has_pools, enclosed. The queue is filled again from the records of its
 	 * requests.
 	 */
+	/* No row: n_parked, n_parked_once. The waiters are parked again. */
 	/* No row: users, placeholders, dormant. save_order() writes their records. */
 	RECORD_ROWS_END,
 };
@@ -267,6 +271,7 @@ const struct record_row pending_rows[] = {
 	RECORD_PART(struct pending, failure, failure_rows),
 	/* No row: tasks, renewals, wait_requests. Cleanups and requests have their own records. */
 	/* No row: turn_watch. The first host of the queue also checks the key when a turn ends. */
+	/* No row: mark_check_us. The new process looks at once. */
 	/* No row: tokens, n_tasks. They are set while the tasks are loaded. */
 	/* No row: inspection, wait_check, wait_check_us, n_wait_requests. Set when requests start.
 	 */
@@ -283,6 +288,7 @@ const struct record_row mutex_rows[] = {
 	 */
 	/* No row: first_slot, slots, pending. These structs have rows of their own. */
 	/* No row: presave_list, presave_no, presave_entry. They are only used to write records. */
+	/* No row: is_drained, delays_drain. The first event sets them. */
 	/* No row: n_used_slots, n_locks, n_jobs, shared_locks. Loading the slots sets them. */
 	/*
 	 * No row: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,

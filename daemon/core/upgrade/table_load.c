@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/backlog.h"
+#include "core/drain.h"
 #include "core/state.h"
 #include "core/upgrade/mutex_load.h"
 #include "core/upgrade/saved_fields.h"
@@ -16,6 +17,7 @@ static void load_table(struct table_loader *load)
 {
 	load->table->unsettled_until_us = loader_number(load, "unsettled_us", TIME_MAX);
 	record_get_rows(load->record, table_stats_rows, &load->table->stats);
+	table_restore_drain(load->table, loader_number(load, "drain_until_us", TIME_MAX));
 }
 
 static void load_fence_seen(struct table_loader *load)

@@ -431,6 +431,7 @@ void table_save_head(struct table_saver *save)
 	record_begin(w, "table");
 	/* Until this time, commands of this process may still be carried out. */
 	record_put_number(w, "unsettled_us", now_us + STORE_UNSETTLED_US);
+	record_put_number(w, "drain_until_us", table->drain.until_us);
 	record_put_rows(w, table_stats_rows, &table->stats);
 	record_end(w);
 	for (size_t i = 0; i < table->sections->n; i++) {

@@ -26,23 +26,13 @@ void lineage_read(struct lineage *lineage, pid_t pid)
 
 /* ------------------------------------------------------------------ holders */
 
-/* The process that holds the lock; 0 or less: there is none, or the daemon can't see it. */
-static pid_t holder_pid(const struct lock *lock)
-{
-	if (lock->job_pid)
-		return lock->job_pid;
-	if (lock->owner->kind == HOLDER_NOBODY)
-		return 0;
-	return lock->owner->kind == HOLDER_PID ? lock->owner->pid : lock->credentials.pid;
-}
-
-static bool is_holder(const struct process *process, const struct lock *lock)
+bool process_holds(const struct process *process, const struct lock *lock)
 {
 	const int64_t born_us = (int64_t)process->start * (SECOND_US / sysconf(_SC_CLK_TCK));
 	const struct credentials *client = &lock->credentials;
 
 	/* A connection can outlive the process that opened it, whose pid is then reused. */
-	if (process->pid != holder_pid(lock) || born_us > lock->granted_us)
+	if (process->pid != lock_holder_pid(lock) || born_us > lock->granted_us)
 		return false;
 	/* Anybody can bind a lock to the pidfd of any process, such as init. */
 	return process->pid == client->pid || user_may_name_process(client->uid, process->pid);
@@ -52,7 +42,7 @@ static bool is_holder(const struct process *process, const struct lock *lock)
 static int find_holder(const struct lineage *lineage, const struct lock *lock)
 {
 	for (unsigned i = 0; i < lineage->n; i++)
-		if (is_holder(&lineage->processes[i], lock))
+		if (process_holds(&lineage->processes[i], lock))
 			return (int)i;
 	return -1;
 }
@@ -62,7 +52,7 @@ bool lineage_holds(const struct lineage *lineage, const struct lock *lock)
 	const int at = find_holder(lineage, lock);
 
 	/* The threads of a process exclude each other. */
-	return at > 0 || (at == 0 && (lock->job || lock->credentials.pid != holder_pid(lock)));
+	return at > 0 || (at == 0 && (lock->job || lock->credentials.pid != lock_holder_pid(lock)));
 }
 
 /* ------------------------------------------------------------------ detached processes */
@@ -118,7 +108,7 @@ static const struct lock *find_lock_of(const struct server *server, const struct
 	TAILQ_FOREACH (session, &server->sessions, entry) {
 		const struct lock *lock = TAILQ_FIRST(&session->holder.acquired);
 
-		if (lock && lock->job && is_holder(guard, lock))
+		if (lock && lock->job && process_holds(guard, lock))
 			return lock;
 	}
 	return NULL;
@@ -187,11 +177,11 @@ bool lineage_is_outside_job(const struct lineage *lineage, const struct server *
 		is_outside =
 			guard_at > 0 && descends_from_detached(lineage, guard_at, server, lock);
 	else
-		is_outside = process_read(holder_pid(lock), &guard) && is_holder(&guard, lock) &&
-			     predates(lineage, &guard);
+		is_outside = process_read(lock_holder_pid(lock), &guard) &&
+			     process_holds(&guard, lock) && predates(lineage, &guard);
 	/* A container has a session of its own, although the job may be waiting for it. */
-	return is_outside &&
-	       shares_pid_namespace(lineage->processes[0].pid, holder_pid(lock), guard_at >= 0);
+	return is_outside && shares_pid_namespace(lineage->processes[0].pid, lock_holder_pid(lock),
+						  guard_at >= 0);
 }
 
 /* ------------------------------------------------------------------ awaited processes */

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "core/park.h"
+
+#include "core/once.h"
+#include "core/placeholder.h"
+#include "core/queue.h"
+#include "core/slot.h"
+
+/* Between two looks for a mark. It is well below MARK_MIN_US, so no mark is missed. */
+#define MARK_CHECK_US SECOND_US
+
+/* ------------------------------------------------------------------ waiters */
+
+/* A try that is in the queue came before the drain. It is about to be answered, so it stays. */
+static bool is_to_be_parked(const struct lock_request *request)
+{
+	return request_is_held_back(request) && !request_is_try(request);
+}
+
+void park_update_request(struct lock_request *request)
+{
+	struct mutex *mutex = request->mutex;
+
+	if (request->is_parked == is_to_be_parked(request))
+		return;
+	order_set_parked(request, !request->is_parked);
+	request->round = mutex->pending->queue.round + 1;
+	request->n_contested = mutex->pending->queue.n_contested;
+	if (mutex->pending->queue.n == 0 && mutex->pending->wait.state != MUTEX_FREE)
+		mutex_reset_wait(mutex);
+}
+
+void park_update(struct mutex *mutex)
+{
+	struct lock_request *request;
+
+	if (mutex->is_drained == drain_covers(mutex))
+		return;
+	mutex->is_drained = !mutex->is_drained;
+	TAILQ_FOREACH (request, &mutex->pending->queue.members, entry) {
+		request->is_exempt &= mutex->is_drained;
+		park_update_request(request);
+	}
+	if (mutex->is_drained)
+		placeholders_stop_reserving(mutex);
+	park_count(mutex);
+}
+
+/* ------------------------------------------------------------------ marks */
+
+int64_t park_due_us(const struct mutex *mutex)
+{
+	const struct pending *pending = mutex->pending;
+
+	return pending->queue.n_parked_once > 0 ? pending->mark_check_us : CLOCK_NEVER;
+}
+
+void park_mark_check_done(struct task *task)
+{
+	struct mutex *mutex = task->mutex;
+	const struct store_op *op = &task->op;
+
+	mutex_pending(mutex)->mark_check_us = mutex_now_us(mutex) + MARK_CHECK_US;
+	if (task_is_at_current_keys(task) && op->status == STORE_HELD &&
+	    op->kind == STORE_KIND_DONE)
+		once_refuse_parked(mutex, op->period, task->command.sent_us);
+	task_free(task);
+}
+
+static void mark_check_start(struct mutex *mutex)
+{
+	struct task *task = task_new(mutex, TASK_MARK_CHECK, STORE_LOOK);
+
+	if (task->op.slots.n)
+		task->op.slots.limit = mutex_n_slots(mutex);
+	mutex_pending(mutex)->mark_check_us = CLOCK_NEVER;
+	task_submit(task);
+}
+
+/* ------------------------------------------------------------------ unfinished work */
+
+/* True if the slot has a claim that no client holds, and that the store has yet to remove. */
+static bool has_unheld_claim(const struct slot *slot)
+{
+	const struct lock *lock = TAILQ_FIRST(&slot->locks);
+
+	if (!lock)
+		return slot->state != MUTEX_FREE;
+	return lock->placeholder || (lock->ended && !lock_has_children(lock));
+}
+
+static bool is_busy(const struct mutex *mutex)
+{
+	const struct slot *slot;
+	const struct task *task;
+
+	if (mutex->pending->queue.n > 0)
+		return true;
+	TAILQ_FOREACH (slot, &mutex->slots, entry)
+		if (has_unheld_claim(slot))
+			return true;
+	TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
+		if (task->kind == TASK_CLEANUP && !task->answered)
+			return true;
+	return false;
+}
+
+void park_count(struct mutex *mutex)
+{
+	struct drain *drain = &mutex->table->drain;
+
+	drain->n_busy -= mutex->delays_drain;
+	mutex->delays_drain = drain_covers(mutex) && is_busy(mutex);
+	drain->n_busy += mutex->delays_drain;
+}
+
+void park_finish_event(struct mutex *mutex)
+{
+	if (mutex_now_us(mutex) >= park_due_us(mutex))
+		mark_check_start(mutex);
+	park_count(mutex);
+}
