@@ -11,8 +11,8 @@ lib_LTLIBRARIES += client/libredmutex.la
 #   4. Something was removed or changed: AGE = 0, and a new section in libredmutex.sym.
 # release	libredmutex	soname
 # 1.0.8		10:8:10		libredmutex.so.0
-# 1.1.0		10:9:10		libredmutex.so.0
-REDMUTEX_VERSION_INFO = 10:9:10
+# 1.1.0		11:0:11		libredmutex.so.0
+REDMUTEX_VERSION_INFO = 11:0:11
 
 library_sources = \
 	client/lib/all.c \
@@ -22,6 +22,7 @@ library_sources = \
 	client/lib/connection.c \
 	client/lib/decode.c \
 	client/lib/dispatch.c \
+	client/lib/drain.c \
 	client/lib/encode.c \
 	client/lib/entry.c \
 	client/lib/error.c \

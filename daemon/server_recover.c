@@ -3,8 +3,10 @@
 
 #include "server_recover.h"
 
+#include "core/drain.h"
 #include "core/resume.h"
 #include "journal/journal.h"
+#include "journal/journal_drain.h"
 #include "serve/holders/owner.h"
 #include "serve/state.h"
 
@@ -42,7 +44,9 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 
 void server_recover(struct server *server)
 {
-	if (server->env.journal)
+	if (server->env.journal) {
+		table_restore_drain(server->table, journal_drain_until_us(server->env.journal));
 		journal_recover(server->env.journal, server->table, find_owner, server);
+	}
 	table_expect_waiters(server->table);
 }

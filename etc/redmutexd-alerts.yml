@@ -134,6 +134,16 @@ groups:
           summary: "A client on {{ $labels.instance }} has been waiting for {{ $labels.mutex }} for {{ $value | humanizeDuration }}"
           description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder and the number of waiters."
 
+      # A drain lasts an hour by default, so this fires only for one that was prolonged.
+      - alert: RedmutexdDrained
+        expr: redmutexd_drain_remaining_seconds > 0
+        for: 90m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is still drained"
+          description: "It takes no new locks in Redis for another {{ $value | humanizeDuration }}. If the maintenance is over, run `redmutex drain --undo` there."
+
       - alert: RedmutexdLoopLag
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(redmutexd_loop_lag_seconds_bucket[5m]))) > 0.02
         for: 10m

@@ -67,6 +67,19 @@ static const struct word_kind an_action = {
 	"the action must be status, warnings, stay or stop",
 };
 
+static bool drain_action_valid(struct span word)
+{
+	return span_equals(word, "start") || span_equals(word, "status") ||
+	       span_equals(word, "stop");
+}
+
+static const struct word_kind a_drain_action = {
+	drain_action_valid,
+	offsetof(struct request, action),
+	"<action>",
+	"the action must be start, status or stop",
+};
+
 static const struct word_kind a_pattern = {
 	name_valid,
 	offsetof(struct request, pattern),
@@ -118,6 +131,7 @@ static const struct word_kind *const word_kinds[N_VERBS][WORDS_MAX] = {
 	[VERB_LOG] = {&a_name},
 	[VERB_DEQUEUE] = {&a_name},
 	[VERB_RESUME] = {&a_name, &a_lock},
+	[VERB_DRAIN] = {&a_drain_action},
 };
 
 /* ------------------------------------------------------------------ options */
@@ -542,6 +556,9 @@ static enum proto_error check_agreement(const struct request *request, struct re
 {
 	if (request->verb == VERB_DEQUEUE && !request_has(request, OPTION_PLACE))
 		return refuse(refusal, "DEQUEUE requires place=POSITION");
+	if (request->verb == VERB_DRAIN && request_has(request, OPTION_TTL) &&
+	    !span_equals(request->action, "start"))
+		return refuse(refusal, "ttl= requires DRAIN start");
 	/* The daemon renews a lock until its owner ends: without an owner, for ever. */
 	if (request_has(request, OPTION_RENEW) && request->options.renew &&
 	    request_has(request, OPTION_OWNER) && request->owner == REQUEST_OWNER_NONE)

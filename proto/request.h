@@ -24,12 +24,12 @@ struct request {
 	struct span name;    /* of a mutex: all verbs that have one */
 	struct span token;   /* RELEASE, EXTEND, RESUME, INFO (empty: about the whole mutex) */
 	struct span target;  /* CANCEL: the tag to cancel */
-	struct span action;  /* DAEMON */
+	struct span action;  /* DAEMON, DRAIN */
 	struct span pattern; /* LIST; empty: all */
 	uint64_t given;	     /* OPTION_BIT() of each option that stood in the line */
 	int64_t protocol;    /* HELLO */
 	int64_t wait_ms;     /* ACQUIRE, WAIT: 0 by default, or PROTO_WAIT_FOREVER */
-	/* ACQUIRE, EXTEND. `renew` and `hold_ms` are meaningful only if they were given. */
+	/* ACQUIRE, EXTEND, DRAIN. `renew` and `hold_ms` are meaningful only if they were given. */
 	struct lock_options options;
 	enum request_owner owner;
 	int64_t owner_pid; /* REQUEST_OWNER_PID: at least 1 */

@@ -5,6 +5,7 @@ command_sources = \
 	client/cli/commands/admin.c \
 	client/cli/commands/completion.c \
 	client/cli/commands/daemon.c \
+	client/cli/commands/drain.c \
 	client/cli/commands/info.c \
 	client/cli/commands/inspect.c \
 	client/cli/commands/lock.c \
@@ -50,6 +51,7 @@ command_sources = \
 	client/cli/terminal.c \
 	client/cli/text.c \
 	client/cli/time_zone.c \
+	client/cli/unit.c \
 	client/cli/user_daemon.c \
 	client/cli/wait.c \
 	client/cli/wait_options.c \

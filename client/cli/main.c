@@ -41,6 +41,7 @@ static const struct {
 	{&ping_subcommand, "Check and manage the daemon"},
 	{&check_subcommand, NULL},
 	{&stats_subcommand, NULL},
+	{&drain_subcommand, NULL},
 	{&start_subcommand, NULL},
 	{&status_subcommand, NULL},
 	{&stop_subcommand, NULL},

@@ -117,6 +117,7 @@ static const struct {
 	{MEMBER_BLOCKER, REDMUTEX_BLOCKER_ANCESTOR, "ancestor"},
 	{MEMBER_BLOCKER, REDMUTEX_BLOCKER_SIBLING, "sibling"},
 	{MEMBER_BLOCKER, REDMUTEX_BLOCKER_LARGER, "larger"},
+	{MEMBER_BLOCKER, REDMUTEX_BLOCKER_DRAIN, "drain"},
 };
 
 static int read_keyword(const struct reply *reply, enum member member)

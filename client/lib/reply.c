@@ -15,6 +15,7 @@
 #include "client/lib/refusal.h"
 #include "client/lib/request.h"
 #include "client/lib/resume.h"
+#include "client/lib/structs.h"
 #include "proto/name.h"
 #include "proto/number.h"
 
@@ -61,6 +62,20 @@ static bool read_count(const struct reply *reply, struct redmutex_result *result
 	return reply->n_words > 0 && number_parse(reply->words[0], 0, INT64_MAX, &result->count);
 }
 
+static void read_drain(const struct reply *reply, struct redmutex_drain *given)
+{
+	const struct redmutex_drain drain = {
+		.left_ms = rm_reply_ms(reply, MEMBER_DRAINED, 0),
+		.locks = rm_reply_number(reply, MEMBER_LOCKS, 0),
+		.pending = rm_reply_number(reply, MEMBER_PENDING, 0),
+		.detached = rm_reply_number(reply, MEMBER_DETACHED, 0),
+		.enclosing = rm_reply_number(reply, MEMBER_ENCLOSING, 0),
+		.survives_restart = span_equals(reply_find(reply, MEMBER_RESUME), "yes"),
+	};
+
+	rm_struct_out(given, &drain, sizeof(drain));
+}
+
 /* Fills in the result from a final reply. Return: false if the reply is malformed. */
 static bool read_result(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
 			struct redmutex_result *result, struct redmutex_lock *lock,
@@ -102,6 +117,10 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		rm_reply_info(reply, call->name, info);
 		result->info = info;
 		return read_count(reply, result);
+	case VERB_DRAIN:
+		if (call->ask.wait != NULL && call->ask.wait->drain != NULL)
+			read_drain(reply, call->ask.wait->drain);
+		return true;
 	case VERB_STATS:
 		return read_count(reply, result);
 	default:

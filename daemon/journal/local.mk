@@ -3,6 +3,7 @@ noinst_LIBRARIES += daemon/journal/libjournal.a
 daemon_journal_libjournal_a_SOURCES = \
 	daemon/journal/journal.c \
 	daemon/journal/journal_cell.c \
+	daemon/journal/journal_drain.c \
 	daemon/journal/journal_merge.c \
 	daemon/journal/journal_origin.c \
 	daemon/journal/journal_recover.c \

@@ -8,6 +8,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/call.c \
 	daemon/serve/cooldowns.c \
 	daemon/serve/closer.c \
+	daemon/serve/drain.c \
+	daemon/serve/drain_waiters.c \
 	daemon/serve/fd_passing.c \
 	daemon/serve/goodbye.c \
 	daemon/serve/holders/detached_warning.c \
@@ -21,6 +23,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/listener.c \
 	daemon/serve/report/debug_log.c \
 	daemon/serve/report/describe.c \
+	daemon/serve/report/drain_time.c \
 	daemon/serve/report/elsewhere.c \
 	daemon/serve/report/gauges.c \
 	daemon/serve/report/key_walk.c \

@@ -496,6 +496,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 		[VERB_DEQUEUE] = {" a", GIVEN(PLACE)},
 		[VERB_DAEMON] = {" status", 0},
 		[VERB_GOODBYE] = {"", GIVEN(WAIT) | GIVEN(RELEASE)},
+		[VERB_DRAIN] = {" start", GIVEN(TTL)},
 	};
 
 	for (int verb = 0; verb < N_VERBS; verb++) {

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 TESTS += \
+	tests/service/check_drain.py \
 	tests/service/check_equal_ids.py \
 	tests/service/check_failed_jobs.py \
 	tests/service/check_kept_locks.py \

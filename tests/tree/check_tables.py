@@ -30,6 +30,8 @@ AUTOMATIC = {"since", "id", "reclaim", "stoppable", "parent", "job", "nest", "pe
 SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "GOODBYE", "RESUME"}
 # What the Node.js client leaves to its request(), on purpose.
 NOT_IN_NODE = {"owner", "keep", "ticket", "BREAK", "DEQUEUE", "STATS", "WAIT"}
+# Verbs for administrators that only the C library has, for the command.
+ONLY_IN_C = {"DRAIN"}
 # The members of replies that have other names, apart from _ms after a time: the field of struct redmutex_info, the
 # key in --json, and the attribute in Python and Node.js.
 OTHER_MEMBER_NAMES = {
@@ -140,7 +142,7 @@ class Tables(unittest.TestCase):
     def test_options_of_all_verbs(self):
         # The options of all verbs, in the form of each request and in the transcripts for daemons.
         transcripts = "".join(
-            read(f"tests/conformance/transcripts/daemon-{name}") for name in ("lines", "locks", "order")
+            read(f"tests/conformance/transcripts/daemon-{name}") for name in ("lines", "locks", "order", "drain")
         )
         for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULTILINE):
             word = words[option]
@@ -241,7 +243,9 @@ class Tables(unittest.TestCase):
 
     def test_verbs(self):
         for verb in callable_verbs:
-            self.expect(f"the verb {verb}", "client/lib/calls.c", rf"\.verb = VERB_{verb}\b")
+            self.expect(f"the verb {verb}", "client/lib", rf"\.verb = VERB_{verb}\b", read_all("client/lib/*.c"))
+            if verb in ONLY_IN_C:
+                continue
             self.expect(f"the verb {verb}", "client/python/redmutex", f'"{verb}"', python)
             if verb not in NOT_IN_NODE:
                 self.expect(f"the verb {verb}", "client/node/lib", f'"{verb}"', node)

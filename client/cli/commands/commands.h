@@ -42,6 +42,9 @@ extern const struct subcommand ping_subcommand;
 extern const struct subcommand break_subcommand;
 extern const struct subcommand slots_subcommand;
 
+/* drain.c */
+extern const struct subcommand drain_subcommand;
+
 /* status.c */
 extern const struct subcommand status_subcommand;
 

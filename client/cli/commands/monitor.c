@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -124,6 +125,14 @@ static struct verdict combine(struct verdict age, struct verdict lock)
 	return age;
 }
 
+static void note_drain(redmutex_t *rm, const char *key, const char *value, void *arg)
+{
+	(void)rm;
+	if (strcmp(key, "drained") == 0)
+		text_add(arg, "; this host is drained for another %s",
+			 time_text(strtoll(value, NULL, 10)).s);
+}
+
 static int print_unknown(const char *name, int error, const char *text)
 {
 	return print_verdict(CHECK_UNKNOWN, name, error_reason(name, error, text));
@@ -178,6 +187,9 @@ static int check_main(struct invocation *inv)
 	verdict = judge_lock(&limits, &info, slots, n_slots);
 	if (limits.age_ms != INT64_MAX)
 		verdict = combine(judge_age(conn->rm, inv->name, limits.age_ms), verdict);
+	/* A drain is planned, and ends by itself, so it does not change the status. */
+	if (info.key[0] != '\0' && conn->url == NULL)
+		redmutex_status(conn->rm, note_drain, &verdict.text);
 	if (info.locked != REDMUTEX_LOCKED && strchr(inv->name, '*') != NULL)
 		text_add(&verdict.text, "; the name was taken literally, not as a pattern");
 	return print_verdict(verdict.status, inv->name, verdict.text.s);

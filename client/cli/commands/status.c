@@ -40,7 +40,7 @@ struct section_status {
 /* The reply to DAEMON status. A number that it omits is -1, and such a text is empty. */
 struct status {
 	struct text version, config, state_file;
-	int64_t pid, uptime_ms, exit_idle_ms, n_held, n_waiting, n_kept;
+	int64_t pid, uptime_ms, exit_idle_ms, n_held, n_waiting, n_kept, drained_ms;
 	int64_t n_all_sections; /* may exceed n_sections */
 	struct string_set sockets, warnings;
 	struct section_status *sections;
@@ -81,6 +81,7 @@ static void status_init(struct status *status)
 		.n_held = -1,
 		.n_waiting = -1,
 		.n_kept = -1,
+		.drained_ms = -1,
 	};
 }
 
@@ -140,6 +141,7 @@ static void collect_item(void *arg, const char *key, const char *value)
 		{"held", .number = &status->n_held},
 		{"waiting", .number = &status->n_waiting},
 		{"kept", .number = &status->n_kept},
+		{"drained", .number = &status->drained_ms},
 		{"sections", .number = &status->n_all_sections},
 		{"socket", .set = &status->sockets},
 		{"warning", .set = &status->warnings},
@@ -333,6 +335,10 @@ static void print_daemon(const struct status *status, const struct connection *c
 			    status->exit_idle_ms > 0 ? time_text(status->exit_idle_ms).s : "none");
 	}
 	print_field("Locks", text_of("%s%s", locks_text(status).s, connection_scope(conn)).s);
+	if (status->drained_ms > 0)
+		print_field("Drained", text_of("no new locks in Redis for another %s",
+					       time_text(status->drained_ms).s)
+					       .s);
 }
 
 static struct text connected_text(const struct section_status *section)
@@ -460,6 +466,7 @@ static void json_status(const struct status *status)
 	json_number("held", status->n_held);
 	json_number("waiting", status->n_waiting);
 	json_number("kept", status->n_kept);
+	json_number("drained_ms", status->drained_ms);
 	fputs(",\"sections\":[", stdout);
 	for (size_t i = 0; i < status->n_sections; i++) {
 		fputs(i > 0 ? "," : "", stdout);

@@ -96,7 +96,9 @@ static void write_position(struct session *session, struct reply_writer *w,
 				w, MEMBER_AHEAD_ELSEWHERE,
 				elsewhere_count(span_of(hosts),
 						(now_us - call->request.queued_us) / MS_US));
-		if (session_has_holding_ancestor(session, mutex))
+		if (call->request.is_parked)
+			reply_member(w, MEMBER_BLOCKER, "drain");
+		else if (session_has_holding_ancestor(session, mutex))
 			reply_member(w, MEMBER_BLOCKER, "ancestor");
 		else if (call->request.parent)
 			reply_member(w, MEMBER_BLOCKER, "sibling");

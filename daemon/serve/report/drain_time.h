@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_SERVE_REPORT_DRAIN_TIME_H
+#define REDMUTEXD_SERVE_REPORT_DRAIN_TIME_H
+/* How long a drain still lasts, for clients, metrics and the log. */
+#include "common/input.h"
+#include "serve/state.h"
+
+/* The time until the drain ends, rounded up; 0: there is no drain. */
+int64_t drain_left_ms(const struct server *server);
+/* The same for people, in whole seconds. */
+struct duration_text drain_left_text(const struct server *server);
+
+enum { DRAIN_TEXT_SIZE = 128 };
+
+/* Writes why the drain holds a request back. Return: @text. */
+const char *drain_reason(const struct server *server, char text[DRAIN_TEXT_SIZE]);
+
+#endif
