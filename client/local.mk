@@ -31,7 +31,6 @@ library_sources = \
 	client/lib/input.c \
 	client/lib/lease.c \
 	client/lib/lifelines.c \
-	client/lib/login.c \
 	client/lib/loop.c \
 	client/lib/nesting.c \
 	client/lib/output.c \

@@ -18,6 +18,7 @@ int main(void)
 	int is_held, error;
 
 	connection.restart_wait_ms = 15000; // keep the lock if the service restarts
+	connection.login_wait_ms = 60000;   // with a URL, wait if Redis starts late
 	if (redmutex_connect(&rm, NULL, &connection) < 0)
 		errx(1, "%s", redmutex_error_text(NULL));
 	if (redmutex_exists(rm, "backup", &is_held) == 0 && is_held)

@@ -83,6 +83,7 @@ int main(int argc, char **argv)
 	connect_options.restart_wait_ms = 15 * 1000; /* keep the lock if the service restarts */
 	options.renew = REDMUTEX_RENEW_YES;	     /* and for as long as the work takes */
 	options.wait_ms = 60 * 1000;
+	connect_options.login_wait_ms = options.wait_ms; /* with a URL, Redis may start late */
 	error = redmutex_connect(&rm, NULL, &connect_options);
 	if (error == 0)
 		error = redmutex_acquire_async(rm, name, &options, on_acquired, &job, NULL);

@@ -35,6 +35,9 @@
 /* Begins the last part of the hint in a URL daemon's notice that its first login is not over. */
 #define PROTO_TEXT_WAIT_LONGER "to wait longer"
 
+/* Begins the warning that `redmutex url-socket` prints while that login continues. */
+#define PROTO_TEXT_STILL_WAITING "still waiting for "
+
 /* Begins a warning of DAEMON status, which `redmutex log` shows, too. */
 #define PROTO_TEXT_NO_HISTORY "cannot write the shared history"
 

@@ -151,6 +151,7 @@ extended_tests = \
 	tests/torture/check_restarts.py \
 	tests/tree/% \
 	tests/url/check_fleet.py \
+	tests/url/check_late_redis.py \
 	tests/url/check_login.py \
 	tests/url/check_releases.py \
 	tests/url/check_rivals.py \

@@ -15,7 +15,6 @@
 #include "client/lib/login.h"
 #include "common/user_socket.h"
 #include "proto/basics.h"
-#include "proto/error_texts.h"
 
 enum {
 	SILENCE_MS = 1000, /* until the notice that the daemon does not answer */
@@ -164,36 +163,20 @@ static void print_warning(const char *text, void *arg)
 	print_notice("warning: %s", text);
 }
 
-static void print_delay(const char *reason)
+/* @options: only the times count. @on_warning: may be NULL */
+static int connect_with(struct connection *conn, struct redmutex_connect_options options,
+			redmutex_warning_fn *on_warning)
 {
-	print_notice("waiting for %s", reason);
-}
-
-static bool awaits_server(const struct connection *conn)
-{
-	return conn->url != NULL && conn->period_end_us != 0;
-}
-
-/* @login_us: until when to wait for a delayed first login */
-static int try_until(struct connection *conn, struct redmutex_connect_options options,
-		     int64_t login_us)
-{
-	const struct rm_login_wait login = {
-		.until_us = login_us,
-		.awaits_server = awaits_server(conn),
-		.on_delay = conn->quiet ? NULL : print_delay,
-	};
-
 	options.size = sizeof(options);
 	options.url = conn->url;
 	options.user = conn->user;
-	return rm_connect_patiently(&conn->rm, conn->url == NULL ? conn->socket : NULL, options,
-				    &login);
+	return rm_connect_private(&conn->rm, conn->url == NULL ? conn->socket : NULL, &options,
+				  on_warning);
 }
 
-int connection_try(struct connection *conn, struct redmutex_connect_options options)
+int connection_try(struct connection *conn)
 {
-	return try_until(conn, options, 0);
+	return connect_with(conn, (struct redmutex_connect_options){0}, NULL);
 }
 
 /*
@@ -207,19 +190,19 @@ static bool may_be_starting(int error, int previous_error)
 	return error == REDMUTEX_ECONNECT;
 }
 
-/* The daemon's hint ends with a way to wait longer, which is of no use once the period is over. */
 static void report_period_end(const char *text)
 {
-	const char *hint = hint_of(text);
-	const char *advice = hint != NULL ? strstr(hint, "; " PROTO_TEXT_WAIT_LONGER) : NULL;
 	struct text message =
 		text_of("the period ended while waiting for %s", without_hint(text).s);
 
-	if (advice != NULL)
-		text_add(&message, HINT "%.*s", (int)(advice - hint), hint);
-	else if (hint != NULL && strstr(hint, PROTO_TEXT_WAIT_LONGER) == NULL)
-		text_add(&message, HINT "%s", hint);
+	if (hint_of(text) != NULL)
+		text_add(&message, HINT "%s", hint_of(text));
 	print_error("%s", message.s);
+}
+
+static void pause_for_start(const struct connection *conn)
+{
+	poll(NULL, 0, poll_timeout(min_i64(conn->start_end_us, after_ms(START_POLL_MS))));
 }
 
 /* @timeout_ms: for the library's blocking calls; 0: its default */
@@ -231,29 +214,28 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
 		.restart_wait_ms = RESTART_WAIT_MS,
 	};
-	const int64_t give_up_us = after_ms(conn->start_wait_ms);
+	redmutex_warning_fn *on_warning = conn->quiet ? NULL : print_warning;
 	int error, cause, previous_error = 0;
 
-	conn->start_end_us = give_up_us;
+	if (conn->start_end_us == 0)
+		conn->start_end_us = after_ms(conn->start_wait_ms);
 	for (;;) {
-		options.connect_timeout_ms = conn->url != NULL ? rm_ms_until(give_up_us) : 0;
-		error = try_until(conn, options, conn->wanted_us);
+		options.login_wait_ms = rm_ms_until(max_i64(conn->wanted_us, conn->start_end_us));
+		error = connect_with(conn, options, on_warning);
 		cause = errno;
-		if (!may_be_starting(error, previous_error) || redmutex_now_us() >= give_up_us)
+		if (!may_be_starting(error, previous_error) || rm_ms_until(conn->start_end_us) == 0)
 			break;
 		previous_error = error;
-		poll(NULL, 0, poll_timeout(min_i64(give_up_us, after_ms(START_POLL_MS))));
+		pause_for_start(conn);
 	}
-	if (error == REDMUTEX_ECONNECT && awaits_server(conn) &&
+	if (error == REDMUTEX_ECONNECT && conn->url != NULL && conn->period_end_us != 0 &&
 	    rm_ms_until(conn->period_end_us) == 0) {
 		report_period_end(redmutex_error_text(NULL));
 		finish(redmutex_exit_status(error));
 	}
 	if (error < 0)
 		finish(report_connect_error(conn->user, connection_path(conn), error, cause));
-	if (!conn->quiet)
-		redmutex_warnings(conn->rm, print_warning, NULL);
-	redmutex_on_warning(conn->rm, conn->quiet ? NULL : print_warning, NULL);
+	redmutex_warnings(conn->rm, on_warning, NULL);
 }
 
 void connection_open(struct connection *conn)

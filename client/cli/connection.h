@@ -18,7 +18,7 @@ struct connection {
 	int64_t start_wait_ms; /* how long to wait for a daemon that is not running yet */
 	int64_t start_end_us;  /* when that wait ends */
 	int64_t wanted_us;     /* until when the command waits for its lock; 0: it does not wait */
-	int64_t period_end_us; /* of --once-per, which also waits for a URL's server; 0: none */
+	int64_t period_end_us; /* of --once-per; 0: none */
 	redmutex_t *rm;	       /* stays open until the process exits */
 };
 
@@ -44,8 +44,8 @@ struct text connection_command(const struct connection *conn);
 /* connection_scope - a remark on which locks the daemon counts, if that may surprise; or "" */
 const char *connection_scope(const struct connection *conn);
 
-/* connection_try - redmutex_connect() for the chosen daemon. @options: only the times count */
-int connection_try(struct connection *conn, struct redmutex_connect_options options);
+/* connection_try - redmutex_connect() for the chosen daemon. Prints no warnings. */
+int connection_try(struct connection *conn);
 
 /* connection_open - connect without waiting for an answer. Exits on failure. */
 void connection_open(struct connection *conn);

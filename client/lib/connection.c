@@ -19,6 +19,7 @@
 #include "client/lib/error.h"
 #include "client/lib/goodbye.h"
 #include "client/lib/lease.h"
+#include "client/lib/login.h"
 #include "client/lib/loop.h"
 #include "client/lib/output.h"
 #include "client/lib/request.h"
@@ -158,14 +159,18 @@ bool rm_retry(struct redmutex *rm, bool block)
 		rm->pause_ms = 0;
 		rm->retry_us = redmutex_now_us();
 	}
-	return ended;
+	if (!rm_url_take_login_warning(rm, text))
+		return ended;
+	rm_warn(rm, "%s", text);
+	return true;
 }
 
 /*
  * Tries until there is a connection.
  * @until_us: when to give up; a full listen queue is retried for at least connect_timeout_ms
+ * @on_warning: hears of a long login, and must not use the connection; may be NULL
  */
-static int connect_until(struct redmutex *rm, int64_t until_us)
+static int connect_until(struct redmutex *rm, int64_t until_us, redmutex_warning_fn *on_warning)
 {
 	const int64_t room_us = rm_time_after(rm->connect_timeout_ms);
 	const bool starts_daemon = rm->own_daemon || rm->url != NULL;
@@ -174,7 +179,13 @@ static int connect_until(struct redmutex *rm, int64_t until_us)
 	while ((error = connect_once(rm, true)) < 0 && error != REDMUTEX_ENOMEM) {
 		int64_t end_us =
 			error == REDMUTEX_ETIMEDOUT && room_us > until_us ? room_us : until_us;
+		char warning[RM_TEXT_SIZE];
 
+		if (rm_url_take_login_warning(rm, warning)) {
+			if (on_warning != NULL)
+				on_warning(warning, NULL);
+			continue;
+		}
 		/* If the daemon could not be started, waiting does not help. */
 		if (redmutex_now_us() >= end_us || (starts_daemon && error != REDMUTEX_ETIMEDOUT))
 			break;
@@ -265,7 +276,8 @@ static bool choose_daemon(struct redmutex *rm, const char *path,
 
 /* @wait: connect now; otherwise the first request does */
 static int open_connection(redmutex_t **rmp, const char *path,
-			   const struct redmutex_connect_options *given, bool wait)
+			   const struct redmutex_connect_options *given, bool wait,
+			   redmutex_warning_fn *on_warning)
 {
 	struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
 	struct redmutex *rm;
@@ -297,7 +309,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	for (unsigned i = 0; i < RM_BUCKETS; i++)
 		TAILQ_INIT(&rm->sent[i]);
 	rm->pid = getpid();
-	rm->on_warning = rm_warning_print;
+	rm->on_warning = on_warning;
 	rm->connect_timeout_ms = time_or(options.connect_timeout_ms, CONNECT_TIMEOUT_MS);
 	rm->timeout_ms = time_or(options.timeout_ms, ANSWER_TIMEOUT_MS);
 	rm->reconnect_ms = time_or(options.reconnect_ms, wait ? 0 : REDMUTEX_FOREVER);
@@ -309,7 +321,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	pthread_mutex_lock(&rm->mutex);
 	rm->wake_fd = rm_above_streams(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
 	error = rm->wake_fd < 0 ? rm_connect_failed(rm)
-		: wait		? connect_until(rm, rm_time_after(rm->reconnect_ms))
+		: wait		? connect_until(rm, rm_time_after(rm->reconnect_ms), on_warning)
 				: 0;
 	pthread_mutex_unlock(&rm->mutex);
 	if (error == 0 && !rm_goodbye_open(rm))
@@ -327,13 +339,24 @@ static int open_connection(redmutex_t **rmp, const char *path,
 int redmutex_connect(redmutex_t **rm, const char *path,
 		     const struct redmutex_connect_options *options)
 {
-	return open_connection(rm, path, options, true);
+	return open_connection(rm, path, options, true, rm_warning_print);
+}
+
+int rm_connect_private(redmutex_t **rm, const char *path,
+		       const struct redmutex_connect_options *options,
+		       redmutex_warning_fn *on_warning)
+{
+	const int error = open_connection(rm, path, options, true, on_warning);
+
+	if (error == 0)
+		(*rm)->is_private = true;
+	return error;
 }
 
 int redmutex_connect_nowait(redmutex_t **rm, const char *path,
 			    const struct redmutex_connect_options *options)
 {
-	return open_connection(rm, path, options, false);
+	return open_connection(rm, path, options, false, rm_warning_print);
 }
 
 const char *redmutex_socket_path(const redmutex_t *rm)
@@ -348,7 +371,7 @@ int redmutex_reconnect(redmutex_t *rm)
 	if (error < 0)
 		return error;
 	if (rm->fd < 0)
-		error = connect_until(rm, 0);
+		error = connect_until(rm, 0, NULL);
 	rm_leave(rm);
 	return error;
 }

@@ -37,22 +37,15 @@ static void simple_free(struct redmutex_simple *simple)
 	errno = saved;
 }
 
-static void warn_of_login(const char *reason)
-{
-	char warning[RM_TEXT_SIZE];
-
-	snprintf(warning, sizeof(warning), "still waiting for %s", reason);
-	rm_warning_print(warning, NULL);
-}
-
-/* Waits for a delayed login for as long as for the lock. */
+/* Waits for the first login of a URL daemon for as long as for the lock. */
 static int simple_connect(struct redmutex_simple *simple, int64_t wait_ms)
 {
-	const struct redmutex_connect_options options = {.size = sizeof(options),
-							 .restart_wait_ms = RESTART_WAIT_MS};
-	const struct rm_login_wait login = {.until_us = rm_time_after(wait_ms),
-					    .on_delay = warn_of_login};
-	const int error = rm_connect_patiently(&simple->rm, NULL, options, &login);
+	const struct redmutex_connect_options options = {
+		.size = sizeof(options),
+		.restart_wait_ms = RESTART_WAIT_MS,
+		.login_wait_ms = wait_ms,
+	};
+	const int error = rm_connect_private(&simple->rm, NULL, &options, rm_warning_print);
 
 	if (error < 0)
 		return error;

@@ -332,7 +332,7 @@ const struct url_daemon_reply *rm_search_run(struct rm_search *search, bool bloc
 		else if (await_daemon(search, block)) /* the reply may follow a notice */
 			block &= reply->verdict == URL_DAEMON_OTHER;
 		else if (!block)
-			return reply->verdict > URL_DAEMON_TRYING ? reply : NULL;
+			return reply->verdict >= URL_DAEMON_TRYING ? reply : NULL;
 	}
 	return reply;
 }

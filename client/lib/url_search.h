@@ -22,9 +22,8 @@ void rm_search_free(struct rm_search *search);
  * rm_search_run - continue a search
  * @block: wait for the final reply, or for the next notice
  *
- * Return: the final reply, or NULL if the caller has to call again. The reply belongs to the
- * search, and is never URL_DAEMON_OTHER. After URL_DAEMON_DELAYED or URL_DAEMON_FAILING, the caller
- * may also call again.
+ * Return: the final reply; the latest notice, after which the caller may call again; or NULL if
+ * neither has come. The result belongs to the search, and is never URL_DAEMON_OTHER.
  */
 const struct url_daemon_reply *rm_search_run(struct rm_search *search, bool block);
 

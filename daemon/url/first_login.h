@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_URL_FIRST_LOGIN_H
 #define REDMUTEXD_URL_FIRST_LOGIN_H
 /*
- * Finds out whether the store of a new URL daemon works. A mistake in a URL then fails the
- * first call, instead of looking like an outage, which waiters would sit out.
+ * Finds out whether the store of a new URL daemon works. A wrong password then fails the first
+ * call, instead of looking like an outage, which waiters would sit out.
  */
 #include <event2/event_struct.h>
 

@@ -6,7 +6,7 @@
  * runs in a thread of the test, on a socket in a temporary directory. A script is a list of steps:
  *
  *	"< PATTERN"	read a request; without its tag it has to match the fnmatch(3) pattern.
- *			Its id= is ignored, unless the pattern has one or the script has refused one
+ *			Its id= is ignored, unless the pattern has one
  *	"> LINE"	send a line; $1 is the tag of the last request, $2 of the one before it ...
  *	">> BYTES"	send these bytes; no LF is added
  *	"."		close the connection

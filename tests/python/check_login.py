@@ -23,6 +23,7 @@ URL = "unix:///nonexistent/redis"
 # Notes its wait, and answers once the test has written a file for that wait.
 STARTER = """#!/bin/sh
 cd "${0%/*}" && echo "$REDMUTEX_WAIT_MS" >>waits
+[ ! -e early ] || cat early
 while [ ! -s "answer$REDMUTEX_WAIT_MS" ] && [ -e waits ]; do sleep 0.02; done
 cat "answer$REDMUTEX_WAIT_MS"
 """
@@ -53,15 +54,14 @@ class Login(unittest.TestCase):
     def answer(self, wait_ms: int, line: str = "error connect Redis is down") -> None:
         (self.directory / f"answer{wait_ms}").write_text(f"{line}\n")
 
-    @unittest.mock.patch("redmutex._transport.program.SILENT_LOGIN", 0.05)
     def test_long_login_is_reported_while_it_lasts(self) -> None:
+        (self.directory / "early").write_text("warning still waiting for Redis: 100% down; hint: start it\n")
         with self.assertLogs("redmutex", "WARNING") as logs:
             waiter = self.pool.submit(self.client.acquire, "a", wait=None)
             until("the warning", lambda: logs.output)
             self.answer(-1, f"socket {self.daemon.path}")
             waiter.result(WAIT_S).release()
-        self.assertEqual(len(logs.output), 1)
-        self.assertIn("still waiting for Redis", logs.output[0])
+        self.assertEqual(logs.output, ["WARNING:redmutex:still waiting for Redis: 100% down\nhint: start it"])
 
     def test_outage_is_both_unavailable_and_connect_failed(self) -> None:
         self.answer(0)

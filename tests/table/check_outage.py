@@ -181,10 +181,10 @@ class IdleDaemon(OutageCase):
     def assert_first_calls_fail(self) -> None:
         holders = [self.holder(client=client) for client in HOLDERS if client != "node" or has_node()]
         for holder in holders:
-            holder.send(f"lock a {DAY_MS}")
+            holder.send("lock a 0")
         for holder in holders:
             holder.expect("error 69")
-            self.assertIn("refused", holder.errors())
+            self.assertRegex(holder.errors(), r"refused\W+hint: to wait longer")  # as only a login says
 
     def test_daemon_that_stays_for_its_history(self) -> None:
         job = self.holder()

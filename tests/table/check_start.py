@@ -145,14 +145,14 @@ class Scheduling(UrlCase):
 
 @default_timeouts
 class NoServer(UrlCase):
-    def test_first_call_of_each_client_gives_up(self) -> None:
+    def test_first_call_of_each_client_gives_up_if_it_does_not_wait(self) -> None:
         clients = ["command", "c", "c_loop", "python", "aio", *(["node"] if has_node() else [])]
         holders = [self.holder(f"redis://127.0.0.1:{PORT + 1}", client=client) for client in clients]
         for holder in holders:
-            holder.send(f"lock a {10 * WAIT_MS}")
+            holder.send("lock a 0")
         for holder in holders:
             holder.expect("error 69")
-            self.assertIn("refused", holder.errors())
+            self.assertRegex(holder.errors(), r"^[^\n]*refused\W+hint: .*connect_timeout_ms.*ping --wait")
         world.until("the end of the daemon", lambda: not daemons())
 
     def test_server_that_never_replies_fails_the_first_call(self) -> None:

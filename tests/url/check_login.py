@@ -75,20 +75,11 @@ class FirstLogin(UrlCase):
         configure_resolver(dead.line, alive.line, "options timeout:5")
         self.command("run", "-w", "60", "a", "--", "true", url=f"redis://cache.test:{PORT}")
 
-    def test_each_client_gives_up_once_a_slow_lookup_has_failed(self) -> None:
-        configure_resolver(NameServer({}, delay_s=None).line, "options timeout:3 attempts:1")
-        for holder in [self.waiter(f"redis://cache.test:{PORT}", 10 * WAIT_MS, client) for client in CLIENTS]:
-            holder.expect("error 69")
-            self.assertIn("name server", holder.errors())
-
-    def test_closed_port_and_unknown_name_are_waited_for_only_on_request(self) -> None:
-        configure_resolver(NameServer({"cache.test": ["127.0.0.1"]}).line)
+    def test_call_without_a_wait_can_be_given_more_time(self) -> None:
         by_url = self.waiter(f"{CLOSED_URL}?connect_timeout_ms={WAIT_MS}", 0)
         ping = subprocess.Popen(["redmutex", "--url", CLOSED_URL, "ping", "-w", "60"], stdout=subprocess.DEVNULL)
         world.until("both daemons", lambda: len(daemons()) == 2)
-        for holder in [self.waiter(f"redis://{host}.test:{PORT + 1}", 10 * WAIT_MS) for host in ("cache", "unknown")]:
-            holder.expect("error 69")
-            self.assertRegex(holder.errors(), "hint: .*connect_timeout_ms.*ping --wait")
+        self.waiter(CLOSED_URL, 0).expect("error 69")
         self.server(PORT + 1)
         by_url.expect("ok")
         self.assertEqual(ping.wait(world.WAIT_S), 0)

@@ -3,6 +3,7 @@ TESTS += \
 	tests/url/check_fleet.py \
 	tests/url/check_full_redis.py \
 	tests/url/check_hosted.py \
+	tests/url/check_late_redis.py \
 	tests/url/check_login.py \
 	tests/url/check_names.py \
 	tests/url/check_on_call.py \

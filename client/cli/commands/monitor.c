@@ -167,7 +167,7 @@ static int check_main(struct invocation *inv)
 
 	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	/* Not connection_open(): every failure is a verdict on standard output. */
-	error = connection_try(conn, (struct redmutex_connect_options){0});
+	error = connection_try(conn);
 	/* The daemon for a URL starts only if it can log in, so this is how an outage shows. */
 	if (error == REDMUTEX_ECONNECT && conn->url != NULL)
 		return print_verdict(CHECK_CRITICAL, inv->name, redmutex_error_text(NULL));

@@ -11,6 +11,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/message.h"
+#include "client/lib/login.h"
 #include "common/url_control.h"
 
 enum { REAP_MS = 1000 };
@@ -19,6 +20,7 @@ static void print_warning(const char *text, void *arg)
 {
 	(void)arg;
 	printf("warning %s\n", visible(text).s);
+	fflush(stdout); /* the login may continue for minutes */
 }
 
 /* Waits for a daemon whose login has failed. It stays only if another starter still needs it. */
@@ -50,7 +52,7 @@ static int url_socket_main(struct invocation *inv)
 	 * Where this call is refused, a zombie is the only harm.
 	 */
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-	error = redmutex_connect(&inv->conn.rm, NULL, &options);
+	error = rm_connect_private(&inv->conn.rm, NULL, &options, print_warning);
 	if (error < 0) {
 		printf("error %s %s\n", redmutex_error_name(error),
 		       visible(redmutex_error_text(NULL)).s);

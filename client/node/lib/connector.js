@@ -5,7 +5,6 @@
 const { now } = require("./clock.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
 const { TICK_MS, alarm } = require("./time.js");
-const { warn } = require("./warning.js");
 
 /** @import { Call } from "./call.js" */
 /** @import { Connection } from "./connection.js" */
@@ -19,12 +18,6 @@ const { warn } = require("./warning.js");
  */
 
 const LOGIN_MS = 4000; // a login takes longer only if the caller's wait or the URL allows that
-const SILENT_LOGIN_MS = 30_000; // as long as the daemon takes to warn of a later outage
-
-function warnOfLongLogin() {
-    warn(`still waiting for Redis after ${SILENT_LOGIN_MS / 1000}s\n` +
-        "hint: to see the cause, run 'redmutex ping' with the same URL");
-}
 
 class Connector {
     #endpoint;
@@ -93,14 +86,11 @@ class Connector {
                 controller.abort();
             }
         };
-        const logsIn = this.#endpoint.kind === "url";
-        let cancelCheck = logsIn ? alarm(usualEnd, check) : () => {};
-        const cancelWarning = logsIn ? alarm(now() + SILENT_LOGIN_MS, warnOfLongLogin) : () => {};
+        let cancelCheck = this.#endpoint.kind === "url" ? alarm(usualEnd, check) : () => {};
         const connected = this.#endpoint.open({ reconnecting: this.connection !== undefined, deadline, signal })
             .then((connection) => (this.connection = connection))
             .finally(() => {
                 cancelCheck();
-                cancelWarning();
                 this.#attempt = undefined;
             });
         /** @type {SharedAttempt} */

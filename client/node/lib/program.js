@@ -107,19 +107,26 @@ const failed = (failure) => ({ failure, program: "", status: -1, stdout: "", std
  * @param {string[]} args
  * @param {string} input
  * @param {{ env?: NodeJS.ProcessEnv, signal?: AbortSignal }} options
+ * @param {(line: string) => void} [onLine] Gets each line of the output as soon as it is complete.
  * @returns {Promise<Outcome>}
  */
-async function runProgram(args, input = "", options = {}) {
+async function runProgram(args, input = "", options = {}, onLine = () => {}) {
     const program = findProgram();
     if (!program) {
         return failed(explainMissingProgram());
     }
     return new Promise((resolve) => {
-        const { stdin } = childProcess.execFile(program, args, options, (error, stdout, stderr) => {
+        const child = childProcess.execFile(program, args, options, (error, stdout, stderr) => {
             const failure = error && explainError(program, error, stderr);
             resolve(failure ? failed(failure) : { program, status: Number(error?.code ?? 0), stdout, stderr });
         });
-        stdin?.on("error", () => undefined).end(input);
+        let partial = "";
+        child.stdout?.on("data", (text) => {
+            const lines = `${partial}${text}`.split("\n");
+            partial = lines.pop() ?? "";
+            lines.forEach((line) => onLine(line));
+        });
+        child.stdin?.on("error", () => undefined).end(input);
     }).catch((error) => failed(String(explainError(program, error)))); // execFile() throws the rarer errors
 }
 

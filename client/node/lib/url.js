@@ -29,13 +29,24 @@ function reportLoginFailure(message) {
 }
 
 /**
+ * The starter warns of a long login while that continues.
+ * @param {string} line
+ */
+function forwardWarning(line) {
+    if (line.startsWith("warning ")) {
+        warn(line.slice("warning ".length).replace("; hint: ", "\nhint: "));
+    }
+}
+
+/**
  * @param {string} url
  * @param {Attempt} attempt
  */
 async function findSocket(url, { deadline, signal }) {
     const wait = deadline === Infinity ? -1 : Math.max(0, Math.ceil(deadline - now()));
     const env = { ...process.env, REDMUTEX_WAIT_MS: String(wait) };
-    const { failure, program, status, stdout, stderr } = await runProgram(["url-socket"], url, { env, signal });
+    const outcome = await runProgram(["url-socket"], url, { env, signal }, forwardWarning);
+    const { failure, program, status, stdout, stderr } = outcome;
     if (failure) {
         throw new RedmutexError("connect", `cannot start the URL daemon: ${failure}`);
     }
@@ -52,7 +63,6 @@ async function findSocket(url, { deadline, signal }) {
             }
             throw new RedmutexError(code, message, { isUnavailable });
         }
-        warn(text);
     }
     const why = stderr && `: ${stderr}`;
     throw new RedmutexError("connect", `'${program} url-socket' exited with status ${status}${why.trimEnd()}`);

@@ -20,13 +20,15 @@ function fakeProgram() {
     fs.writeFileSync(program, `#!/bin/sh
         echo "$$ $1 $REDMUTEX_WAIT_MS" >>"$0.log"
         [ "$1" = url-socket ] || exec "${COMMAND}" "$@"
+        [ ! -e "$0.early" ] || cat "$0.early"
         until [ -s "$0.out" ] || [ ! -e "$0" ]; do sleep 0.02; done
         cat "$0.out" && rm "$0.out"`, { mode: 0o755 });
     process.env.REDMUTEX_PROGRAM = program;
     afterTest(() => delete process.env.REDMUTEX_PROGRAM);
     const runs = () => [...fs.readFileSync(`${program}.log`, "utf8").matchAll(/(\d+) (\S+) (.*)\n/g)]
         .map(([, pid, , wait]) => ({ pid, wait: Number(wait) }));
-    return { runs, answer: (line) => fs.writeFileSync(`${program}.out`, `${line}\n`) };
+    const writer = (suffix) => (line) => fs.writeFileSync(`${program}.${suffix}`, `${line}\n`);
+    return { runs, printFirst: writer("early"), answer: writer("out") };
 }
 
 /** Resolves when the alarms that are due have rung. */
@@ -47,19 +49,16 @@ test("a long login outlasts the timeout and repeats for longer waits", () => wit
     assert.deepEqual(program.runs().map(({ wait }) => wait), [0, -1]);
 }));
 
-test("a long login causes one warning", () => withClock(async (add) => {
+test("the warning of a long login comes once, while it lasts", async () => {
     const [daemon, program, client] = [await startDaemon(), fakeProgram(), connect({ url: URL })];
     const warnings = collectWarnings();
+    program.printFirst("warning still waiting for Redis; hint: start it");
     const waiting = Promise.all([client.acquire("a"), client.acquire("b")]);
-    for (const count of [0, 1, 1]) {
-        add(16_000);
-        await alarmsRung();
-        assert.equal(warnings.length, count);
-    }
-    assert.match(String(warnings[0]), /still waiting for Redis/);
+    await until(() => warnings.length);
     program.answer(`socket ${daemon.socket}`);
     await waiting;
-}));
+    assert.deepEqual(warnings, ["still waiting for Redis\nhint: start it"]);
+});
 
 test("a try does not wait for another call's login", () => withClock(async (add) => {
     const [program, client, controller] = [fakeProgram(), connect({ url: URL }), new AbortController()];

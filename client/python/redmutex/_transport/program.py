@@ -24,7 +24,7 @@ NO_PROGRAM = (
 )
 OTHER_SYSTEM = "hint: it was built for another system; the wheels of 'scripts/package wheel' need no libraries"
 LOADER_STATUS = 127
-SILENT_LOGIN = 30.0  # seconds; as long as the daemon takes to warn of a later outage
+STILL_WAITING = "warning still waiting for "  # the starter prints this line while its login continues
 SIGKILL = 9  # `signal` is slow to import
 
 
@@ -72,25 +72,18 @@ def explain_exec_error(program: str, error: OSError) -> str:
     return problem
 
 
-def lines_through_answer(output: Iterable[bytes]) -> Iterator[bytes]:
+def lines_through_answer(output: Iterable[bytes]) -> Iterator[str]:
     """Stop after the answer. The end of the output may never come, if another thread has forked meanwhile."""
     for line in output:
-        yield line
+        yield os.fsdecode(line).rstrip("\n")
         if line.startswith((b"socket ", b"error ")):
             return
 
 
-def await_login(starter: socket.socket) -> None:
-    """Return when the starter has answered, or after a warning that it takes long."""
-    starter.settimeout(SILENT_LOGIN)
-    try:
-        starter.recv(1, socket.MSG_PEEK)
-    except socket.timeout:
-        message = "still waiting for Redis after %gs\nhint: to see the cause, run 'redmutex ping' with the same URL"
-        # Other callers wait for this thread, and a log handler may be one of them.
-        start_bare_thread(lambda: logger().warning(message, SILENT_LOGIN))
-    finally:
-        starter.settimeout(None)
+def warn_of_long_login(line: str) -> None:
+    message = line.removeprefix("warning ").replace("; hint: ", "\nhint: ", 1)
+    # Other callers wait for this thread, and a log handler may be one of them.
+    start_bare_thread(lambda: logger().warning("%s", message))
 
 
 def communicate(argv: list[str], request: Optional[str], variables: Mapping[str, str]) -> tuple[int, list[str]]:
@@ -113,10 +106,11 @@ def communicate(argv: list[str], request: Optional[str], variables: Mapping[str,
                 ours.sendall(os.fsencode(request or ""), socket.MSG_NOSIGNAL)
             ours.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionError), ours.makefile("rb") as output:
-                if argv[1] == "url-socket":
-                    await_login(ours)
                 for line in lines_through_answer(output):
-                    lines.append(os.fsdecode(line).rstrip("\n"))
+                    if line.startswith(STILL_WAITING):
+                        warn_of_long_login(line)
+                    else:
+                        lines.append(line)
         except BaseException:  # the caller was interrupted, and a login can take minutes
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, SIGKILL)
