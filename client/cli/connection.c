@@ -243,12 +243,24 @@ void connection_open(struct connection *conn)
 	connect_or_die(conn, GIVE_UP_MS);
 }
 
+static bool is_daemon_gone(int error)
+{
+	return error == REDMUTEX_ECLOSED || error == REDMUTEX_ESHUTTING_DOWN;
+}
+
 void connection_open_checked(struct connection *conn)
 {
 	const struct exchange *ping;
 
-	connect_or_die(conn, 0);
-	ping = connection_ping(conn);
+	for (;;) {
+		connect_or_die(conn, 0);
+		ping = connection_ping(conn);
+		if (!is_daemon_gone(ping->error) || rm_ms_until(conn->start_end_us) == 0)
+			break;
+		redmutex_close(conn->rm);
+		conn->rm = NULL;
+		pause_for_start(conn);
+	}
 	if (ping->error < 0)
 		finish(report_error(conn->user, NULL, ping->error, ping->text));
 }

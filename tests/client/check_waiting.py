@@ -258,6 +258,15 @@ def a_daemon_that_hangs_is_given_up_and_releases_later(daemon: Daemon) -> None:
     Job(daemon, f"redmutex run --quiet -w {WAIT_S} m,n true").end()
 
 
+def a_waiting_ping_outlasts_the_replacement_of_a_daemon_that_hangs(daemon: Daemon) -> None:
+    daemon.signal(signal.SIGSTOP)
+    patient = Job(daemon, "redmutex ping -w 1h")
+    patient.says(r"redmutex: no reply .*\n")
+    daemon.kill()
+    daemon.start()
+    patient.end(0, r"(redmutex: no reply .*\n)?redmutexd replied.*\n")
+
+
 def a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended(daemon: Daemon) -> None:
     daemon.signal(signal.SIGSTOP)
     waiter = Job(daemon, "exec redmutex run m true")
@@ -283,6 +292,7 @@ CASES = (
     an_interrupt_ends_the_sessions_that_children_waits_for,
     a_pause_of_the_daemon_is_waited_for,
     a_daemon_that_hangs_is_given_up_and_releases_later,
+    a_waiting_ping_outlasts_the_replacement_of_a_daemon_that_hangs,
     a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended,
 )
 
