@@ -141,9 +141,8 @@ static int find_pending_loss(const struct redmutex *rm, const struct rm_lease *l
 		return note_loss(rm, span_of("disconnected"));
 	if (rm_may_read(rm))
 		return 0;
-	/* A reader that sleeps is woken by the news, and passes it to on_lost at once. But if it
-	 * sleeps inside a callback, it may have read the news already. */
-	if (rm->reader_sleeps && rm->in_start == rm->in_end)
+	/* A reader that sleeps is woken by the news, and passes it to on_lost at once. */
+	if (rm->reader_sleeps)
 		return 0;
 	return peek_for_loss(rm, lease);
 }
