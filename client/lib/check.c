@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "client/lib/await.h"
@@ -20,8 +21,6 @@
 #include "client/lib/watch.h"
 #include "proto/basics.h"
 #include "proto/line.h"
-
-enum { PEEK_SIZE = 4 * RM_INPUT_SIZE }; /* how much unhandled input a check searches for a loss */
 
 /*
  * Return: the rest of a lease in ms, or 0 if the lock is not held any more, or this is not known.
@@ -107,6 +106,13 @@ static bool is_loss_of(const struct rm_lease *lease, struct span line, struct re
 	       span_equals(reply->words[2], lease->token);
 }
 
+static size_t n_bytes_waiting(int fd)
+{
+	int n;
+
+	return ioctl(fd, FIONREAD, &n) == 0 ? (size_t)n : 0;
+}
+
 /*
  * While another thread reads, a slow callback may keep it from the news of a loss. This looks for
  * that news, and leaves it in place for that thread. Return: 0, or the error for a loss.
@@ -115,7 +121,8 @@ static int peek_for_loss(const struct redmutex *rm, const struct rm_lease *lease
 {
 	struct pollfd end = {.fd = rm->fd, .events = POLLRDHUP};
 	struct span bytes = {.len = rm->in_end - rm->in_start}, line;
-	char *unread = malloc(PEEK_SIZE);
+	const size_t n_waiting = n_bytes_waiting(rm->fd);
+	char *unread = malloc(bytes.len + n_waiting + 1);
 	struct reply reply;
 	int error = 0;
 
@@ -125,8 +132,7 @@ static int peek_for_loss(const struct redmutex *rm, const struct rm_lease *lease
 		return error;
 	bytes.at = memcpy(unread, rm->in + rm->in_start, bytes.len);
 	bytes.len += (size_t)max_i64(
-		recv(rm->fd, unread + bytes.len, PEEK_SIZE - bytes.len, MSG_PEEK | MSG_DONTWAIT),
-		0);
+		recv(rm->fd, unread + bytes.len, n_waiting, MSG_PEEK | MSG_DONTWAIT), 0);
 	while (line_next(&bytes, PROTO_REPLY_MAX, &line) == LINE_READY)
 		if (is_loss_of(lease, line, &reply))
 			error = note_loss(rm, reply.words[3]);
