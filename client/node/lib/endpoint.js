@@ -2,8 +2,10 @@
 // Chooses where a client gets its locks.
 "use strict";
 
+const { now } = require("./clock.js");
 const { Connection } = require("./connection.js");
-const { RedmutexError } = require("./protocol.js");
+const { RedmutexError, hasCode } = require("./protocol.js");
+const { sleep } = require("./time.js");
 const { connectToUrlDaemon } = require("./url.js");
 const { connectToUserDaemon } = require("./user.js");
 const { warn } = require("./warning.js");
@@ -22,6 +24,8 @@ const { warn } = require("./warning.js");
  */
 
 const SERVICE_SOCKET = "/run/redmutexd/redmutexd.sock";
+const NEW_SOCKET_MS = 1000;
+const RETRY_MS = 50;
 
 let hasWarnedOfUrl = false;
 
@@ -53,6 +57,24 @@ const urlEndpoint = (url) => ({
 });
 
 /**
+ * A new socket denies its clients until it has got its group.
+ * @param {string} socket
+ */
+async function reopen(socket) {
+    const end = now() + NEW_SOCKET_MS;
+    for (;;) {
+        try {
+            return await Connection.open(socket);
+        } catch (error) {
+            if (!hasCode(error, "denied") || now() >= end) {
+                throw error;
+            }
+        }
+        await sleep(RETRY_MS);
+    }
+}
+
+/**
  * @param {string} socket
  * @param {boolean} lacksUrl True if the program has passed an undefined `url`, as from an unset variable.
  * @returns {Endpoint}
@@ -67,7 +89,10 @@ const socketEndpoint = (socket, lacksUrl) => ({
             warn(`option 'url' is undefined, so this client uses ${socket === "user" ? "the user daemon" : socket}, ` +
                 "whose locks other hosts may not share\nhint: check for an unset variable, or leave the option out");
         }
-        return socket === "user" ? connectToUserDaemon(reconnecting) : Connection.open(socket);
+        if (socket === "user") {
+            return connectToUserDaemon(reconnecting);
+        }
+        return reconnecting ? reopen(socket) : Connection.open(socket);
     },
 });
 
