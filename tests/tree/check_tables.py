@@ -219,8 +219,8 @@ class Tables(unittest.TestCase):
     def test_phrases(self):
         # The phrases that never change, in the files that cannot include their header.
         phrases = dict(re.findall(r'^#define PROTO_TEXT_(\w+) "(.*)"', read("proto/error_texts.h"), re.MULTILINE))
-        for path, source in (("client/python/redmutex", python), ("client/node/lib", node)):
-            self.expect("the phrase for an unknown option", path, phrases["UNKNOWN_OPTION"], source)
+        self.expect("the phrase for a long login", "client/python/redmutex", phrases["STILL_WAITING"], python)
+        self.expect("the phrase for other data", "client/node/lib", phrases["NO_LOCK"], node)
         self.expect("the phrase for an enclosing lock", "proto/errors.def", f'"deadlock", "{phrases["ENCLOSED"]}"')
 
     def test_errors(self):
