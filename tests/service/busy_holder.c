@@ -146,7 +146,7 @@ static void use_connection(void)
 	if (has("second-lock"))
 		require(redmutex_acquire(rm, "second", NULL, &second));
 	if (has("open-request"))
-		require(redmutex_exists_async(rm, name, on_done, NULL, NULL));
+		require(redmutex_ping_async(rm, on_done, NULL, NULL));
 	if (has("on-failure"))
 		redmutex_on_release_failed(rm, on_failure, NULL);
 	if (has("on-warning")) {

@@ -269,9 +269,12 @@ class Faults(ImpoliteCase):
             self.assert_kept()
 
     @can_stop
-    def test_lock_outlasts_a_stop(self) -> None:
+    def test_stop_ends_only_a_job(self) -> None:
         self.stop_daemon()
-        self.assert_kept()
+        if self.client == "command":
+            self.assert_lost()
+        else:
+            self.assert_kept()
 
 
 @for_clients(list(IMPOLITE))
