@@ -8,6 +8,7 @@ bench_programs = \
 	bench/bench_library \
 	bench/bench_many \
 	bench/bench_relay \
+	bench/bench_scaling \
 	bench/library_cost
 check_PROGRAMS += $(bench_programs)
 
@@ -27,6 +28,9 @@ bench_bench_many_SOURCES = bench/load/bench_many.c $(bench_common)
 bench_bench_many_LDADD =
 bench_bench_relay_SOURCES = bench/load/bench_relay.c $(bench_common)
 bench_bench_relay_LDADD =
+bench_bench_scaling_SOURCES = bench/load/bench_scaling.c
+bench_bench_scaling_LDADD = client/libredmutex.la
+bench_bench_scaling_LDFLAGS = $(AM_LDFLAGS) -no-install
 bench_library_cost_SOURCES = bench/load/library_cost.c
 bench_library_cost_LDADD = client/libredmutex.la
 bench_library_cost_LDFLAGS = $(AM_LDFLAGS) -no-install
@@ -47,6 +51,7 @@ EXTRA_DIST += \
 	bench/marks \
 	bench/other-services \
 	bench/run \
+	bench/scaling \
 	bench/throughput \
 	bench/upgrade-pauses \
 	bench/url-memory

@@ -241,6 +241,11 @@ class Process:
         self.signal(signal.SIGKILL)
         self.wait()
 
+    def cpu_s(self) -> float:
+        """The CPU time of its main thread so far."""
+        with open(f"/proc/{self.process.pid}/schedstat", encoding="ascii") as file:
+            return int(file.read().split()[0]) / 1e9
+
     def log_text(self):
         with open(self.log, encoding="utf-8", errors="replace") as file:
             return file.read()
