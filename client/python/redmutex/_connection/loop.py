@@ -135,8 +135,9 @@ class LoopConnection(Connection):
                 return False
             answer: "asyncio.Future[None]" = self.loop.create_future()
             wake = functools.partial(self.wake, answer)
-            self.session.waiters[answer] = wake
-            if call is not None:
+            if call is None:
+                self.session.waiters[answer] = wake
+            else:
                 call.wake = wake
             if end is not None:
                 self.deadlines[answer] = end
@@ -150,6 +151,7 @@ class LoopConnection(Connection):
         return True
 
     def wake(self, answer: asyncio.Future[None]) -> None:
+        self.session.waiters.pop(answer, None)  # once is enough, however many locks change
         if not answer.done() and not self.loop.is_closed():
             self.answered.add(answer)
             answer.set_result(None)
