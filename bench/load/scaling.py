@@ -106,7 +106,8 @@ JOBS: dict[str, tuple[int, Callable[[int], object]]] = {
     "a task for each name": (10_000, lambda n: asyncio.run(gather(map(hold, names(n))))),
     "tasks that hold at once": (10_000, lambda n: asyncio.run(hold_together(names(n), cancel=True))),
     "tasks for one name": (10_000, lambda n: asyncio.run(gather(map(hold, ["m"] * n)))),
-    "tasks that share a lock": (5_000, lambda n: asyncio.run(hold_together(["m"] * n, shared=True))),
+    # Each request looks for a deadlock among the process's locks of its name, up to max_locks_per_client.
+    "tasks that share a lock": (1_000, lambda n: asyncio.run(hold_together(["m"] * n, shared=True))),
     "waits that end": (10_000, lambda n: asyncio.run(waits_that_end(n))),
     "cancelled waits": (10_000, lambda n: asyncio.run(cancelled_waits(n))),
     "losses": (10_000, lambda n: asyncio.run(losses(n))),
