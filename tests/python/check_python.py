@@ -1147,6 +1147,8 @@ class Examples(Base):
         program = block + "import signal; signal.signal(signal.SIGTERM, lambda *_: None)\n"  # as a graceful server does
         program += "redmutex.acquire('a', on_lost=stop); redmutex.break_('a'); signal.pause()"
         self.assertEqual(self.run_program("-c", program, status=76), "stopping: broken\n")
+        broken_pipe = "import os; reader, writer = os.pipe(); os.dup2(writer, 1); os.close(reader)\n"
+        self.run_program("-c", broken_pipe + program, status=76)
 
     def test_metrics(self):
         (block,) = [block for block in self.blocks("doc/python.md") if "prometheus" in block]
