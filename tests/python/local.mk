@@ -12,6 +12,7 @@ python_tests = \
 	tests/python/check_deadlock.py \
 	tests/python/check_events.py \
 	tests/python/check_exit.py \
+	tests/python/check_fork.py \
 	tests/python/check_guard.py \
 	tests/python/check_impolite.py \
 	tests/python/check_install.sh \

@@ -20,7 +20,7 @@ from .._errors import ConnectFailed
 from .._version import __version__
 from .._wire import REPLY_MAX, Reply, version_numbers
 from .program import find_program, start_user_daemon, user_daemon_sockets
-from .sockets import SocketTransport, peer
+from .sockets import SocketTransport, new_socket, peer
 
 HELLO_TIMEOUT = 1.0  # a daemon that stays silent for this long is running, but busy
 ATTEMPTS = 8  # the daemon may exit between being started and being contacted
@@ -72,11 +72,13 @@ def find(searches: bool) -> tuple[Optional[socket.socket], Mapping[str, str]]:
     with contextlib.suppress(OSError):  # seccomp can forbid Unix sockets altogether
         own = kernel_uid()
         for address in addresses(outer_uid(own), searches):
-            with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
+            with contextlib.suppress(OSError), contextlib.ExitStack() as on_failure:
+                sock = on_failure.enter_context(new_socket())
                 sock.settimeout(HELLO_TIMEOUT)
                 sock.connect(address)
                 if peer(sock)[1] == own and (hello := greet(sock)) is not None:
-                    return sock.dup(), hello
+                    on_failure.pop_all()
+                    return sock, hello
     return None, {}
 
 
