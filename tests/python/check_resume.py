@@ -213,6 +213,12 @@ class InMemory(Base):
         self.assertTrue(self.other.wait("a", WAIT_S))
         self.assertTrue(kept.held and self.other.exists("b"))
 
+    def test_shortest_wait_gets_a_free_lock_after_an_unnoticed_restart(self):
+        self.client.ping()
+        self.restart()
+        with self.client.lock("a", wait=0.001) as lock:
+            self.assertTrue(lock.held)
+
     def test_close_after_an_unnoticed_restart_frees_the_lock(self):
         self.client.acquire("a")
         self.restart()
