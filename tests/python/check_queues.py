@@ -131,3 +131,18 @@ class Crowds(unittest.TestCase):
             for waiter in patient:
                 waiter.result(WAIT_S)
             self.assertEqual(client._pool.current().backlog, {})
+
+    @unittest.mock.patch("redmutex._operations.waits.OPEN_MAX", 1)
+    def test_wait_that_ends_in_the_client_reports_an_unreachable_store(self):
+        async def main():
+            async with redmutex.aio.Client(daemon.path) as client:
+                ahead = asyncio.ensure_future(client.acquire("a"))
+                await asyncio.sleep(0)
+                errors = await asyncio.gather(
+                    *(client.acquire("a", wait=0.01) for _ in range(2000)), return_exceptions=True
+                )
+                self.assertEqual(set(map(type, errors)), {redmutex.Unavailable})
+                ahead.cancel()
+
+        with world.Daemon("[mutex *]\nurl = unix:///nonexistent\ncommand_timeout_ms = 50\n") as daemon:
+            asyncio.run(asyncio.wait_for(main(), WAIT_S))

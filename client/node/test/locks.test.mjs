@@ -554,6 +554,15 @@ test("another failure to connect is reported with its cause", async () => {
     await assert.rejects(connect("/dev/null/sock").exists("a"), { code: "connect", message: /sock: ENOTDIR$/ });
 });
 
+test("a wait that ends in the client reports an unreachable store", async () => {
+    const daemon = await startDaemon({ url: "unix:///nonexistent", defaults: "command_timeout_ms = 50" });
+    const client = connect(daemon.socket);
+    const acquire = (wait) => client.acquire("a", { wait }).catch((error) => error.code);
+    Array.from({ length: 768 }, () => acquire(Infinity));
+    const codes = await Promise.all(Array.from({ length: 2000 }, () => acquire(10)));
+    assert.deepEqual(new Set(codes), new Set(["unavailable"]));
+});
+
 test("clients wait while the daemon's backlog is full", async () => {
     const path = `${temporaryDirectory()}/sock`;
     const server = net.createServer((peer) => peer.once("data", () => peer.end("@1 OK true\n")));

@@ -122,7 +122,7 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     if may_need_backlog(connection) and request.wait != 0 and request.wanted.keeps_order:
         start = monotonic()
         await channel.ensure_connected(request, start)  # the tasks that wait for this must not all pass at once
-        await await_turn(connection, name, time_left(request.wait, start))
+        await await_turn(channel, name, time_left(request.wait, start))
         request.wait = time_left(request.wait, start)
     try:
         try:
