@@ -66,6 +66,16 @@ function copyLockOptions(options) {
     };
 }
 
+/**
+ * Makes the inherited options own ones. It keeps any others, which a subclass's acquire() may understand.
+ * @param {LockOptions} options
+ * @returns {LockOptions}
+ */
+function withInherited(options) {
+    const known = Object.entries(copyLockOptions(options)).filter(([, value]) => value !== undefined);
+    return { ...options, ...Object.fromEntries(known) };
+}
+
 /** @param {unknown} names */
 function checkNames(names) {
     if (!Array.isArray(names) || names.length === 0) {
@@ -96,4 +106,6 @@ function optionsAndCallback(call, first, second) {
     return [first, second];
 }
 
-module.exports = { FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, copyLockOptions, optionsAndCallback };
+module.exports = {
+    FLAG, LOCK_RULES, TEXT, TIME, checkNames, checkOptions, copyLockOptions, optionsAndCallback, withInherited,
+};

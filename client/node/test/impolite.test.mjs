@@ -157,6 +157,16 @@ test("acquire() honours inherited options", async () => {
     await assert.rejects(client.acquire("a", Object.create({ wait: 0 })), { code: "already_locked" });
 });
 
+test("lockAll() and `once` honour inherited options", async () => {
+    const { client, other } = await setUp();
+    await other.acquire("a");
+    const noWait = Object.create({ wait: 0 });
+    await assert.rejects(client.lockAll(["a", "b"], noWait, assert.fail), { code: "already_locked" });
+    const once = Object.create({ once: 60_000 });
+    await client.lock("c", once, () => undefined);
+    await assert.rejects(client.lock("c", once, assert.fail), { code: "already_done" });
+});
+
 test("the end of a callback that has released early frees no other lock", async () => {
     const { client, other } = await setUp();
     const next = await client.lock("a", async (held) => {
