@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Follows "Changing the password" in service.md while a job holds a lock."""
+"""Follows password.md while a job holds a lock."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ class PasswordCase(UrlCase):
     def setUp(self) -> None:
         super().setUp()
         need_channel_rules()
-        self.steps = Passage("doc/service.md", "## Changing the password", "\n## ")
+        self.steps = Passage("doc/password.md", "# Changing the password", "\nIf `config rewrite`")
         self.user = "default"
         self.admin_password = "OLD"
         self.address = "redis://{login}@127.0.0.1"
