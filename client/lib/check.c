@@ -89,6 +89,21 @@ static bool await_resume(struct redmutex *rm, const char *token)
 	return !wait.gone;
 }
 
+/*
+ * Waits for the answer to the query that is sent when half of the known lease is over.
+ * Return: false when a callback closed the connection.
+ */
+static bool await_renewal(struct redmutex *rm, const char *token)
+{
+	const struct rm_lease *lease = rm_lease_find_held(rm, token);
+	struct rm_call *call = lease != NULL ? rm_lease_open_query(rm, lease) : NULL;
+	struct rm_wait wait = {.done = false};
+
+	if (call != NULL && !call->unsent && !rm->silent && call->ask.wait == NULL)
+		rm_await(rm, call, &wait, call->sent_us + RM_CHECK_WAIT_MS * 1000);
+	return !wait.gone;
+}
+
 static int note_loss(const struct redmutex *rm, struct span reason)
 {
 	return rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %.*s", (int)reason.len,
@@ -153,7 +168,9 @@ static int find_pending_loss(const struct redmutex *rm, const struct rm_lease *l
 	return peek_for_loss(rm, lease);
 }
 
-static int check(struct redmutex *rm, const char *token, bool is_after_work, int64_t *left_ms)
+enum purpose { BEFORE_STEP, BEFORE_LONG_STEP, AFTER_WORK };
+
+static int check(struct redmutex *rm, const char *token, enum purpose purpose, int64_t *left_ms)
 {
 	char name[REDMUTEX_NAME_SIZE] = "";
 	struct rm_lease *lease;
@@ -171,9 +188,11 @@ static int check(struct redmutex *rm, const char *token, bool is_after_work, int
 	lease = rm_lease_find_held(rm, token);
 	if (lease != NULL)
 		lease->checked = true;
-	if (lease != NULL && is_after_work && !rm_lease_is_running(rm, token))
+	if (lease != NULL && purpose == AFTER_WORK && !rm_lease_is_running(rm, token))
 		lease->confirm_by_us = rm_time_after(rm->timeout_ms);
 	if (!rm_read(rm) || !await_resume(rm, token) || !ask_at_last(rm, token))
+		return REDMUTEX_ECLOSED;
+	if (purpose == BEFORE_LONG_STEP && !await_renewal(rm, token))
 		return REDMUTEX_ECLOSED;
 
 	lease = rm_lease_find_held(rm, token);
@@ -204,10 +223,15 @@ static int check(struct redmutex *rm, const char *token, bool is_after_work, int
 
 int redmutex_check(redmutex_t *rm, const char *token, int64_t *left_ms)
 {
-	return check(rm, token, false, left_ms);
+	return check(rm, token, BEFORE_STEP, left_ms);
+}
+
+int rm_check_before_long_step(struct redmutex *rm, const char *token, int64_t *left_ms)
+{
+	return check(rm, token, BEFORE_LONG_STEP, left_ms);
 }
 
 int rm_check_after_work(struct redmutex *rm, const char *token)
 {
-	return check(rm, token, true, NULL);
+	return check(rm, token, AFTER_WORK, NULL);
 }

@@ -111,6 +111,22 @@ int64_t redmutex_simple_fence(const redmutex_simple_t *lock)
 	return lock != NULL ? lock->lock.fence : 0;
 }
 
+int64_t redmutex_simple_slot(const redmutex_simple_t *lock)
+{
+	return lock != NULL ? lock->lock.slot : 0;
+}
+
+int64_t redmutex_simple_left_ms(redmutex_simple_t *lock)
+{
+	int64_t left_ms = 0;
+
+	if (lock == NULL)
+		rm_error(NULL, REDMUTEX_EUNLOCK_FAIL);
+	else
+		rm_check_before_long_step(lock->rm, lock->lock.lock, &left_ms);
+	return left_ms;
+}
+
 int redmutex_simple_unlock(redmutex_simple_t **lock)
 {
 	struct redmutex_simple *simple = lock != NULL ? *lock : NULL;

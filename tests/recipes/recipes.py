@@ -320,7 +320,8 @@ CLEANUP_CONDITION = unit("cleanup.service", "ExecCondition")
 EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "check_c_recipes.py has its rows": [
         (README, "^#include <err"),
-        (C_GUIDE, "^ +redmutex_simple_t "),
+        (C_GUIDE, "^ +redmutex_simple_t .*\n\n"),
+        (C_GUIDE, "^static atomic_bool"),
         (C_GUIDE, "^ +redmutex_t "),
         (LIBRARY_MAN, "^ +redmutex_simple_t "),
         (LIBRARY_MAN, "^static int report"),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""redmutex_simple_lock() and its three companions, with each kind of daemon."""
+"""redmutex_simple_lock() and its companions, with each kind of daemon."""
 
 import os
 import shutil
@@ -74,6 +74,42 @@ class Simple(SimpleCase):
         own_machine.end_daemons()
         holder.process.kill()
         self.assertIn(self.left_ms("a"), range(1, LEASE_S * 1000 + 1))
+
+    def test_each_holder_of_a_pool_has_its_own_slot(self) -> None:
+        first, second = (self.locked(f"{URL}?slots.a=2") for _ in range(2))
+        slots = [first.ask("slot"), second.ask("slot")]
+        self.assertCountEqual(slots, ["1", "2"])
+        first.release()
+        self.assertEqual(first.ask("slot"), "0")
+        self.assertEqual(self.locked(f"{URL}?slots.a=2").ask("slot"), slots[0])
+        first.lock("without-slots")
+        self.assertEqual(first.ask("slot"), "0")
+
+    def test_time_left_ends_before_the_key_and_is_0_without_the_lock(self) -> None:
+        holder = self.locked()
+        key_ms = self.left_ms("a")
+        self.assertIn(int(holder.ask("left")), range(30_000, key_ms))
+        self.command("break", "a")
+        self.assertEqual(holder.ask("left"), "0")
+        self.assert_lost(holder, "broken")
+        self.assertEqual(holder.ask("left"), "0")
+
+    def test_time_left_counts_the_renewals_since_the_last_call(self) -> None:
+        clock = SharedClock(self.redis.directory)
+        holder = self.start(PROGRAM, **clock.variables)
+        holder.lock("a")
+        clock.advance(45)  # only for the holder, so the daemon has a whole lease left
+        self.assertGreater(int(holder.ask("left")), 30_000)
+
+    def test_time_left_falls_while_the_daemon_hangs(self) -> None:
+        clock = SharedClock(self.redis.directory)
+        holder = self.start(PROGRAM, **clock.variables)
+        holder.lock("a")
+        with self.paused(*own_machine.daemons()):
+            clock.advance(40)
+            self.assertIn(int(holder.ask("left")), range(1, 20_000))
+            clock.advance(20)
+            self.assertEqual(holder.ask("left"), "0")
 
     def test_check_and_unlock_give_the_cause_of_a_loss(self) -> None:
         holder = self.locked()

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A holder that uses redmutex_simple_lock(), and makes no call between two lines of input. It
- * answers each line with `ok FENCE`, or with `error NAME TEXT`.
+ * answers `slot` and `left` with that number, and other lines with `ok FENCE` or `error NAME TEXT`.
  */
 #include "config.h"
 
@@ -102,19 +102,29 @@ static int handle_line(redmutex_simple_t **lock, const char *line)
 	errx(EXIT_FAILURE, "unknown line: %s", line);
 }
 
+static void print_outcome(const redmutex_simple_t *lock, int error)
+{
+	if (error < 0)
+		printf("error %s %s\n", redmutex_error_name(error), redmutex_error_text(NULL));
+	else
+		printf("ok %lld\n", (long long)redmutex_simple_fence(lock));
+}
+
 int main(void)
 {
 	static redmutex_simple_t *lock;
 	char line[512];
 
 	while (fgets(line, sizeof(line), stdin) != NULL) {
-		const int error = handle_line(&lock, line);
+		if (strcmp(line, "slot\n") == 0) {
+			printf("%lld\n", (long long)redmutex_simple_slot(lock));
+		} else if (strcmp(line, "left\n") == 0) {
+			printf("%lld\n", (long long)redmutex_simple_left_ms(lock));
+		} else {
+			const int error = handle_line(&lock, line);
 
-		if (error < 0)
-			printf("error %s %s\n", redmutex_error_name(error),
-			       redmutex_error_text(NULL));
-		else
-			printf("ok %lld\n", (long long)redmutex_simple_fence(lock));
+			print_outcome(lock, error);
+		}
 		fflush(stdout);
 	}
 	return EXIT_SUCCESS;
