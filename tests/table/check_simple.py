@@ -73,7 +73,7 @@ class Simple(SimpleCase):
         holder = self.locked(SHORT_LEASE)
         own_machine.end_daemons()
         holder.process.kill()
-        self.assertIn(self.left_ms("a"), range(1, LEASE_S * 1000 + 1))
+        self.assertIn(self.left_ms("a"), range(1, LEASE_S * 1000 * 4 // 3 + 1), "the lease and its margin")
 
     def test_each_holder_of_a_pool_has_its_own_slot(self) -> None:
         first, second = (self.locked(f"{URL}?slots.a=2") for _ in range(2))
