@@ -122,6 +122,7 @@ extended_tests = \
 	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \
+	tests/service/check_sentinel_replicas.py \
 	tests/service/check_stale_sentinels.py \
 	tests/service/check_survival.py \
 	tests/sim/mistakes.sh \

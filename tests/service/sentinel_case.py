@@ -10,6 +10,7 @@ import contextlib
 import itertools
 import os
 import queue
+import re
 import socket
 import subprocess
 import threading
@@ -38,18 +39,27 @@ class Relay(Mock):
     def __init__(self, *servers: Any, delay_s: float = 0, address: tuple[str, int] = (machines.ROUTER, 0)) -> None:
         self.delay_s = delay_s
         self.clients: list[socket.socket] = []
+        self.sent = bytearray()  # in both directions
         self.use(*servers)
         super().__init__(socket.create_server(address), self.accept)
         self.host, self.port = self.socket.getsockname()
         self.address = f"{self.host}:{self.port}"
 
     def use(self, *servers: Any) -> None:
-        """Also closes all connections."""
         self.servers = itertools.cycle(servers)
+        self.hang_up()
+
+    def hang_up(self) -> None:
         clients, self.clients = self.clients, []
         for client in clients:
             with contextlib.suppress(OSError):
                 client.shutdown(socket.SHUT_RDWR)
+
+    def end(self) -> None:
+        """Data that is still on the way is lost."""
+        self.is_ending = True
+        self.hang_up()
+        super().end()
 
     def accept(self) -> None:
         client = self.socket.accept()[0]
@@ -76,6 +86,7 @@ class Relay(Mock):
             while (packet := on_the_way.get())[1]:
                 time.sleep(max(0, packet[0] - time.monotonic()))
                 target.sendall(packet[1])
+                self.sent += packet[1]
             target.shutdown(socket.SHUT_RDWR)
 
 
@@ -84,12 +95,10 @@ class Host(world.Daemon):
 
     def __init__(self, machine: machines.Machine, url: str, settings: str = "") -> None:
         self.machine = machine
-        self.client: Optional[Connection] = None
         super().__init__(f"[mutex *]\nurl = {url}\nkey = {{name}}\n{settings}\n", before=machine.before)
         self.client = Connection(self.path, skips_events=True)
 
     def ask(self, request: str) -> str:
-        assert self.client
         return self.client.ask(request)
 
     def lock(self, name: str, options: str = "") -> str:
@@ -103,7 +112,7 @@ class Host(world.Daemon):
         return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def end(self) -> None:
-        if self.client:
+        if hasattr(self, "client"):  # the daemon has started
             self.client.close()
         super().end()
 
@@ -148,8 +157,13 @@ class SentinelCase(unittest.TestCase):
         self.store = stores.Replicated(nemesis, stores.Setup("sentinel", n_replicas=1))
         self.master, self.replica = self.store.servers
         self.sentinels: list[stores.Sentinel] = self.store.sentinels
-        world.until_replicated(self.master, self.replica)
+        self.until_in_step()
         self.names = (f"lock-{n}" for n in itertools.count())
+
+    def until_in_step(self) -> None:
+        """Until its first report, a replica looks as if it were still loading the data."""
+        world.until_replicated(self.master, self.replica)
+        world.until("the replica's report", lambda: re.search(rb"online,offset=[1-9]", self.master.replication()))
 
     def host(self, url: str = "", settings: str = "", machine: Optional[machines.Machine] = None) -> Host:
         return Host(machine or self.network.new_machine(), url or self.store.url, settings)

@@ -1,0 +1,281 @@
+# SPDX-License-Identifier: MIT
+"""With Sentinel and default settings, no failover gives a second holder, and a missing replica costs little."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import machines
+import own_machine
+import stores
+import world
+from holders import REDMUTEX
+from sentinel_case import Host, Relay, SentinelCase, empty, restart, url_of
+
+PATIENCE_S = 25  # after which a replica that the sentinels reach no longer counts
+SOON_S = 18  # tells a gap of a few seconds from that patience, even on a busy machine
+NOT_CONFIRMED = "^ERR unavailable"
+JOB = "ttl=60000 renew=yes"
+NEW_RULES = ("+sentinel|replicas", "+sentinel|sentinels")
+
+
+class ReplicaCase(SentinelCase):
+    def working_host(self, *arguments: Any) -> Host:
+        host = self.host(*arguments)
+        self.assertEqual(self.replica.ask("EXISTS", self.next_lock(host)), 1)
+        return host
+
+    def next_lock(self, host: Host) -> str:
+        name = next(self.names)
+        host.lock(name)
+        return name
+
+    def assert_grants_soon(self, *hosts: Host) -> None:
+        began = time.monotonic()
+        for host in hosts:
+            self.next_lock(host)
+        self.assertLess(time.monotonic() - began, SOON_S)
+
+    def assert_grants_nothing(self, *hosts: Host, wait_s: int = 3) -> None:
+        for host in hosts:
+            host.client.say(f"ACQUIRE {next(self.names)} wait={wait_s * 1000}")
+        for host in hosts:
+            self.assertRegex(host.client.reply(), NOT_CONFIRMED, host.log_text())
+
+    def lag_s(self) -> int:
+        return int(re.findall(rb"lag=(\d+)", self.master.replication())[0])
+
+    def stall_replica(self) -> None:
+        """The sentinels still reach both servers."""
+        self.cut([self.master], [self.replica])
+
+    def move_replica_away(self, round_trip_s: float) -> Relay:
+        for sentinel in self.sentinels:  # or they would point the replica at the master again
+            sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", stores.NEVER_MS)
+        relay = Relay(self.master, delay_s=round_trip_s / 2)
+        self.replica.ask("REPLICAOF", relay.host, relay.port)
+        world.until("the replica", lambda: stores.has_data(self.replica) and relay.clients)
+        self.until_in_step()
+        return relay
+
+    def lag_and_fail_over(self, host: Host) -> None:
+        self.stall_replica()
+        world.until("a lag", lambda: self.lag_s() >= 5)
+        self.assert_grants_nothing(host)
+        self.master.kill()
+        self.promote_replica(self.sentinels)
+        self.assert_grants_soon(host)
+
+    def split(self, side: Sequence[Any], resets: bool = False) -> None:
+        """Separate these processes and the master from the replica and the other sentinels."""
+        near = [self.master, *side]
+        far = [one for one in (self.replica, *self.sentinels) if one not in near]
+        if not resets:
+            self.cut(near, far)
+            return
+        pairs = [(a.address, b.address) for a in self.machines_of(*near) for b in self.machines_of(*far)]
+        rules = [f"from {a} to {b} prohibit" for pair in pairs for a, b in (pair, pair[::-1])]
+        with world.paused(*(one.process.pid for one in side)):
+            for server in far:
+                for kind in ("normal", "pubsub"):
+                    server.ask("CLIENT", "KILL", "TYPE", kind)
+            machines.ip(f"rule add {rule}" for rule in rules)
+            self.addCleanup(machines.ip, [f"rule delete {rule}" for rule in rules])
+            self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+
+
+class Failovers(ReplicaCase):
+    def test_lagging_replica_is_not_promoted_without_a_granted_lock(self) -> None:
+        self.lag_and_fail_over(self.working_host())
+
+    def test_job_with_a_url_does_not_run_before_the_replica_has_its_lock(self) -> None:
+        variables = {**os.environ, "REDMUTEX_URL": self.store.url, "REDMUTEX_PROGRAM": world.DAEMON}
+        self.addCleanup(own_machine.end_daemons)
+        self.stall_replica()
+        job = [REDMUTEX, "run", "-w", "3", "job", "--", "echo", "ran"]
+        refused = subprocess.run(job, env=variables, capture_output=True, text=True)
+        self.assertEqual((refused.returncode, refused.stdout), (os.EX_UNAVAILABLE, ""), refused.stderr)
+        self.network.heal()
+        job[3] = str(world.WAIT_S)
+        self.assertEqual(subprocess.check_output(job, env=variables, text=True), "ran\n")
+
+    def test_hidden_replica_counts_while_it_lags(self) -> None:
+        self.replica.ask("CONFIG", "SET", "replica-announced", "no")
+        for sentinel in self.sentinels:
+            world.until("a hidden replica", lambda: not sentinel.ask("SENTINEL", "REPLICAS", "mymaster"))
+        self.lag_and_fail_over(self.working_host())
+
+    def test_ordered_failover_loses_no_granted_lock(self) -> None:
+        host = self.working_host()
+        world.until("the order", lambda: self.store.ask_for_failover() == b"OK")
+        granted = []
+        while not self.replica.is_master() and len(granted) < 1000:
+            granted.append(self.next_lock(host))
+        world.until("the promotion", self.replica.is_master)
+        granted += [self.next_lock(host) for _ in range(10)]
+        self.assertEqual(self.replica.ask("EXISTS", *granted), len(granted))
+
+    def test_job_lives_and_locks_work_after_the_only_replica_is_promoted(self) -> None:
+        host, other = self.working_host(), self.working_host()
+        token = host.lock("job", JOB)
+        self.master.kill()
+        self.promote_replica(self.sentinels)
+        self.assert_grants_soon(host, other, self.host())
+        self.assertRegex(host.ask(f"EXTEND job {token}"), "^OK")
+        self.assertRegex(other.ask("ACQUIRE job wait=0"), "^ERR already_locked")
+
+    def test_once_job_is_not_repeated_after_its_host_and_the_master_die(self) -> None:
+        relay = self.move_replica_away(0.25)
+        host = self.working_host()
+        request = f"{JOB} once=3600000"
+        self.assertRegex(host.ask(f"RELEASE job {host.lock('job', request)} done=yes"), "^OK")
+        relay.end()
+        host.kill()
+        self.master.kill()
+        for sentinel in self.sentinels:
+            sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", 4000)
+        self.promote_replica(self.sentinels)
+        self.assertRegex(self.host().ask(f"ACQUIRE job wait=10000 {request}"), "^ERR already_done")
+
+
+class Splits(ReplicaCase):
+    def check_old_side(self, resets: bool) -> None:
+        busy, idle = self.working_host(), self.working_host()
+        token = busy.lock("job", JOB)
+        self.split([self.sentinels[0], busy, idle], resets)
+        self.assert_grants_nothing(busy, wait_s=1)
+        self.promote_replica(self.sentinels[1:])
+        self.assert_grants_nothing(busy, idle, self.host(machine=idle.machine), wait_s=6)
+        self.assertRegex(busy.ask(f"EXTEND job {token}"), NOT_CONFIRMED)
+        self.assert_grants_soon(self.host(url_of(*self.sentinels[1:])))
+
+    def test_old_side_of_a_silent_split_grants_and_renews_nothing(self) -> None:
+        self.check_old_side(resets=False)
+
+    def test_old_side_of_a_resetting_split_grants_and_renews_nothing(self) -> None:
+        self.check_old_side(resets=True)
+
+    def test_sentinel_on_the_old_side_may_restart_be_emptied_or_have_two_addresses(self) -> None:
+        near = self.sentinels[0]
+        urls = [self.store.url, url_of(self.name_of(self.sentinels)), url_of(near, Relay(near), *self.sentinels[1:])]
+        hosts = [self.working_host(url) for url in (*urls, url_of(Relay(near)))]
+        self.split([near, *hosts], resets=True)
+        self.assert_grants_nothing(*hosts)
+        restart(near)
+        self.assert_grants_nothing(*hosts)
+        empty(near, self.master)
+        new_hosts = [self.host(url, machine=hosts[0].machine) for url in urls]
+        self.assert_grants_nothing(*hosts, *new_hosts, wait_s=5)
+
+
+class Outages(ReplicaCase):
+    def test_try_succeeds_while_the_replica_is_dead_or_copies(self) -> None:
+        host = self.working_host("", "command_timeout_ms = 10000")  # for a busy machine
+        self.replica.destroy()
+        self.assertRegex(host.ask("ACQUIRE first wait=0"), "^OK")
+        self.master.ask("CONFIG", "SET", "rdb-key-save-delay", 60_000_000)
+        self.replica.start()
+        self.replica.ask("REPLICAOF", self.master.host, self.master.port)
+        world.until("the copy", lambda: b"rdb_bgsave_in_progress:1" in self.master.ask("INFO"))
+        self.assertRegex(host.ask("ACQUIRE second wait=0"), "^OK")
+        self.assertRegex(self.host("", "command_timeout_ms = 10000").ask("ACQUIRE third wait=0"), "^OK")
+
+    def test_silent_replica_gives_a_short_gap_and_counts_again_when_it_returns(self) -> None:
+        host = self.working_host()
+        with world.paused(self.replica.process.pid):
+            self.assert_grants_soon(host, self.host())
+        world.until("a confirmed lock", lambda: self.master.ask("WAIT", 1, 100) == 1 and self.waits_again(host))
+        self.split([self.sentinels[0], host], resets=True)
+        self.assert_grants_nothing(host)
+
+    def waits_again(self, host: Host) -> bool:
+        self.master.ask("CONFIG", "RESETSTAT")
+        self.next_lock(host)
+        return b"cmdstat_wait:" in self.master.ask("INFO", "commandstats")
+
+    def test_job_outlives_the_gap_of_a_cut_replication_link(self) -> None:
+        host = self.working_host()
+        token = host.lock("job", JOB)
+        self.stall_replica()
+        self.assert_grants_nothing(host, wait_s=PATIENCE_S // 2)
+        self.next_lock(host)
+        self.assertRegex(host.ask(f"EXTEND job {token}"), "^OK")
+
+    def test_distant_replica_confirms_whatever_its_priority(self) -> None:
+        self.store.forbid_failovers()
+        self.move_replica_away(0.25)
+        host = self.host()
+        for _ in range(5):
+            self.assertEqual(self.replica.ask("EXISTS", self.next_lock(host)), 1)
+
+    def test_replica_that_is_always_late_is_named_and_then_left_out(self) -> None:
+        self.move_replica_away(0.8)
+        host = self.host()
+        reply = host.ask("ACQUIRE job wait=3000")
+        self.assertRegex(reply, f"{NOT_CONFIRMED}.*{self.replica.address}.*hint: ")
+        self.next_lock(host)
+
+    def test_locks_work_while_the_sentinels_are_down(self) -> None:
+        host = self.working_host()
+        for sentinel in self.sentinels:
+            sentinel.kill()
+        host.until_it_logs("Connection refused", 3)
+        self.assert_grants_soon(host)
+
+    def test_no_locks_while_most_sentinels_and_the_replica_are_down(self) -> None:
+        host = self.working_host()
+        for sentinel in self.sentinels[1:]:
+            sentinel.kill()
+        self.replica.kill()
+        self.assert_grants_nothing(host)
+        restart(self.sentinels[1])
+        self.assert_grants_soon(host)
+
+    def test_idle_daemon_asks_only_for_the_master(self) -> None:
+        relay = Relay(self.sentinels[0])
+        self.working_host(url_of(relay))
+        world.until("a usual question", lambda: relay.sent.count(b"GET-MASTER") > relay.sent.count(b"REPLICAS"))
+        relay.sent.clear()
+        world.until("two further questions", lambda: relay.sent.count(b"GET-MASTER") >= 2)
+        self.assertNotIn(b"REPLICAS", relay.sent)
+
+
+class AccessRules(ReplicaCase):
+    def set_rule(self, *missing: str) -> None:
+        """Enter the rule of the manual on each sentinel, without these words."""
+        manual = Path(world.SRCDIR, "doc/man/redmutexd.8.md").read_text(encoding="utf-8")
+        rule = re.findall(r"(?s)ACL SETUSER watcher.*?(?=```)", manual)[0].split()
+        for sentinel in self.sentinels:
+            self.assertEqual(sentinel.ask(*(word for word in rule if word not in missing)), b"OK")
+
+    def restricted_host(self, *missing: str) -> Host:
+        self.set_rule(*missing)
+        return self.working_host(f"{self.store.url}?sentinel_password=secret", "sentinel_username = watcher")
+
+    def test_rule_of_the_manual_is_enough(self) -> None:
+        host = self.restricted_host()
+        self.replica.kill()
+        self.assert_grants_soon(host)
+        self.assertEqual([sentinel.ask("ACL", "LOG") for sentinel in self.sentinels], [[]] * 3)
+
+    def test_missing_rules_are_named_until_they_are_added(self) -> None:
+        host = self.restricted_host(*NEW_RULES)
+        hint = f"hint: add {' '.join(NEW_RULES)}"
+        self.assertEqual(host.log_text().count(hint), 1)
+        self.assertIn(" ".join(NEW_RULES), " ".join(host.command("status").stdout.split()))
+        self.set_rule()
+        world.until("the end of the warning", lambda: NEW_RULES[0] not in host.command("status").stdout)
+
+    def test_lag_is_safe_without_the_rules(self) -> None:
+        self.lag_and_fail_over(self.restricted_host(*NEW_RULES))
+
+    def test_split_is_safe_without_the_rules(self) -> None:
+        host = self.restricted_host(*NEW_RULES)
+        self.split([self.sentinels[0], host], resets=True)
+        self.assert_grants_nothing(host, wait_s=6)
