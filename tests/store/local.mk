@@ -10,6 +10,7 @@ tests_libstorefixture_a_SOURCES = tests/store/fake_redis.c tests/store/quorum_fi
 store_fixture_libs = tests/libstorefixture.a tests/libredisserver.a $(daemon_libs) $(CHECK_LIBS)
 
 store_tests = \
+	tests/store/check_census \
 	tests/store/check_cluster \
 	tests/store/check_cluster_detect \
 	tests/store/check_cluster_divisions \
@@ -45,6 +46,7 @@ tests_store_check_cluster_lies_SOURCES = tests/store/check_cluster_lies.c $(clus
 tests_store_check_cluster_lies_LDADD = $(store_fixture_libs)
 tests_store_check_cluster_moves_SOURCES = tests/store/check_cluster_moves.c $(cluster_fixture)
 tests_store_check_cluster_moves_LDADD = $(store_fixture_libs)
+tests_store_check_census_LDADD = $(store_fixture_libs)
 tests_store_check_liar_LDADD = $(store_fixture_libs)
 tests_store_check_link_LDADD = $(store_fixture_libs)
 tests_store_check_redis_LDADD = $(store_fixture_libs)

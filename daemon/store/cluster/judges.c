@@ -58,7 +58,7 @@ bool cluster_view_vouches(const char *view, const char *master_id, unsigned *n_a
 			continue;
 		/* A master whose replica has taken over is still a master, but without slots. */
 		if (strcmp(id, master_id) == 0)
-			is_well = strstr(flags, "master") && !strstr(flags, "fail") && *slots;
+			is_well = strstr(flags, "master") && !strstr(flags, ",fail") && *slots;
 		*n_alive += strcmp(master, master_id) == 0;
 	}
 	return is_well;

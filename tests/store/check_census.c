@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: MIT */
+/* What a master and the other masters say of its replicas, and the rule without judges. */
+#include "config.h"
+
+#include <check.h>
+#include <stdio.h>
+
+#include "proto/basics.h"
+#include "store/cluster/internal.h"
+#include "store/redis/census.h"
+#include "tests/support/suite.h"
+
+#define A "slave0:ip=10.0.0.1,port=1,"
+#define B "\r\nslave1:ip=::2,port=2,"
+#define WELL "state=online,offset=500,lag=0"
+
+static const struct {
+	const char *lines;
+	int master_offset;
+	unsigned n_listed, n_in_step, n_excused;
+	unsigned n_confirmed;
+	const char *blame; /* NULL: nobody */
+} censuses[] = {
+	{"", 500, 0, 0, 0, 0, NULL},
+	{A WELL, 500, 1, 1, 0, 1, NULL},
+	{A "state=online,offset=400,lag=3", 500, 1, 1, 0, 0,
+	 "replica 10.0.0.1:1 lags by 3s and 100 bytes"},
+	{A WELL B "state=online,offset=499,lag=4", 500, 2, 1, 0, 1,
+	 "replica [::2]:2 lags by 4s and 1 bytes"},
+	{A WELL B "state=online,offset=1,lag=25", 500, 2, 1, 1, 1,
+	 "replica [::2]:2 lags by 25s and 499 bytes"},
+	{A WELL B "state=wait_bgsave,offset=0,lag=0", 500, 2, 1, 1, 1,
+	 "replica [::2]:2 is still copying the data"},
+	{A WELL B "state=online,offset=0,lag=0", 510, 2, 1, 1, 0,
+	 "replica 10.0.0.1:1 lags by 0s and 10 bytes"},
+	/* The master has not written anything yet. */
+	{A "state=online,offset=0,lag=0", 0, 1, 1, 0, 1, NULL},
+	{"slave_expires_tracked_keys:0", 500, 0, 0, 0, 0, NULL},
+};
+
+START_TEST(census_counts_the_replicas_and_names_the_last)
+{
+	struct census census;
+	char info[512], blame[128];
+	bool has_blame;
+
+	snprintf(info, sizeof(info),
+		 "role:master\r\nconnected_slaves:9\r\n%s\r\nmaster_repl_offset:%d\r\n",
+		 censuses[_i].lines, censuses[_i].master_offset);
+	census_read(&census, info);
+	ck_assert(census.is_known);
+	ck_assert_uint_eq(census.counts.n_listed, censuses[_i].n_listed);
+	ck_assert_uint_eq(census.counts.n_in_step, censuses[_i].n_in_step);
+	ck_assert_uint_eq(census.counts.n_excused, censuses[_i].n_excused);
+	has_blame = census_blame(&census, censuses[_i].n_confirmed, blame, sizeof(blame));
+	ck_assert_pstr_eq(has_blame ? blame : NULL, censuses[_i].blame);
+}
+END_TEST
+
+START_TEST(another_replica_is_noticed_although_the_numbers_are_the_same)
+{
+	struct census before, after;
+
+	census_read(&before, "connected_slaves:1\r\n" A WELL);
+	census_read(&after, "connected_slaves:1" B WELL);
+	ck_assert_uint_ne(before.counts.unexcused_hash, after.counts.unexcused_hash);
+	ck_assert_pstr_eq(census_find_departed(&before, &after), "10.0.0.1:1");
+	ck_assert_ptr_null(census_find_departed(&before, &before));
+}
+END_TEST
+
+#define MASTER(flags, ping, rest) "m h:1@2 " flags " - " ping " 7 1 " rest "\n"
+#define REPLICA(ping, link) "r h:3@4,name slave m " ping " 7 1 " link "\n"
+
+static const struct {
+	const char *view;
+	bool vouches;
+	unsigned n_alive;
+} views[] = {
+	{MASTER("master", "0", "connected 0-99") REPLICA("0", "connected"), true, 1},
+	{MASTER("master,nofailover", "0", "connected 5") REPLICA("0", "connected"), true, 1},
+	{MASTER("master", "0", "connected 5") REPLICA("0", "disconnected"), true, 0},
+	{MASTER("master", "0", "connected 5") REPLICA("1700", "connected"), true, 0},
+	{MASTER("master", "1700", "connected 5") REPLICA("0", "connected"), false, 1},
+	{MASTER("master", "0", "disconnected 5"), false, 0},
+	{MASTER("master,fail?", "0", "connected 5"), false, 0},
+	{MASTER("master,fail", "0", "connected 5"), false, 0},
+	{MASTER("master", "0", "connected") "r h:3@4 master - 0 7 2 connected 5\n", false, 0},
+	{MASTER("slave", "0", "connected"), false, 0},
+	{"", false, 0},
+};
+
+START_TEST(view_vouches_only_for_a_master_that_answers_and_has_slots)
+{
+	unsigned n_alive;
+
+	ck_assert_int_eq(cluster_view_vouches(views[_i].view, "m", &n_alive), views[_i].vouches);
+	ck_assert_uint_eq(n_alive, views[_i].n_alive);
+}
+END_TEST
+
+START_TEST(without_judges_a_slow_replica_is_tried_briefly_and_rarely)
+{
+	const struct replica_counts counts = {.n_listed = 2, .n_in_step = 2, .unexcused_hash = 1};
+	struct replica_rule rule;
+	int64_t now_us = 100 * SECOND_US;
+
+	replica_rule_init(&rule, REPLICAS_OPTIONAL, &counts, 0, now_us);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 0);
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us), 1);
+	ck_assert_int_eq(replica_rule_wait_us(&rule, SECOND_US, SECOND_US, false), 400 * MS_US);
+	replica_rule_take_wait(&rule, 1, 250 * MS_US, now_us);
+
+	now_us += 9 * SECOND_US;
+	replica_rule_take_counts(&rule, &counts, now_us);
+	ck_assert(!replica_rule_wants_wait(&rule, now_us));
+	now_us += SECOND_US;
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us), 1);
+	ck_assert_int_eq(replica_rule_wait_us(&rule, SECOND_US, SECOND_US, false), 100 * MS_US);
+	replica_rule_take_wait(&rule, 1, MS_US, now_us);
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us), 1);
+}
+END_TEST
+
+START_TEST(replica_that_stays_slow_is_left_out_until_it_is_quick)
+{
+	const struct replica_counts counts = {.n_listed = 1, .n_in_step = 1, .unexcused_hash = 1};
+	const int64_t began_us = 100 * SECOND_US;
+	struct replica_rule rule;
+	int64_t now_us = began_us, since_us;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &counts, 1, now_us);
+	do {
+		now_us += SECOND_US;
+		ck_assert_int_le(now_us - began_us, 30 * SECOND_US);
+		replica_rule_take_wait(&rule, 0, 100 * MS_US, now_us);
+		replica_rule_take_counts(&rule, &counts, now_us);
+	} while (!replica_rule_wants_verdict(&rule, now_us, &since_us));
+	ck_assert_int_ge(now_us - began_us, REPLICA_PATIENCE_S * SECOND_US);
+	replica_rule_take_verdict(&rule, 1, now_us);
+	replica_rule_take_counts(&rule, &counts, now_us);
+	ck_assert(!replica_rule_wants_wait(&rule, now_us));
+
+	now_us += 10 * SECOND_US;
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us), 1);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 0);
+	replica_rule_take_wait(&rule, 1, MS_US, now_us);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
+}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("store_census");
+	TCase *tcase = tcase_create("census");
+
+	tcase_add_loop_test(tcase, census_counts_the_replicas_and_names_the_last, 0,
+			    ARRAY_SIZE(censuses));
+	tcase_add_test(tcase, another_replica_is_noticed_although_the_numbers_are_the_same);
+	tcase_add_loop_test(tcase, view_vouches_only_for_a_master_that_answers_and_has_slots, 0,
+			    ARRAY_SIZE(views));
+	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);
+	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
+	suite_add_tcase(suite, tcase);
+	return suite_run(suite);
+}
