@@ -37,13 +37,17 @@ static void census_add(struct census *census, const char *line)
 		.lag_s = line_number(line, ",lag="),
 		.offset = line_number(line, ",offset="),
 	};
+	bool is_loading;
 
 	snprintf(replica.address, sizeof(replica.address),
 		 memchr(host, ':', host_len) ? "[%.*s]:%lld" : "%.*s:%lld", host_len, host,
 		 (long long)line_number(line, ",port="));
-	/* Until it has loaded the data, a replica is online with the offset 0. */
-	replica.is_copying =
-		!strstr(line, ",state=online") || (replica.offset == 0 && census->offset > 0);
+	/*
+	 * While it loads the data, a replica is online with the offset 0, and sends signs of life.
+	 * If those stop, it may have all data, and only its first report is missing.
+	 */
+	is_loading = replica.offset == 0 && census->offset > 0 && replica.lag_s <= REPLICA_LAG_S;
+	replica.is_copying = is_loading || !strstr(line, ",state=online");
 	census->counts.n_listed++;
 	if (replica_is_excused(&replica)) {
 		census->counts.n_excused++;
