@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import signal
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,12 @@ import own_machine
 from timeouts import default_timeouts
 
 OTHER_SUCCESS = "by a success that does not count for"
+
+
+def has_unread_output(pid: int) -> bool:
+    """True if the process has written to a Unix socket, and the peer has not read that yet."""
+    sockets = subprocess.check_output(["ss", "--unix", "--processes", "--no-header"], text=True).splitlines()
+    return any(f"pid={pid}," in line and line.split()[3] != "0" for line in sockets)
 
 
 class Stores(OncePerCase):
@@ -295,6 +302,23 @@ class Restarts(OncePerCase):
         self.assert_skips(self.job(daemon, "-n"))
         self.advance_to("2037-01-06 03:00")
         self.assert_runs(self.job(daemon))
+
+    def test_a_success_after_a_slow_restart_ends_with_its_period(self) -> None:
+        daemon = self.host("local:")
+        self.at(daemon, "acquire", "--detach", "-t", "5h", "a")
+        job = self.waiting(daemon)
+        [guard] = world.children_of(job.process.pid)
+        with world.paused(job.process.pid), world.paused(guard):
+            crash(daemon)
+            daemon.signal(signal.SIGSTOP)
+        world.until("the request", lambda: has_unread_output(guard))
+        self.clock.advance(HOUR)
+        daemon.signal(signal.SIGCONT)
+        self.at(daemon, "break", "a")
+        job.expect("started")
+        self.finish(job)
+        self.advance_to("2037-01-06 03:00:01")
+        self.at(daemon, "exists", "a", status=1)
 
     def test_a_mark_that_waits_for_redis(self) -> None:
         for change in (upgrade, crash):

@@ -249,9 +249,18 @@ static void on_pong(redmutex_t *rm, const struct redmutex_result *result, void *
 	run->pong_us = redmutex_now_us();
 }
 
+/* Return: how many daemons have served this call, as far as their proofs of life tell. */
+static int64_t count_daemons(const struct run *run)
+{
+	int fds[2];
+
+	return max_i64(redmutex_lifelines(run->conn->rm, fds), 1);
+}
+
 /*
  * The daemon counts the rest of the period from when it reads the request. If it was still
- * starting, a success would last into the next period. The reply to a PING shows how late it was.
+ * starting, a success would last into the next period. So this asks again if the reply to a PING
+ * was late, or if the daemon has restarted during the wait.
  * Return: as lock_wait_run().
  */
 static bool await_timely_grant(struct run *run, struct lock_wait *wait,
@@ -259,11 +268,13 @@ static bool await_timely_grant(struct run *run, struct lock_wait *wait,
 {
 	for (;;) {
 		const int64_t late_us = after_ms(UNREAD_MAX_MS);
+		const int64_t n_daemons = count_daemons(run);
 
 		redmutex_ping_async(run->conn->rm, on_pong, run, NULL);
 		if (!lock_wait_run(wait, signals, run->front))
 			return false;
-		if (run->pong_us <= late_us || is_too_late(run))
+		if (is_too_late(run) ||
+		    (run->pong_us <= late_us && count_daemons(run) == n_daemons))
 			return true;
 		lock_wait_undo(wait);
 	}
