@@ -11,6 +11,7 @@ TESTS += \
 	tests/recipes/check_live_redis.py \
 	tests/recipes/check_password_change.py \
 	tests/recipes/check_process_lock.py \
+	tests/recipes/check_rebooting.py \
 	tests/recipes/check_recipes.py \
 	tests/recipes/check_redmutex_section.py \
 	tests/recipes/check_shop.py \
