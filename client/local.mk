@@ -28,6 +28,7 @@ library_sources = \
 	client/lib/error.c \
 	client/lib/goodbye.c \
 	client/lib/history.c \
+	client/lib/index.c \
 	client/lib/input.c \
 	client/lib/lease.c \
 	client/lib/lifelines.c \

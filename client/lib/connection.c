@@ -306,8 +306,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	TAILQ_INIT(&rm->unsent);
 	TAILQ_INIT(&rm->held);
 	TAILQ_INIT(&rm->lost);
-	for (unsigned i = 0; i < RM_BUCKETS; i++)
-		TAILQ_INIT(&rm->sent[i]);
+	TAILQ_INIT(&rm->sent);
 	rm->pid = getpid();
 	rm->on_warning = on_warning;
 	rm->connect_timeout_ms = time_or(options.connect_timeout_ms, CONNECT_TIMEOUT_MS);

@@ -171,10 +171,9 @@ static bool has_waiters(const struct redmutex *rm)
 {
 	const struct rm_call *call;
 
-	for (unsigned i = 0; i < RM_BUCKETS; i++)
-		TAILQ_FOREACH (call, &rm->sent[i], entry)
-			if (rm_call_waits(call))
-				return true;
+	TAILQ_FOREACH (call, &rm->sent, entry)
+		if (rm_call_waits(call))
+			return true;
 	return false;
 }
 

@@ -42,14 +42,11 @@ void rm_refusal_check(struct redmutex *rm, const struct reply *hello)
 		return;
 	old_daemon_explain(version, rm_reply_number(hello, MEMBER_PID, 0), rm->refusal.text,
 			   sizeof(rm->refusal.text));
-	for (unsigned i = 0; i < RM_BUCKETS; i++) {
-		TAILQ_FOREACH (call, &rm->sent[i], entry) {
-			if (call->ask.verb != VERB_ACQUIRE)
-				continue;
-			rm->refusal.n_replies_due++;
-			send_undo(rm, (struct request){.verb = VERB_CANCEL,
-						       .target = span_of(call->tag)});
-		}
+	TAILQ_FOREACH (call, &rm->sent, entry) {
+		if (call->ask.verb != VERB_ACQUIRE)
+			continue;
+		rm->refusal.n_replies_due++;
+		send_undo(rm, (struct request){.verb = VERB_CANCEL, .target = span_of(call->tag)});
 	}
 	end_when_undone(rm);
 }

@@ -160,7 +160,7 @@ static bool defer_to_next_daemon(struct redmutex *rm, struct rm_call *call)
 	rm->ending = rm->reconnect_ms != 0;
 	if (!rm_call_may_send_again(rm, call))
 		return false;
-	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+	rm_sent_remove(rm, call);
 	rm_call_defer(rm, call);
 	return true;
 }
@@ -182,7 +182,7 @@ static int final_reply(struct redmutex *rm, struct rm_call *call, const struct r
 	}
 	if (!read_result(rm, call, reply, &result, &lock, &info))
 		return -1;
-	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+	rm_sent_remove(rm, call);
 	rm_call_finish(rm, call, result);
 	return 0;
 }
@@ -204,11 +204,9 @@ static int note_scanning(struct redmutex *rm)
 {
 	struct rm_call *call;
 
-	for (unsigned i = 0; i < RM_BUCKETS; i++) {
-		TAILQ_FOREACH (call, &rm->sent[i], entry) {
-			if (call->ask.verb == VERB_LIST && call->due_us != INT64_MAX)
-				call->due_us = redmutex_now_us() + rm->timeout_ms * 1000;
-		}
+	TAILQ_FOREACH (call, &rm->sent, entry) {
+		if (call->ask.verb == VERB_LIST && call->due_us != INT64_MAX)
+			call->due_us = redmutex_now_us() + rm->timeout_ms * 1000;
 	}
 	return 0;
 }
@@ -242,7 +240,7 @@ static int keep_item(struct rm_backlog *backlog, struct span line)
 /* The call leaves rm->sent, so that it succeeds even if the connection is lost from now on. */
 static void keep_ok(struct redmutex *rm, struct rm_call *call, struct span line)
 {
-	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+	rm_sent_remove(rm, call);
 	memcpy(call->backlog->ok, line.at, line.len);
 	call->backlog->ok_len = line.len;
 }
@@ -280,7 +278,7 @@ static int report_items(struct redmutex *rm, struct rm_call *call, struct reply 
 		call->due_us += redmutex_now_us() - began_us;
 	if (backlog.ok_len == 0)
 		return 0;
-	TAILQ_INSERT_TAIL(rm_sent_list(rm, call->id), call, entry);
+	rm_sent_add(rm, call);
 	if (rm->closing) {
 		rm_calls_lost(rm, REDMUTEX_ECLOSED, "");
 		return 0;

@@ -4,8 +4,9 @@
 /* The open requests of a connection: starting, deferring and ending them. */
 #include "client/lib/internal.h"
 
-/* The bucket of rm->sent for a call. */
-struct rm_call_list *rm_sent_list(struct redmutex *rm, uint64_t id);
+/* These keep rm->sent and its index in step. */
+void rm_sent_add(struct redmutex *rm, struct rm_call *call);
+void rm_sent_remove(struct redmutex *rm, struct rm_call *call);
 
 /* Finds a sent or unsent call. Return: the call with that id, or NULL if there is none. */
 struct rm_call *rm_call_find(struct redmutex *rm, uint64_t id);
