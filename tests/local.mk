@@ -110,6 +110,7 @@ extended_tests = \
 	tests/serve/check_signals \
 	tests/serve/check_upgrade_changes \
 	tests/serve/check_upgrade_load \
+	tests/service/check_cluster_replicas.py \
 	tests/service/check_failed_jobs.py \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
@@ -119,6 +120,7 @@ extended_tests = \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
 	tests/service/check_plain_clients.py \
+	tests/service/check_plain_replicas.py \
 	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \

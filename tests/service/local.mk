@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 TESTS += \
+	tests/service/check_cluster_replicas.py \
 	tests/service/check_drain.py \
 	tests/service/check_equal_ids.py \
 	tests/service/check_failed_jobs.py \
@@ -11,6 +12,7 @@ TESTS += \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
 	tests/service/check_plain_clients.py \
+	tests/service/check_plain_replicas.py \
 	tests/service/check_quorum_tries.py \
 	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \

@@ -1,0 +1,247 @@
+# SPDX-License-Identifier: MIT
+"""With default settings, a cluster's replicas confirm each lock, and locks go on when a replica fails."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import re
+import time
+import unittest
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import machines
+import stores
+import world
+from sentinel_case import IS_APART, Host, restart
+from timeouts import default_timeouts
+
+TAG = stores.CONTEST_TAG  # all locks of a test are on one master
+NOT_CONFIRMED = "^ERR unavailable .*replicas"
+JOB = "ttl=60000 renew=yes"
+# A try then has 5 s for the other masters' word, even on a busy machine.
+PATIENT = "command_timeout_ms = 10000"
+
+
+def n_calls(server: Any, command: str) -> int:
+    found = re.search(rf"cmdstat_{re.escape(command)}:calls=(\d+)", server.ask("INFO", "commandstats").decode())
+    return int(found[1]) if found else 0
+
+
+@default_timeouts
+@unittest.skipUnless(IS_APART, "this needs network namespaces with veth devices")
+class NetworkCase(unittest.TestCase):
+    def setUp(self) -> None:
+        self.network = machines.Network(is_apart=True)
+        self.addCleanup(self.network.end)
+        self.addCleanup(world.clean_up)
+        self.names = (f"{TAG}{n}" for n in itertools.count())
+
+    def assert_try_succeeds(self, host: Host) -> str:
+        name = next(self.names)
+        self.assertRegex(host.ask(f"ACQUIRE {name}"), "^OK", host.log_text())
+        return name
+
+
+class ClusterCase(NetworkCase):
+    """Three masters with a replica each. A replica takes over only when a test says so."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        nemesis = SimpleNamespace(network=self.network, chance=None)
+        self.store = stores.Cluster(nemesis, stores.Setup("cluster", n_replicas=1))
+        self.master, (self.replica,) = self.store.shard(TAG)
+        self.other_masters = [server for server in self.store.masters() if server is not self.master]
+        self.store.forbid_failovers()
+        self.master.ask("SET", f"{TAG}application", "data")
+        self.until_in_step()
+
+    def until_in_step(self) -> None:
+        world.until("the replica", lambda: re.search(rb"state=online,offset=[1-9]", self.master.replication()))
+        world.until("the map", lambda: all(self.n_in_map(server) == 1 for server in self.store.masters()))
+
+    def n_in_map(self, server: stores.Server) -> int:
+        ranges = server.ask("CLUSTER", "SLOTS")
+        return next(len(one) - 3 for one in ranges if one[2][2].decode() == self.store.ids[self.master])
+
+    def host(self, settings: str = "") -> Host:
+        url = "redis-cluster://" + ",".join(server.address for server in (self.master, *self.other_masters))
+        return Host(self.network.new_machine(), url, settings)
+
+    def working_host(self, settings: str = "") -> Host:
+        host = self.host(settings)
+        self.assert_confirmed_lock(host)
+        return host
+
+    def next_lock(self, host: Host, options: str = "") -> str:
+        name = next(self.names)
+        host.lock(name, options)
+        return name
+
+    def assert_confirmed_lock(self, host: Host) -> None:
+        name = self.next_lock(host)
+        self.assertEqual(self.replica.ask("KEYS", name), [name.encode()])
+
+    def assert_grants_nothing(self, *hosts: Host) -> None:
+        for host in hosts:
+            host.client.say(f"ACQUIRE {next(self.names)} wait=3000")
+        for host in hosts:
+            self.assertRegex(host.client.reply(), NOT_CONFIRMED, host.log_text())
+
+    def until_late(self) -> None:
+        world.until("a lag", lambda: int(re.findall(rb"lag=(\d+)", self.master.replication())[0]) >= 5)
+
+    def n_confirming(self, host: Host) -> int:
+        return int(json.loads(host.command("status", "--json").stdout)["sections"][0]["wait_replicas"])
+
+
+class Failovers(ClusterCase):
+    def test_lagging_replica_is_named_and_the_job_outlives_its_promotion(self) -> None:
+        host = self.working_host()
+        job = next(self.names)
+        token = host.lock(job, JOB)
+        self.network.cut([self.master.machine], [self.replica.machine])
+        self.until_late()
+        self.assert_grants_nothing(host, self.host())
+        named = rf"replica {self.replica.address} lags by \d+s and \d+ bytes"
+        self.assertRegex(host.command("run", "-n", next(self.names), "true").stdout, f"{named}\nhint: ")
+        self.assertRegex(host.command("status").stdout, f"warning: .*{named}")
+        self.master.kill()
+        self.store.promote(self.replica, [])
+        self.next_lock(host)
+        self.assertRegex(host.ask(f"EXTEND {job} {token}"), "^OK")
+        self.assertRegex(self.host().ask(f"ACQUIRE {job} wait=1000"), "^ERR already_locked")
+
+    def test_once_job_is_not_repeated_after_its_host_and_the_master_die(self) -> None:
+        host = self.working_host()
+        words = ("run", "-w", "30", "--once", "1h", next(self.names), "echo", "the job has run")
+        self.master.ask("CONFIG", "RESETSTAT")
+        self.assertIn("the job has run", host.command(*words).stdout)
+        self.assertGreaterEqual(n_calls(self.master, "wait"), 2)  # for the lock and for the mark
+        host.kill()
+        self.master.kill()
+        self.store.promote(self.replica, [])
+        again = self.host().command(*words)
+        self.assertEqual((again.returncode, "the job has run" in again.stdout), (0, False), again.stdout)
+
+
+class Splits(ClusterCase):
+    def check_split(self, resets: bool) -> None:
+        idle, busy = self.host(), self.working_host()
+        job = next(self.names)
+        token = busy.lock(job, JOB)
+        world.until("the idle daemon", lambda: "discovered a cluster" in idle.log_text())
+        new_machine = self.network.new_machine()
+        self.network.split_off(self.master.machine, idle.machine, busy.machine, new_machine)
+        if resets:
+            self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+        else:
+            self.until_late()
+        new = Host(new_machine, f"redis-cluster://{self.master.address}")
+        self.assert_grants_nothing(idle, busy, new)
+        self.assertRegex(busy.ask(f"EXTEND {job} {token}"), NOT_CONFIRMED)
+
+    def test_old_side_of_a_silent_split_grants_and_renews_nothing(self) -> None:
+        self.check_split(resets=False)
+
+    def test_old_side_grants_and_renews_nothing_once_its_replica_is_disconnected(self) -> None:
+        self.check_split(resets=True)
+
+
+class Outages(ClusterCase):
+    def test_try_succeeds_while_the_replica_is_dead_or_copies(self) -> None:
+        host = self.working_host(PATIENT)
+        self.assertIn("waits for 1 replica\n", host.command("status").stdout)
+        self.replica.kill()
+        for one in (host, self.host(PATIENT)):
+            self.assert_try_succeeds(one)
+            self.assertEqual(self.n_confirming(one), 0)
+        self.master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 600)
+        self.master.ask("DEBUG", "CHANGE-REPL-ID")
+        restart(self.replica)
+        world.until("the copy", lambda: b"state=wait_bgsave" in self.master.replication())
+        for one in (host, self.host(PATIENT)):
+            self.assert_try_succeeds(one)
+
+    def test_silent_replica_gives_a_short_gap_and_counts_again_when_it_returns(self) -> None:
+        host = self.working_host()
+        with world.paused(self.replica.process.pid):
+            self.assertRegex(host.ask(f"ACQUIRE {next(self.names)} wait=20000"), "^OK")  # before the patience ends
+            self.assertEqual(self.n_confirming(host), 0)
+        world.until("the idle daemon to notice", lambda: self.n_confirming(host) == 1)
+        self.assert_confirmed_lock(host)
+
+    def test_job_outlives_the_gap_of_a_cut_replication_link(self) -> None:
+        host = self.working_host()
+        job = next(self.names)
+        token = host.lock(job, JOB)
+        self.network.cut([self.master.machine], [self.replica.machine])
+        began = time.monotonic()
+        self.assertRegex(host.ask(f"ACQUIRE {next(self.names)} wait=45000"), "^OK")
+        self.assertGreater(time.monotonic() - began, 20)
+        self.assertRegex(host.ask(f"EXTEND {job} {token}"), "^OK")
+
+    def test_other_masters_are_needed_only_if_the_replica_is_down(self) -> None:
+        host = self.working_host()
+        self.network.cut([host.machine], [server.machine for server in self.other_masters])
+        self.assert_confirmed_lock(host)
+        self.replica.kill()
+        self.assert_grants_nothing(host)
+
+    def test_missing_rule_is_named_and_a_lag_stays_safe(self) -> None:
+        for server in self.store.servers:
+            if server.ask("ACL", "SETUSER", "locker", "on", ">pw", "~*", "&*", "+@all", "-cluster|nodes") != b"OK":
+                self.skipTest("the server cannot deny a subcommand")
+        host = Host(self.network.new_machine(), f"redis-cluster://locker:pw@{self.master.address}")
+        self.assert_confirmed_lock(host)
+        self.network.cut([self.master.machine], [self.replica.machine])
+        self.until_late()
+        self.assert_grants_nothing(host)
+        self.assertIn("hint: add +cluster|nodes", host.command("status").stdout)
+        self.assertEqual(host.log_text().count("+cluster|nodes"), 1)
+
+
+class ManyMasters(NetworkCase):
+    N_MASTERS = 30
+
+    def describe_node(self, n: int, is_myself: bool) -> str:
+        """A line of nodes.conf. Node 0 has most hash slots, with those of the test, and the only replica."""
+        myself = "myself," if is_myself else ""
+        head = f"{n + 1:040x} {machines.ROUTER}:{7000 + n}@{17000 + n} {myself}"
+        if n == self.N_MASTERS:
+            return f"{head}slave {1:040x} 0 0 1 connected"
+        slots = str(n - 1) if n else f"{self.N_MASTERS - 1}-{stores.N_SLOTS - 1}"
+        return f"{head}master - 0 0 {n + 1} connected {slots}"
+
+    def start_cluster(self) -> None:
+        """The nodes start with their configuration, since so many would take long to meet."""
+        numbers = range(self.N_MASTERS + 1)
+        directory = Path(world.Process().directory)
+        options = ("--cluster-enabled", "yes", "--cluster-node-timeout", str(stores.NEVER_MS))
+        options += ("--bind", machines.ROUTER, "--protected-mode", "no", "--repl-diskless-sync-delay", "0")
+        nodes = []
+        for n in numbers:
+            lines = [self.describe_node(other, other == n) for other in numbers]
+            path = directory / f"nodes-{n}.conf"
+            path.write_text("\n".join([*lines, f"vars currentEpoch {self.N_MASTERS} lastVoteEpoch 0", ""]))
+            nodes.append(world.Redis("--port", str(7000 + n), "--cluster-config-file", str(path), *options))
+        master, *_, self.replica = nodes
+        world.until("the cluster", lambda: all(b"cluster_state:ok" in node.ask("CLUSTER", "INFO") for node in nodes))
+        world.until("the replica", lambda: b"state=online" in master.ask("INFO", "replication"))
+        master.ask("SET", f"{TAG}application", "data")
+        world.until("its offset", lambda: re.search(rb",offset=[1-9]", master.ask("INFO", "replication")))
+
+        def has_replica_in_map() -> bool:
+            self.replica.ask("PUBLISH", "any", "message")  # its header tells the other nodes the replica's offset
+            return any(len(one) > 3 for one in master.ask("CLUSTER", "SLOTS"))
+
+        world.until("the replica in the map", has_replica_in_map)
+
+    def test_first_try_of_a_new_daemon_succeeds_without_the_dead_replica(self) -> None:
+        self.start_cluster()
+        self.replica.kill()
+        host = Host(self.network.new_machine(), f"redis-cluster://{machines.ROUTER}:7000", PATIENT)
+        self.assert_try_succeeds(host)
+        self.assertIn("locks wait for 0 instead of 1", host.log_text())

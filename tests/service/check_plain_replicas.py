@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: MIT
+"""With a plain URL and default settings, a lock waits briefly for one replica, and never fails because of it."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import signal
+from pathlib import Path
+from typing import Any
+
+import releases
+from connection import Connection
+from url_case import DAEMON, PORT, UrlCase, own_machine, start_server, world
+
+PLAIN_URL = f"redis://127.0.0.1:{PORT}"
+N_LOCKS = 20
+
+
+class PlainCase(UrlCase):
+    def add_replica(self, port: int = PORT + 100) -> Any:
+        self.redis.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        replica = start_server(port, "--replicaof", "127.0.0.1", str(PORT))
+        world.until_replicated(self.redis, replica)
+        world.until("its report", lambda: b",offset=0," not in self.redis.ask("INFO", "replication"))
+        return replica
+
+    def service(self, settings: str = "", url: str = PLAIN_URL, program: str = DAEMON) -> Any:
+        """Returns when the daemon has connected, and the server's counters are reset."""
+        service = world.Daemon(f"[mutex *]\nurl = {url}\n{settings}\n", program=program)
+        self.client = Connection(service.path, skips_events=True)
+        self.addCleanup(self.client.close)
+        self.client.ok("EXISTS a")
+        self.redis.ask("CONFIG", "RESETSTAT")
+        return service
+
+    def n_calls(self, command: str) -> int:
+        """Also counts the calls that the server has refused."""
+        stats = self.redis.ask("INFO", "commandstats").decode()
+        line = re.search(rf"cmdstat_{command}:.*", stats)
+        return sum(map(int, re.findall(r"(?::|rejected_)calls=(\d+)", line[0]))) if line else 0
+
+    def take_locks(self) -> None:
+        for n in range(N_LOCKS):
+            self.client.ok(f"RELEASE {n} " + self.client.ok(f"ACQUIRE {n}").split()[1])
+
+    def section(self, service: Any) -> Any:
+        return json.loads(self.command("-s", service.path, "status", "--json", url=None).stdout)["sections"][0]
+
+
+class Waiting(PlainCase):
+    def test_each_kind_of_daemon_waits_by_default(self) -> None:
+        self.add_replica()
+        ini = Path(own_machine.HOMES, "me/.config/redmutexd.ini")
+        ini.parent.mkdir(exist_ok=True)
+        ini.write_text(f"[mutex *]\nurl = {PLAIN_URL}\n")
+        for words in (["-s", self.service().path], ["--url", PLAIN_URL], ["--user"]):
+            self.daemon_kind = "user" if words == ["--user"] else "url"
+            self.redis.ask("CONFIG", "RESETSTAT")
+            self.command(*words, "run", "a", "true", url=None)
+            self.assertEqual(self.n_calls("wait"), 1, words)
+
+    def test_status_and_metrics_show_one_of_two_replicas(self) -> None:
+        self.add_replica()
+        self.add_replica(PORT + 101)
+        service = self.service()
+        self.assertEqual(self.section(service)["wait_replicas"], 1)
+        stats = self.command("-s", service.path, "stats", url=None).stdout
+        self.assertRegex(stats, r"(?m)^redmutexd_store_wait_replicas\S* 1$")
+
+    def test_dead_replica_delays_at_most_one_lock(self) -> None:
+        replica = self.add_replica()
+        service = self.service()
+        replica.kill()
+        self.take_locks()
+        self.assertEqual((self.n_calls("wait"), self.section(service)["wait_replicas"]), (1, 0))
+
+    def test_silent_replica_delays_one_lock_and_counts_again_when_it_returns(self) -> None:
+        replica = self.add_replica()
+        service = self.service()
+        with world.paused(replica.process.pid):
+            self.take_locks()
+            self.assertEqual(self.n_calls("wait"), 1)
+        world.until("a quick replica", lambda: self.take_locks() or self.section(service)["wait_replicas"] == 1)
+
+    def test_held_lock_is_confirmed_after_an_upgrade_from_1_0_8(self) -> None:
+        self.add_replica()
+        installed = Path(world.Process().directory, "redmutexd")
+        shutil.copy(f"{releases.prefix('1.0.8')}/sbin/redmutexd", installed)
+        service = self.service(program=str(installed))
+        token = self.client.ok("ACQUIRE a").split()[1]
+        self.assertEqual(self.n_calls("wait"), 0)
+        installed.unlink()
+        shutil.copy(DAEMON, installed)
+        service.signal(signal.SIGUSR2)
+        service.until_it_logs("took over")
+        self.client.ok(f"EXTEND a {token}")
+        self.assertGreater(self.n_calls("wait"), 0)
+
+
+class NoWaiting(PlainCase):
+    def assert_no_waiting(self) -> None:
+        self.take_locks()
+        self.assertEqual((self.n_calls("info"), self.n_calls("wait")), (0, 0))
+
+    def test_server_without_replicas_gets_no_further_commands(self) -> None:
+        service = self.service("pool_size = 1")
+        self.assert_no_waiting()
+        self.assertNotIn("wait_replicas", self.section(service))
+
+    def test_zero_turns_the_waiting_off(self) -> None:
+        self.add_replica()
+        self.service("pool_size = 1\nwait_replicas = 0")
+        self.assert_no_waiting()
+
+    def test_independent_servers_do_not_wait(self) -> None:
+        self.add_replica()
+        self.server(PORT + 1)
+        self.service("pool_size = 1", url=f"{PLAIN_URL} redis://127.0.0.1:{PORT + 1}")
+        self.assert_no_waiting()
+
+    def test_refused_wait_fails_no_lock_and_is_not_repeated(self) -> None:
+        self.add_replica()
+        self.service("pool_size = 1")
+        self.redis.ask("ACL", "SETUSER", "default", "-wait")
+        self.take_locks()
+        self.assertLessEqual(self.n_calls("wait"), 1)
+
+    def test_refused_info_fails_no_lock(self) -> None:
+        self.add_replica()
+        self.redis.ask("ACL", "SETUSER", "default", "-info")
+        self.service("pool_size = 1")
+        self.take_locks()
+        self.redis.ask("ACL", "SETUSER", "default", "+info")
+        self.assertEqual(self.n_calls("wait"), 0)
