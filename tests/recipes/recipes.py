@@ -345,6 +345,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     ],
     "tests/client/check_detached.py has this case": [(COMMAND_MAN, "^redmutex --user run db -c 'setsid.*")],
     "check_fences.py runs it on a database": [(COMMAND_MAN, "^UPDATE t SET fence")],
+    "check_rebooting.py runs it on two hosts": [(COMMAND_MAN, "^redmutex drain && .*")],
     "it is another product's program, a screen, or a list of prototypes": [
         (COMING_FROM, "^import Redlock"),
         (COMMAND_MAN, "^NAME +STATE"),
