@@ -170,7 +170,7 @@ bool info_is_held(const struct redmutex_info *info)
 
 bool info_is_reserved(const struct redmutex_info *info)
 {
-	return info->holder == REDMUTEX_HOLDER_HERE && strcmp(info->owner, "none") == 0;
+	return info->holder != REDMUTEX_HOLDER_NONE && strcmp(info->owner, "none") == 0;
 }
 
 bool info_is_kept(const struct redmutex_info *info)
@@ -260,7 +260,8 @@ static struct text reservation_text(const struct redmutex_info *info, enum detai
 
 struct text info_holder(const struct redmutex_info *info, enum detail detail)
 {
-	struct text text = text_of(info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held"), name;
+	const bool is_reserved = info_is_reserved(info) && info->mode != REDMUTEX_MODE_SHARED;
+	struct text text = info_state(info), name;
 	struct party party;
 
 	if (info_in_cooldown(info))
@@ -285,7 +286,9 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail)
 		text_add(&text, " elsewhere");
 	if (info->holders > 1)
 		text_add(&text, " and %jd more", info->holders - 1);
-	if (info->held_ms >= 0)
+	if (is_reserved && info_expires(info))
+		text_add(&text, " for another %s", time_text(info->ttl_ms).s);
+	else if (!is_reserved && info->held_ms >= 0)
 		text_add(&text, " for %s", time_text(info->held_ms).s);
 	add_item(&text, ": ", party.note.s);
 	return text;

@@ -27,7 +27,7 @@ static struct text describe_holder(const struct waiting_line *line)
 
 	if (!info_is_held(info))
 		return info_holder(info, DETAIL_PUBLIC);
-	if (info_is_kept(info))
+	if (info_is_kept(info) || (info_is_reserved(info) && info->slot <= 0))
 		return info_holder(info, detail_for(STDERR_FILENO));
 	party_describe(&party, info, detail_for(STDERR_FILENO));
 	if (info->take > 1)

@@ -184,7 +184,7 @@ class Golden(unittest.TestCase):
         commands = re.findall(r"^\$ (.*)", (GOLDEN / "errors.txt").read_text(encoding="utf-8"), re.MULTILINE)
         self.assertGreater(len(commands), 40)
         text = re.sub(r"\bpid \d+", "pid PID", self.transcript(commands))
-        text = re.sub(r"\bheld by [^ ]+", "held by USER", text)
+        text = re.sub(r"\b(held|reserved) by [^ ]+", r"\1 by USER", text)
         self.compare("errors.txt", re.sub(r"\b(for|another) (\d+(ms|[dhms]))+\b", r"\1 TIME", text))
 
     def test_help(self) -> None:

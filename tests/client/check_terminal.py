@@ -135,7 +135,7 @@ class AtTerminal(unittest.TestCase):
         me = pwd.getpwuid(os.getuid()).pw_name
         for command in ("redmutex run m true", "redmutex acquire --pid $$ m"):
             shell.type(command + "\n")
-            shell.see(rf"\rwaiting for m \(1 of 1, \w+\): held for \w+ by {me}")
+            shell.see(rf"\rwaiting for m \(1 of 1, \w+\): reserved by {me}")
             shell.type("\x03")
             shell.see(r"\r\033\[K")
             shell.see(PROMPT)
@@ -149,8 +149,8 @@ class AtTerminal(unittest.TestCase):
         first.see("1 of 1, ")
         shell.type("redmutex run m echo d''one\n")
         shell.see("2 of 2, ")
-        held = int(shell.see(r" for (\d+)s").group(1))
-        shell.see(rf" for ({held + 1}|{held + 2})s")
+        waited = int(shell.see(r"2 of 2, (\d+)s").group(1))
+        shell.see(rf"2 of 2, ({waited + 1}|{waited + 2})s")
         # A waiter that gives up does not delay the others.
         first.end()
         shell.see("1 of 1, ")
@@ -188,7 +188,7 @@ class AtTerminal(unittest.TestCase):
         lock = redmutex("acquire", "--detach", "m").stdout.strip()
         for command in ("TERM=dumb redmutex run m true", "sh -c 'redmutex run m true; exit'"):
             shell.type(command + "\n")
-            shell.see(r"\nredmutex: waiting for m \(1 of 1, \w+\): held for [^\r]*\r\n")
+            shell.see(r"\nredmutex: waiting for m \(1 of 1, \w+\): reserved by [^\r]*\r\n")
             assert ESCAPE not in shell.seen, shell.seen
             shell.type("\x03")
             shell.see(PROMPT)

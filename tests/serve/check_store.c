@@ -139,9 +139,10 @@ START_TEST(info_shows_the_announcement_of_a_remote_lock)
 			 "pid=x pid=+1 host=far host=near pid=7 pid=8 host=there");
 	say(client1, "INFO a");
 	expect(client1, "OK locked=true holder=elsewhere waiters=0 host=far pid=7 ttl=*");
-	redis_server_ask(&redis, "SET {a}:holder %s",
-			 "d31186cd71477f85e425102c2cf4f03af15699cc "
-			 "owner=none owner=pid owner=pid: owner=pid:0 owner=uid:5 owner=pid:6");
+	redis_server_ask(
+		&redis, "SET {a}:holder %s",
+		"d31186cd71477f85e425102c2cf4f03af15699cc "
+		"owner=connection owner=pid owner=pid: owner=pid:0 owner=uid:5 owner=pid:6");
 	say(client1, "INFO a");
 	expect(client1, "OK locked=true holder=elsewhere waiters=0 owner=pid:6 ttl=*");
 	redis_server_ask(&redis, "DEL a {a}:holder");

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Other hosts show the script that owns a lock of `redmutex acquire --pid`, and not the command, which has exited."""
+"""Other hosts show the owner of a lock of `redmutex acquire`, and not the command, which has exited."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from url_case import DAEMON, URL, Holder, for_clients, key_of, not_with, own_mac
 
 from bad_days import CRASH, RESTART, UPGRADE, BadDayCase
 from table_daemons import Service
+import releases
 
 SCRIPT = 'redmutex acquire --pid $$ a >/dev/null & echo "command $!"; wait $! && echo held && read -r line'
 
@@ -93,9 +94,29 @@ class Script(OwnerCase):
         self.assertIn(f"owner=pid:{owner.process.pid}", self.announcement().split())
         self.assertNotRegex(self.announcement(), "payroll|alice")
 
-    def test_detached_lock_has_no_owner(self) -> None:
-        self.command("acquire", "--detach", "a")
-        self.assertNotIn("owner=", self.announcement())
+
+@for_clients(["command"])
+class Detached(OwnerCase):
+    def reserve(self) -> None:
+        self.command("acquire", "--detach", "-t", "2h", "--note", "change freeze", "a")
+
+    def test_lock_is_shown_as_reserved(self) -> None:
+        self.reserve()
+        self.start_other_host()
+        self.assertRegex(self.shown("list --all-hosts"), r"\na +reserved +0 +me@\S+ +1h59m left +change freeze\n")
+        self.assertRegex(self.shown("info a"), r"^a: reserved elsewhere\n(.*\n)+ +Holder: me@[^,]+\n")
+        for line in ("run -n --verbose a -- true", "run -w 0.5 --verbose a -- true"):
+            errors = self.shown(line, status=1)
+            self.assertRegex(errors, r"'a' is reserved by me@\S+ for another 1h59m: change freeze\n")
+            self.assertNotRegex(errors, "held|pid")
+        for lock in self.shown_json("info a"), *self.shown_json("list --all-hosts a"):
+            self.assertEqual((lock["holder"], lock["owner"]), ("elsewhere", "none"))
+
+    def test_the_last_release_still_shows_the_holder(self) -> None:
+        self.reserve()
+        self.start_other_host(f"{releases.prefix('1.0.8')}/sbin/redmutexd")
+        lock = self.shown_json("info a")
+        self.assertEqual((lock["holder"], lock["user"], lock["note"]), ("elsewhere", "me", "change freeze"))
 
 
 @for_clients()

@@ -297,7 +297,7 @@ static bool is_in_range(enum member member, struct span value)
 
 	if (member == MEMBER_PID)
 		return number_parse(value, 1, INT32_MAX, &number);
-	if (member == MEMBER_OWNER)
+	if (member == MEMBER_OWNER && !span_equals(value, "none"))
 		return span_equals(span_take_until(&value, ':'), "pid") &&
 		       number_parse(value, 1, INT32_MAX, &number);
 	if (member == MEMBER_HELD || member == MEMBER_SILENT)
