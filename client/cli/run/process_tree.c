@@ -122,8 +122,8 @@ static void add_member(pid_t pid, pid_t parent)
 	process = &members[n_members];
 	/* With the option hidepid, /proc does not show the processes of other users. */
 	if (!process_read(pid, process))
-		*process = (struct process){pid,
-					    parent,
+		*process = (struct process){.pid = pid,
+					    .parent = parent,
 					    .group = getpgid(pid),
 					    .session = getsid(pid),
 					    .uid = (uid_t)-1,
