@@ -23,8 +23,7 @@ enum {
 	ATTEMPTS = 8,	       /* a daemon may exit between its reply and the connection */
 	START_PAUSE_MS = 1000, /* after a daemon has failed to log in, before the next one tries */
 	SILENT_MS = 10000,     /* until the warning that a login takes long; sooner on a terminal */
-	/* Ends a wait without a limit if no server answers: cron mails only when a job has ended.
-	 */
+	/* Ends a wait without a limit if no server answers: cron mails only after a job. */
 	ABSENCE_MS = 300000,
 };
 
@@ -82,15 +81,13 @@ static bool is_notice(const struct url_daemon_reply *reply)
 	return reply->verdict >= URL_DAEMON_TRYING;
 }
 
-/* True if a caller that waits for @wait_ms, from the start of the login, continues after @reply. */
-static bool has_patience(const struct login *login, const struct url_daemon_reply *reply,
+/* True if a caller that waits for @wait_ms, from the start of the login, continues. */
+static bool has_patience(const struct login *login, const struct url_daemon_reply *notice,
 			 int64_t wait_ms)
 {
 	const int64_t now_us = redmutex_now_us();
 
-	if (!is_notice(reply))
-		return false;
-	if (reply->verdict == URL_DAEMON_TRYING)
+	if (notice->verdict == URL_DAEMON_TRYING)
 		return true;
 	if (wait_ms > PROTO_TTL_MAX_MS)
 		return now_us < login->absent_since_us + ABSENCE_MS * INT64_C(1000);
