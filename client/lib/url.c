@@ -28,7 +28,7 @@ enum {
 };
 
 /* The wait for a daemon's login. It begins with each search. */
-struct login {
+struct login_wait {
 	int64_t begun_us;
 	int64_t absent_since_us; /* there has been no sign of a server since then */
 	bool is_extended;	 /* it has continued beyond the daemon's usual time */
@@ -40,7 +40,7 @@ struct login {
 struct rm_url {
 	char *text;		  /* with absolute paths; may contain a password */
 	struct rm_search *search; /* NULL: none is under way */
-	struct login login;
+	struct login_wait login;
 	int64_t wait_ms; /* for the first login, by the options; beyond ten years: no limit */
 	char *warnings;	 /* NULL: none */
 };
@@ -82,7 +82,7 @@ static bool is_notice(const struct url_daemon_reply *reply)
 }
 
 /* True if a caller that waits for @wait_ms, from the start of the login, continues. */
-static bool has_patience(const struct login *login, const struct url_daemon_reply *notice,
+static bool has_patience(const struct login_wait *login, const struct url_daemon_reply *notice,
 			 int64_t wait_ms)
 {
 	const int64_t now_us = redmutex_now_us();
@@ -122,7 +122,7 @@ static void remove_advice_to_wait(char *reason)
 static bool take_notice(struct rm_url *url, const struct url_daemon_reply *notice,
 			int64_t wanted_us)
 {
-	struct login *login = &url->login;
+	struct login_wait *login = &url->login;
 	const int64_t now_us = redmutex_now_us();
 	const bool is_unusual = notice->verdict != URL_DAEMON_TRYING;
 	bool continues;
@@ -152,7 +152,7 @@ static const struct url_daemon_reply *await_login(struct redmutex *rm, bool bloc
 						  int64_t wanted_us)
 {
 	struct rm_url *url = rm->url;
-	const struct login *login = &url->login;
+	const struct login_wait *login = &url->login;
 
 	do {
 		const struct url_daemon_reply *reply = rm_search_run(url->search, block);
@@ -238,7 +238,8 @@ int rm_url_connect(struct redmutex *rm, bool block, int64_t wanted_us)
 			const int64_t now_us = redmutex_now_us();
 
 			url->search = rm_search_new(url->text);
-			url->login = (struct login){.begun_us = now_us, .absent_since_us = now_us};
+			url->login =
+				(struct login_wait){.begun_us = now_us, .absent_since_us = now_us};
 		}
 		if (url->search == NULL)
 			return rm_error(rm, REDMUTEX_ENOMEM);

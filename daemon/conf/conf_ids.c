@@ -51,7 +51,7 @@ static int id_look_up(const char *what, const char *text, int64_t *id)
 }
 
 /* The result of id_look_up() for one name. */
-struct lookup {
+struct id_lookup {
 	char *name;
 	int error;
 	int64_t id;
@@ -62,13 +62,13 @@ struct lookup {
  * The lookups of the current load, as hash tables. Thousands of sections may share one list, and
  * each lookup may go to a directory service.
  */
-static struct lookup *users_seen, *groups_seen;
+static struct id_lookup *users_seen, *groups_seen;
 
 /* As id_look_up(), but asks the system only once for each name. */
 static int id_read(const char *what, const char *text, int64_t *id)
 {
-	struct lookup **seen = what == user ? &users_seen : &groups_seen;
-	struct lookup *lookup;
+	struct id_lookup **seen = what == user ? &users_seen : &groups_seen;
+	struct id_lookup *lookup;
 
 	HASH_FIND_STR(*seen, text, lookup);
 	if (!lookup) {
@@ -81,9 +81,9 @@ static int id_read(const char *what, const char *text, int64_t *id)
 	return lookup->error;
 }
 
-static void lookups_free(struct lookup **seen)
+static void lookups_free(struct id_lookup **seen)
 {
-	struct lookup *lookup, *next;
+	struct id_lookup *lookup, *next;
 
 	HASH_ITER (hh, *seen, lookup, next) {
 		HASH_DEL(*seen, lookup);

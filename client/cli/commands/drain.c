@@ -28,7 +28,7 @@ enum {
 };
 
 /* The last answer of the daemon. */
-struct snapshot {
+struct drain_answer {
 	struct redmutex_drain drain;
 	struct redmutex_info locks[LOCKS_MAX]; /* the oldest first */
 	size_t n_locks;
@@ -38,7 +38,7 @@ struct snapshot {
 
 static void collect_lock(redmutex_t *rm, const struct redmutex_info *lock, void *arg)
 {
-	struct snapshot *snapshot = arg;
+	struct drain_answer *snapshot = arg;
 
 	(void)rm;
 	if (snapshot->n_locks < LOCKS_MAX)
@@ -53,7 +53,7 @@ static int compare_age(const void *a, const void *b)
 }
 
 /* Return: 0 or an error. */
-static int take_snapshot(struct connection *conn, struct snapshot *snapshot)
+static int take_snapshot(struct connection *conn, struct drain_answer *snapshot)
 {
 	int error;
 
@@ -112,7 +112,7 @@ static void add_row(struct text_table *table, const struct redmutex_info *lock)
 			     printable(unit_of_holder(lock).s).s, time.s, party_summary(&party).s});
 }
 
-static void print_locks(const struct snapshot *snapshot)
+static void print_locks(const struct drain_answer *snapshot)
 {
 	static const struct table_column columns[] = {
 		{"NAME", COLUMN_NAME},	   {"STATE", 0}, {"USER", 0},	 {"PID", 0},
@@ -133,7 +133,7 @@ static void print_locks(const struct snapshot *snapshot)
 	fflush(stdout);
 }
 
-static void print_json(const struct snapshot *snapshot)
+static void print_json(const struct drain_answer *snapshot)
 {
 	const struct redmutex_drain *drain = &snapshot->drain;
 
@@ -166,7 +166,7 @@ static struct text remainder_text(const struct redmutex_drain *drain)
 }
 
 /* Draws `waiting for 2 locks (5s): backup, nightly`. */
-static void show_progress(const struct snapshot *snapshot, int64_t waited_ms)
+static void show_progress(const struct drain_answer *snapshot, int64_t waited_ms)
 {
 	const int width = screen_width(STDERR_FILENO);
 	struct text line = text_of("waiting for %s (%s)", remainder_text(&snapshot->drain).s,
@@ -195,7 +195,7 @@ static void print_done(const struct connection *conn, const struct redmutex_drai
 
 struct drain_wait {
 	struct connection *conn;
-	struct snapshot *snapshot;
+	struct drain_answer *snapshot;
 	int64_t wait_ms; /* -1: no limit */
 	int signo;	 /* the signal that has ended the wait; 0: none */
 };
@@ -282,7 +282,7 @@ static int report_failure(const struct drain_wait *wait)
 /* Return: the exit status, or an error of the library. */
 static int drain_host(struct drain_wait *wait, int64_t ttl_ms, bool json)
 {
-	struct snapshot *snapshot = wait->snapshot;
+	struct drain_answer *snapshot = wait->snapshot;
 	const struct redmutex_drain *drain = &snapshot->drain;
 	int error = redmutex_drain_start(wait->conn->rm, ttl_ms);
 
@@ -310,7 +310,7 @@ static int drain_host(struct drain_wait *wait, int64_t ttl_ms, bool json)
 	return EXIT_DONE;
 }
 
-static int undo_drain(struct connection *conn, struct snapshot *snapshot, bool json)
+static int undo_drain(struct connection *conn, struct drain_answer *snapshot, bool json)
 {
 	int error = take_snapshot(conn, snapshot);
 
@@ -329,7 +329,7 @@ static int undo_drain(struct connection *conn, struct snapshot *snapshot, bool j
 
 static int drain_main(struct invocation *inv)
 {
-	static struct snapshot snapshot;
+	static struct drain_answer snapshot;
 	struct drain_wait wait = {.conn = &inv->conn, .snapshot = &snapshot, .wait_ms = -1};
 	int64_t ttl_ms = 0;
 	bool undo = false, json = false;
