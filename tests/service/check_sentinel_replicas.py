@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import subprocess
@@ -16,6 +17,7 @@ import own_machine
 import stores
 import world
 from holders import REDMUTEX
+from resp import ServerError
 from sentinel_case import Host, Relay, SentinelCase, empty, restart, url_of
 
 PATIENCE_S = 25  # after which a replica that the sentinels reach no longer counts
@@ -95,7 +97,7 @@ class Failovers(ReplicaCase):
         self.lag_and_fail_over(self.working_host())
 
     def test_job_with_a_url_does_not_run_before_the_replica_has_its_lock(self) -> None:
-        variables = {**os.environ, "REDMUTEX_URL": self.store.url, "REDMUTEX_PROGRAM": world.DAEMON}
+        variables = {**os.environ, "REDMUTEX_URL": self.store.url}
         self.addCleanup(own_machine.end_daemons)
         self.stall_replica()
         job = [REDMUTEX, "run", "-w", "3", "job", "--", "echo", "ran"]
@@ -113,6 +115,10 @@ class Failovers(ReplicaCase):
 
     def test_ordered_failover_loses_no_granted_lock(self) -> None:
         host = self.working_host()
+        for sentinel in self.sentinels:  # or on a busy machine, they would abandon or undo the promotion
+            sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", stores.NEVER_MS)
+            with contextlib.suppress(ServerError):  # Redis 6 has no such command
+                sentinel.ask("SENTINEL", "DEBUG", "publish-period", 2000)
         world.until("the order", lambda: self.store.ask_for_failover() == b"OK")
         granted = []
         while not self.replica.is_master() and len(granted) < 1000:
@@ -234,7 +240,25 @@ class Outages(ReplicaCase):
             sentinel.kill()
         self.replica.kill()
         self.assert_grants_nothing(host)
+        warning = "only 1 of 3 sentinels vouch"
+        host.until_it_logs(warning)
+        self.assertIn(warning, host.status())
         restart(self.sentinels[1])
+        self.assert_grants_soon(host)
+        self.assertNotIn(warning, host.status())
+
+    def test_reset_of_the_sentinels_forgets_those_that_are_gone_for_good(self) -> None:
+        gone = [stores.Sentinel(self.network.new_machine(), self.master) for _ in range(4)]
+        for sentinel in self.sentinels:
+            world.until("the newcomers", lambda: self.store.about(sentinel)[b"num-other-sentinels"] == b"6")
+        for process in (*gone, self.replica):
+            process.kill()
+        host = self.host()
+        self.assert_grants_nothing(host)
+        host.until_it_logs("only 3 of 7 sentinels vouch")
+        for sentinel in self.sentinels:
+            sentinel.ask("SENTINEL", "RESET", "mymaster")
+            world.until("the others", lambda: self.store.about(sentinel)[b"num-other-sentinels"] == b"2")
         self.assert_grants_soon(host)
 
     def test_idle_daemon_asks_only_for_the_master(self) -> None:
@@ -268,9 +292,9 @@ class AccessRules(ReplicaCase):
         host = self.restricted_host(*NEW_RULES)
         hint = f"hint: add {' '.join(NEW_RULES)}"
         self.assertEqual(host.log_text().count(hint), 1)
-        self.assertIn(" ".join(NEW_RULES), " ".join(host.command("status").stdout.split()))
+        self.assertIn(" ".join(NEW_RULES), host.status())
         self.set_rule()
-        world.until("the end of the warning", lambda: NEW_RULES[0] not in host.command("status").stdout)
+        world.until("the end of the warning", lambda: NEW_RULES[0] not in host.status())
 
     def test_lag_is_safe_without_the_rules(self) -> None:
         self.lag_and_fail_over(self.restricted_host(*NEW_RULES))

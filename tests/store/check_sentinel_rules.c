@@ -245,13 +245,13 @@ END_TEST
 	NAMES(A), KNOWS_ALL, .reaches_master = true, .view.asked_us = START_US,                    \
 			     .view.is_refused = true
 
-enum { REFUSED = -1, N_LISTED = 7 };
+enum { OPEN = -2, TOO_FEW = -1, N_LISTED = 7 };
 
 static const struct {
 	const char *name;
 	struct opinion opinions[OPINIONS_MAX];
 	unsigned n;
-	int n_alive;
+	int result; /* if they vouch, the number of replicas that are alive */
 } vouchings[] = {
 	{"a dead replica", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3)}), 0},
 	{"one reaches it", OPINIONS({FOR(1, 3)}, {FOR(2, 3), .view.n_replicas_alive = 1}), 1},
@@ -261,35 +261,35 @@ static const struct {
 	{"its three addresses", OPINIONS({FOR(1, 3)}, {FOR(1, 3)}, {FOR(1, 3)}), 0},
 	{"the daemon reaches one", OPINIONS({FOR(1, 3)}, {MISSING}, {MISSING}), 0},
 	{"a single one with quorum 2", OPINIONS({FORGETFUL}, {SPARE}, {SPARE}), 0},
-	{"all are down", OPINIONS({MISSING}, {MISSING}, {MISSING}), REFUSED},
-	{"a split", OPINIONS({FOR(1, 1)}, {MISSING}, {MISSING}), REFUSED},
-	{"a split and a load balancer", OPINIONS({FOR(1, 1)}), REFUSED},
-	{"a split and two addresses", OPINIONS({FOR(1, 1)}, {FOR(1, 1)}, {MISSING}), REFUSED},
-	{"a split and an emptied one", OPINIONS({FORGETFUL}, {VACANT}, {VACANT}), REFUSED},
-	{"both", OPINIONS({FORGETFUL}, {FORGETFUL}, {MISSING}, {MISSING}), REFUSED},
-	{"most lost the master", OPINIONS({FOR(1, 3)}, {CUT_OFF(2, 3)}, {CUT_OFF(3, 3)}), REFUSED},
+	{"all are down", OPINIONS({MISSING}, {MISSING}, {MISSING}), TOO_FEW},
+	{"a split", OPINIONS({FOR(1, 1)}, {MISSING}, {MISSING}), TOO_FEW},
+	{"a split and a load balancer", OPINIONS({FOR(1, 1)}), TOO_FEW},
+	{"a split and two addresses", OPINIONS({FOR(1, 1)}, {FOR(1, 1)}, {MISSING}), TOO_FEW},
+	{"a split and an emptied one", OPINIONS({FORGETFUL}, {VACANT}, {VACANT}), TOO_FEW},
+	{"both", OPINIONS({FORGETFUL}, {FORGETFUL}, {MISSING}, {MISSING}), TOO_FEW},
+	{"most lost the master", OPINIONS({FOR(1, 3)}, {CUT_OFF(2, 3)}, {CUT_OFF(3, 3)}), TOO_FEW},
 	{"a failover", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3), .leads_failover = true}),
-	 REFUSED},
-	{"one is still to be asked", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {NAMES(A)}), REFUSED},
-	{"another master", OPINIONS({NAMES(B), VIEW(1, 1), .reaches_master = true}), REFUSED},
+	 OPEN},
+	{"one is still to be asked", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {NAMES(A)}), OPEN},
+	{"another master", OPINIONS({NAMES(B), VIEW(1, 1), .reaches_master = true}), TOO_FEW},
 	{"a hidden replica", OPINIONS({NAMES(A), KNOWS_ALL, VIEW(1, 3), .reaches_master = true}),
 	 N_LISTED},
 	{"no views", OPINIONS({BLIND}, {BLIND}, {MISSING}), N_LISTED},
 	{"no views and a load balancer", OPINIONS({BLIND}), N_LISTED},
-	{"no views and a split", OPINIONS({BLIND}, {MISSING}, {MISSING}), REFUSED},
-	{"no views and a split name", OPINIONS({BLIND}, {VACANT}, {VACANT}), REFUSED},
-	{"no views and no news", OPINIONS({BLIND}, {BLIND, .silence_ms = 1}, {MISSING}), REFUSED},
+	{"no views and a split", OPINIONS({BLIND}, {MISSING}, {MISSING}), TOO_FEW},
+	{"no views and a split name", OPINIONS({BLIND}, {VACANT}, {VACANT}), TOO_FEW},
+	{"no views and no news", OPINIONS({BLIND}, {BLIND, .silence_ms = 1}, {MISSING}), TOO_FEW},
 };
 
 START_TEST(sentinels_vouch_only_for_a_master_that_cannot_be_replaced)
 {
 	const struct named_server master = {.port = A};
-	unsigned n_alive;
-	const bool vouches = opinions_vouch(vouchings[_i].opinions, vouchings[_i].n, &master,
-					    START_US, N_LISTED, &n_alive);
+	const struct sentinel_verdict verdict = opinions_vouch(
+		vouchings[_i].opinions, vouchings[_i].n, &master, START_US, N_LISTED);
+	const int refusal = verdict.kind == VERDICT_OPEN ? OPEN : TOO_FEW;
+	const int result = verdict.kind == VERDICT_VOUCHED ? (int)verdict.n_alive : refusal;
 
-	ck_assert_msg((vouches ? (int)n_alive : REFUSED) == vouchings[_i].n_alive, "%s",
-		      vouchings[_i].name);
+	ck_assert_msg(result == vouchings[_i].result, "%s", vouchings[_i].name);
 }
 END_TEST
 

@@ -597,7 +597,6 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 {
 	const struct redis *redis = container_of(store, const struct redis, store);
 	const struct link *link = &redis->links[redis->current];
-	const char *denial = redis->sentinel ? sentinel_denial(redis->sentinel) : NULL;
 
 	if (redis->is_one_of_several && redis_is_down(store))
 		warning_report(store, fn, arg, STORE_WARNING_DOWN, "%s", link->last_failure);
@@ -605,8 +604,8 @@ static void redis_warnings(const struct store *store, store_warning_fn *fn, void
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", redis->replicas.failure);
 	if (redis->was_up)
 		warnings_of_server(store, &redis->shake, fn, arg);
-	if (denial)
-		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", denial);
+	if (redis->sentinel)
+		sentinel_warnings(redis->sentinel, store, fn, arg);
 	if (redis_lacks_pubsub(redis))
 		warning_report(store, fn, arg, STORE_WARNING_NO_PUBSUB, WARNING_NO_PUBSUB);
 	if (redis->denies[LINK_REPORT_LOSS] || redis->denies[LINK_LISTEN_FOR_LOSS])

@@ -20,6 +20,7 @@
 #include "store/redis/sentinel_peer.h"
 #include "store/redis/sentinel_vouch.h"
 #include "store/redis/server_error.h"
+#include "store/redis/warnings.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -30,8 +31,19 @@
 
 enum {
 	PEERS_MAX = 2 * URL_HOSTS_MAX,
-	VIEW_MS = 1000, /* once views are needed, the questions include them for this long */
+	/* Once views are needed, all questions include them for this long: until the next probe. */
+	VIEW_MS = 5000,
+	/* Too few votes are reported after this time. Before, a sentinel's PING may be pending. */
+	TOO_FEW_TOLD_MS = 2000,
+	TOO_FEW_KEPT_MS = 15000, /* longer than an idle daemon takes between two verdicts */
 	WHY_SIZE = 256,
+};
+
+/* A time in which too few sentinels vouch for the master. */
+struct too_few {
+	int64_t since_us, until_us;
+	bool is_told;
+	char text[WHY_SIZE];
 };
 
 struct sentinel {
@@ -42,6 +54,7 @@ struct sentinel {
 	char server_id[SERVER_ID_SIZE]; /* of the server that was last met there; empty: none */
 	bool is_checked;		/* a server there has had choice.run_id */
 	int64_t view_until_us;
+	struct too_few too_few;
 	bool denial_told;
 	char why[WHY_SIZE]; /* the last failure of a peer */
 	unsigned n_peers;
@@ -143,12 +156,39 @@ unsigned sentinel_n_replicas(const struct sentinel *sentinel)
 	return opinions_count_replicas(sentinel->opinions, sentinel->n_peers);
 }
 
+/* Keeps the warning for sentinel_warnings(), and logs it once it has lasted for a while. */
+static void sentinel_note_too_few(struct sentinel *sentinel, const struct sentinel_verdict *verdict)
+{
+	struct too_few *too_few = &sentinel->too_few;
+	const int64_t now_us = sentinel_now_us(sentinel);
+
+	if (now_us >= too_few->until_us)
+		*too_few = (struct too_few){.since_us = now_us};
+	too_few->until_us = now_us + TOO_FEW_KEPT_MS * MS_US;
+	snprintf(too_few->text, sizeof(too_few->text),
+		 "only %u of %u sentinels vouch for the master, so locks cannot do without a "
+		 "missing replica; hint: check the other sentinels; see troubleshooting.md",
+		 verdict->n_for, verdict->n_all);
+	if (!too_few->is_told && now_us - too_few->since_us >= TOO_FEW_TOLD_MS * MS_US) {
+		too_few->is_told = true;
+		log_warning("%s: %s", sentinel->setup.url->name, too_few->text);
+	}
+}
+
 bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_listed,
 		    unsigned *n_alive)
 {
-	if (opinions_vouch(sentinel->opinions, sentinel->n_peers, &sentinel->choice.master,
-			   since_us, n_listed, n_alive))
+	const struct sentinel_verdict verdict =
+		opinions_vouch(sentinel->opinions, sentinel->n_peers, &sentinel->choice.master,
+			       since_us, n_listed);
+
+	if (verdict.kind == VERDICT_VOUCHED) {
+		sentinel->too_few.until_us = 0;
+		*n_alive = verdict.n_alive;
 		return true;
+	}
+	if (verdict.kind == VERDICT_TOO_FEW)
+		sentinel_note_too_few(sentinel, &verdict);
 	sentinel_ask_views(sentinel);
 	return false;
 }
@@ -161,12 +201,17 @@ static bool sentinel_is_denied(const struct sentinel *sentinel)
 	return false;
 }
 
-const char *sentinel_denial(struct sentinel *sentinel)
+void sentinel_warnings(struct sentinel *sentinel, const struct store *store, store_warning_fn *fn,
+		       void *arg)
 {
-	if (!sentinel_is_denied(sentinel))
-		return NULL;
-	sentinel_ask_views(sentinel);
-	return WARNING_NO_VIEW;
+	const struct too_few *too_few = &sentinel->too_few;
+
+	if (too_few->is_told && sentinel_now_us(sentinel) < too_few->until_us)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", too_few->text);
+	if (sentinel_is_denied(sentinel)) {
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_NO_VIEW);
+		sentinel_ask_views(sentinel); /* so that the warning does not outlast its cause */
+	}
 }
 
 /* ------------------------------------------------------------------ the master */

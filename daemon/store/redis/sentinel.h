@@ -6,6 +6,7 @@
  * (https://redis.io/docs/latest/develop/reference/sentinel-clients/). All sentinels are asked at
  * once, since some may be down or know less than the others.
  */
+#include "core/store.h"
 #include "store/redis/conn.h"
 #include "store/redis/login.h"
 #include "store/url.h"
@@ -55,15 +56,13 @@ unsigned sentinel_n_replicas(const struct sentinel *sentinel);
 
 /*
  * Have the sentinels vouched for the master since @since_us? If not, they are asked, and the caller
- * tries again later. The parameters are those of opinions_vouch() in sentinel_vouch.h.
+ * tries again later. sentinel_vouch.h describes @n_listed and @n_alive.
  */
 bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_listed,
 		    unsigned *n_alive);
 
-/*
- * Return: a static warning if a sentinel refuses the commands that vouching needs; otherwise NULL.
- * Each warning tries them again, so that it does not outlast its cause.
- */
-const char *sentinel_denial(struct sentinel *sentinel);
+/* For store_warnings() of @store: reports what keeps the sentinels from vouching. */
+void sentinel_warnings(struct sentinel *sentinel, const struct store *store, store_warning_fn *fn,
+		       void *arg);
 
 #endif

@@ -88,12 +88,13 @@ static unsigned opinion_count_alive(const struct opinion *opinion, unsigned n_li
 	return view->n_replicas_alive;
 }
 
-bool opinions_vouch(const struct opinion *opinions, unsigned n, const struct named_server *master,
-		    int64_t since_us, unsigned n_listed, unsigned *n_alive)
+struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned n,
+				       const struct named_server *master, int64_t since_us,
+				       unsigned n_listed)
 {
 	const struct turnout turnout = count_turnout(opinions, n);
-	unsigned n_for = 0, n_in_touch = 0, n_most_alive = 0;
-	unsigned n_compared = turnout.n_heard;
+	struct sentinel_verdict verdict = {.kind = VERDICT_TOO_FEW, .n_all = turnout.n_all};
+	unsigned n_in_touch = 0, n_compared = turnout.n_heard;
 
 	for (unsigned i = 0; i < n; i++) {
 		const struct opinion *opinion = &opinions[i];
@@ -102,24 +103,24 @@ bool opinions_vouch(const struct opinion *opinions, unsigned n, const struct nam
 			continue;
 		/* One sentinel can force a failover, and the others learn of it only later. */
 		if (opinion->view.asked_us < since_us || opinion->leads_failover)
-			return false;
+			return (struct sentinel_verdict){.kind = VERDICT_OPEN};
 		/* Without views, the silent sentinels may be the ones beyond a split. */
 		if (opinion->view.is_refused)
 			n_compared = turnout.n_addressed;
 		if (is_repeat(opinions, i) || !opinion_supports(opinion, master, since_us))
 			continue;
-		n_for++;
+		verdict.n_for++;
+		verdict.n_alive =
+			(unsigned)max_i64(verdict.n_alive, opinion_count_alive(opinion, n_listed));
 		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all);
-		n_most_alive =
-			(unsigned)max_i64(n_most_alive, opinion_count_alive(opinion, n_listed));
 	}
 	/*
 	 * Half of all sentinels are enough, since the others cannot elect a leader. The daemon may
 	 * not reach that many, as behind a load balancer. Then most of those that it hears will do,
 	 * if they are in touch with the rest.
 	 */
-	if (n_for == 0 || (2 * n_for < turnout.n_all && 2 * n_in_touch <= n_compared))
-		return false;
-	*n_alive = n_most_alive;
-	return true;
+	if (verdict.n_for > 0 &&
+	    (2 * verdict.n_for >= verdict.n_all || 2 * n_in_touch > n_compared))
+		verdict.kind = VERDICT_VOUCHED;
+	return verdict;
 }

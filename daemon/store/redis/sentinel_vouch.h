@@ -10,6 +10,19 @@
  */
 #include "store/redis/sentinel_opinion.h"
 
+enum verdict_kind {
+	VERDICT_OPEN, /* a sentinel has yet to give its view, or leads a failover */
+	VERDICT_TOO_FEW,
+	VERDICT_VOUCHED,
+};
+
+/* The numbers are 0 while the verdict is open. */
+struct sentinel_verdict {
+	enum verdict_kind kind;
+	unsigned n_for, n_all; /* the sentinels that stand by the master, and all of them */
+	unsigned n_alive;      /* the most replicas that one of the former could promote */
+};
+
 /* Return: how many replicas the master may have, dead or alive. */
 unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n);
 
@@ -17,9 +30,9 @@ unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n);
  * opinions_vouch - do the sentinels vouch for this master?
  * @since_us: views that were asked for earlier don't count
  * @n_listed: the replicas that the master lists. They stand in for those that are not shown.
- * @n_alive: out; the most replicas that one of the vouching sentinels could promote
  */
-bool opinions_vouch(const struct opinion *opinions, unsigned n, const struct named_server *master,
-		    int64_t since_us, unsigned n_listed, unsigned *n_alive);
+struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned n,
+				       const struct named_server *master, int64_t since_us,
+				       unsigned n_listed);
 
 #endif
