@@ -7,8 +7,9 @@
  * and either a daemon listens for the loss (listen.h), or the store was restarted during the wait.
  *
  * The ACQUIRE takes the key in any case, which keeps all other hosts out. It is sent again when the
- * period is over, so the lock gets its whole lease. A client that cannot wait that long ends the
- * period early. All this only delays grants, so it cannot add a holder.
+ * period is over, so the lock gets its whole lease. A request that can get the lock then
+ * waits for that, even if it is a try, since a refusal could leave its work undone. All this only
+ * delays grants, so it cannot add a holder.
  */
 #include "core/state.h"
 
@@ -38,7 +39,9 @@ static inline bool grace_needs_claim(const struct slot *slot)
 
 /* Notes the answer to the slot's ACQUIRE. Return: true if the ACQUIRE will be repeated later. */
 bool grace_delays(struct slot *slot);
-/* After grace_has_begun(): ends the period early if the first request cannot wait for it. */
+/* After grace_has_begun(): may the request get a lock when the period is over? */
+bool grace_keeps(const struct lock_request *request);
+/* After grace_has_begun(): refuses the other tries, or ends the period if no request is left. */
 void grace_update(struct mutex *mutex);
 
 #endif

@@ -141,13 +141,32 @@ START_TEST(second_flush_does_not_prolong_the_grace_period)
 }
 END_TEST
 
-START_TEST(a_request_waits_only_as_long_as_it_can)
+START_TEST(try_or_short_wait_gets_the_lock_after_the_grace_period)
 {
 	world_acquire(call_of(1), client_of(1), _i ? 500 : 0);
 	answer_without_counter(STORE_OK, true);
-	if (_i)
-		expect_grant_after_ms(500);
-	expect_done(1, OUTCOME_OK);
+	expect_grant_after_ms(2000);
+}
+END_TEST
+
+START_TEST(try_fails_a_command_timeout_after_the_grace_period)
+{
+	world_acquire(call_of(1), client_of(1), 0);
+	answer_without_counter(STORE_OK, true);
+	world_pass_ms(2000 + world_settings.command_timeout_ms - 1);
+	ck_assert(!call_of(1)->done);
+	world_pass_ms(1);
+	expect_done(1, OUTCOME_UNAVAILABLE);
+}
+END_TEST
+
+START_TEST(waiter_that_hangs_up_in_the_grace_period_is_cancelled)
+{
+	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+	answer_without_counter(STORE_OK, true);
+	request_hang_up(&call_of(1)->request);
+	world_pass_ms(0);
+	expect_done(1, OUTCOME_CANCELLED);
 }
 END_TEST
 
@@ -285,7 +304,9 @@ int main(void)
 	tcase_add_test(tc, the_first_use_of_a_store_is_not_delayed);
 	tcase_add_test(tc, forgotten_lock_is_granted_in_full_after_two_seconds);
 	tcase_add_test(tc, second_flush_does_not_prolong_the_grace_period);
-	tcase_add_loop_test(tc, a_request_waits_only_as_long_as_it_can, 0, 2);
+	tcase_add_loop_test(tc, try_or_short_wait_gets_the_lock_after_the_grace_period, 0, 2);
+	tcase_add_test(tc, try_fails_a_command_timeout_after_the_grace_period);
+	tcase_add_test(tc, waiter_that_hangs_up_in_the_grace_period_is_cancelled);
 	tcase_add_test(tc, the_key_is_released_if_the_waiter_leaves);
 	tcase_add_test(tc, grace_period_outlasts_an_upgrade);
 	tcase_add_loop_test(tc, waiter_allows_for_a_live_holder_after_a_server_restart, 0, 3);

@@ -79,6 +79,8 @@ void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);
 void oracle_check_listening(struct daemon *daemon);
 void oracle_loss_reported(const struct sim_lock *held);
+/* How long a grace period and the command after it may keep a request beyond its wait. */
+int64_t oracle_grace_allowance_us(const struct sim_request *request);
 /* Checks that the answer to an ACQUIRE was delayed as long as needed, and no longer. */
 void oracle_check_grace(const struct sim_request *request);
 /*
