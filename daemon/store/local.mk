@@ -36,6 +36,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/replicas.c \
 	daemon/store/redis/resolve.c \
 	daemon/store/redis/resp.c \
+	daemon/store/redis/restart.c \
 	daemon/store/redis/script.c \
 	daemon/store/redis/script_reply.c \
 	daemon/store/redis/sentinel.c \

@@ -211,6 +211,21 @@ START_TEST(waiter_allows_for_a_live_holder_after_a_server_restart)
 }
 END_TEST
 
+/* 0: by default; 1: without fences; 2: with listen_for_loss = no */
+START_TEST(restarted_server_delays_a_try_until_its_doubt_is_over)
+{
+	world_settings.fence = _i != 1;
+	world_settings.listen_for_loss = _i != 2;
+	world_reload("key");
+	world_acquire(call_of(1), client_of(1), 0);
+	world_expect(STORE_ACQUIRE)->acquire.doubt_until_us = world_now_us + 2500 * MS_US;
+	world_answer_ok(STORE_ACQUIRE, 8);
+	if (_i < 2)
+		expect_grant_after_ms(2500);
+	expect_done(1, OUTCOME_OK);
+}
+END_TEST
+
 START_TEST(a_local_holder_gets_its_time_without_a_subscription)
 {
 	hold_and_listen();
@@ -310,6 +325,7 @@ int main(void)
 	tcase_add_test(tc, the_key_is_released_if_the_waiter_leaves);
 	tcase_add_test(tc, grace_period_outlasts_an_upgrade);
 	tcase_add_loop_test(tc, waiter_allows_for_a_live_holder_after_a_server_restart, 0, 3);
+	tcase_add_loop_test(tc, restarted_server_delays_a_try_until_its_doubt_is_over, 0, 3);
 	tcase_add_test(tc, a_local_holder_gets_its_time_without_a_subscription);
 	tcase_add_loop_test(tc, try_gets_a_detached_lock_only_once_the_store_confirms, 0, 3);
 	tcase_add_loop_test(tc, detached_lock_exists_until_the_store_denies_it, 0, 2);

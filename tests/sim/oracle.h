@@ -79,6 +79,10 @@ void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);
 void oracle_check_listening(struct daemon *daemon);
 void oracle_loss_reported(const struct sim_lock *held);
+/* After a restart of the store without its data, no new claim is granted for 3 s. */
+void oracle_check_restart(const struct sim_lock *held);
+/* The longest grace period that the events so far can cause; 0: none. */
+int64_t oracle_longest_grace_us(const struct world *world, int key);
 /* How long a grace period and the command after it may keep a request beyond its wait. */
 int64_t oracle_grace_allowance_us(const struct sim_request *request);
 /* Checks that the answer to an ACQUIRE was delayed as long as needed, and no longer. */

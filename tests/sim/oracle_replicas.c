@@ -21,7 +21,8 @@ bool oracle_may_be_in_grace(struct daemon *daemon, int key, const char *value)
 	const struct sim_replication *last = &daemon->replication[key];
 
 	return strcmp(last->confirmed, value) == 0 &&
-	       local_now(daemon) < last->confirmed_us + GRACE_US;
+	       local_now(daemon) <
+		       last->confirmed_us + (daemon->world->has_doubts ? 3 * SECOND : GRACE_US);
 }
 
 /* Promise 7: the daemon has had its turn, and begins again at the end of the queue of hosts. */

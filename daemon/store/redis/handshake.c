@@ -78,6 +78,7 @@ void handshake_begin(struct handshake *shake, int db, const struct script_names 
 
 	*shake = (struct handshake){
 		.last_step = STEP_SCRIPT + n_scripts - 1,
+		.uptime_s = -1,
 		.may_be_cluster = true,
 		.has_log = true,
 		.has_snapshots = true,
@@ -159,6 +160,14 @@ static void handshake_read_info(struct handshake *shake, const char *info)
 	shake->version = version_of(value);
 	info_field(info, "connected_clients", value, sizeof(value));
 	shake->n_clients = strtoll(value, NULL, 10);
+	info_field(info, "uptime_in_seconds", value, sizeof(value));
+	shake->uptime_s = *value ? strtoll(value, NULL, 10) : -1;
+	info_field(info, "rdb_last_load_keys_loaded", value, sizeof(value));
+	shake->has_loaded = strtoll(value, NULL, 10) > 0;
+	info_field(info, "rdb_last_load_keys_expired", value, sizeof(value));
+	shake->has_loaded |= strtoll(value, NULL, 10) > 0;
+	info_field(info, "second_repl_offset", value, sizeof(value));
+	shake->has_taken_over = strtoll(value, NULL, 10) > 0;
 	info_field(info, "role", value, sizeof(value));
 	shake->is_replica = strcmp(value, "slave") == 0;
 	census_read(&shake->census, info);

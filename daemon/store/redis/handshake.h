@@ -26,7 +26,10 @@ struct handshake {
 	char run_id[SERVER_ID_SIZE];  /* id of the server's process; empty: not known */
 	char history[SERVER_ID_SIZE]; /* replication id (master_replid); empty: not known */
 	int64_t n_clients;	      /* connections of all clients; 0: not known */
-	bool is_stale;		      /* see handshake_resume() */
+	int64_t uptime_s;	      /* rounded up or down; -1: not known */
+	bool has_loaded;	      /* it has read keys from disk; known since Redis 7.0 */
+	bool has_taken_over; /* it continues the data of a former master, or of a snapshot */
+	bool is_stale;	     /* see handshake_resume() */
 	bool is_replica;
 	struct census census;
 	bool may_be_cluster; /* INFO says so, or was refused */

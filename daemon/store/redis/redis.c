@@ -254,6 +254,7 @@ static void redis_done(struct link *link, struct store_op *op)
 
 	if (op->status == STORE_OK && op->verb == STORE_ACQUIRE)
 		redis_wrote(link->setup, NULL);
+	restart_note_answer(&redis->restart, op);
 	if (op->status == STORE_HELD && op->pttl_ms == -1 && !op_found_data(op))
 		redis_note_endless(redis, op->key->key);
 	/* A command for this key may be lost on another link, so all links have to be settled. */
@@ -349,6 +350,21 @@ static void redis_note_serving(struct redis *redis, const struct sockaddr_storag
 		watcher_reconnect(&redis->watcher);
 }
 
+static void redis_note_restart(struct redis *redis, const struct link *link)
+{
+	const struct replicas_setup *replicas = &redis->replicas.setup;
+	const struct restart_facts facts = {
+		.shake = &link->shake,
+		.last = redis->was_up ? &redis->shake : NULL,
+		.has_failed = link->failed,
+		.may_lack_writes =
+			replicas->is_auto ? !replicas->judges.arg : replicas->n_fixed == 0,
+		.established_us = link->conn.established_us,
+	};
+
+	restart_note_connection(&redis->restart, &facts);
+}
+
 static void redis_up(struct link *link)
 {
 	struct redis *redis = redis_of_link(link);
@@ -358,6 +374,7 @@ static void redis_up(struct link *link)
 
 	if (first || handshake_us < redis->quickest_handshake_us)
 		redis->quickest_handshake_us = handshake_us;
+	redis_note_restart(redis, link);
 	redis->shake = link->shake;
 	redis->setup.n_clients = link->shake.n_clients;
 	redis->was_up = true;

@@ -11,6 +11,7 @@
 
 #include "store/redis/log_throttle.h"
 #include "store/redis/replicas.h"
+#include "store/redis/restart.h"
 #include "store/redis/watch.h"
 #include "store/url.h"
 #include "util/alloc.h"
@@ -35,6 +36,7 @@ struct redis {
 	unsigned current;
 	struct watcher watcher;
 	struct replicas replicas;
+	struct restart restart;
 	bool denies[N_LINK_PUBSUB]; /* the server has refused the last such use of Pub/Sub */
 	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
 	unsigned n_endless;

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_RESTART_H
+#define REDMUTEXD_STORE_REDIS_RESTART_H
+/*
+ * Tells from a handshake whether the server may have lost locks a moment ago, in a restart or a
+ * failover. Their holders learn of that only when their daemons have reconnected, and until then no
+ * subscription shows that they exist (core/grace.h).
+ */
+#include "store/redis/handshake.h"
+
+struct restart {
+	int64_t doubt_until_us; /* until then, such holders may be at work; 0: there are none */
+	bool has_log;		/* the server has kept its recent writes, unless it is empty */
+};
+
+/* What is known about a new connection. */
+struct restart_facts {
+	const struct handshake *shake;
+	const struct handshake *last; /* of the connection before; NULL: this is the first */
+	bool has_failed;	      /* an attempt to connect has failed before this one */
+	bool may_lack_writes; /* locks are granted even if the replicas have not confirmed them */
+	int64_t established_us;
+};
+
+void restart_note_connection(struct restart *restart, const struct restart_facts *facts);
+/* Sets acquire.doubt_until_us in the answer to an ACQUIRE. */
+void restart_note_answer(const struct restart *restart, struct store_op *op);
+
+#endif
