@@ -8,6 +8,7 @@
 
 #include "core/acquire.h"
 #include "core/cleanup.h"
+#include "core/listen.h"
 #include "core/lock_end.h"
 #include "core/queue.h"
 #include "core/renew.h"
@@ -49,6 +50,7 @@ static void break_slot(struct slot *slot, enum store_status status)
 		 */
 		slot_check_now(slot);
 	} else if (slot->state == MUTEX_HELD) {
+		listen_note_loss(slot);
 		slot_lose(slot, LOST_BROKEN);
 	} else if (slot->state == MUTEX_LINGERING) {
 		slot->claim.hold_until_us = 0;

@@ -2,31 +2,41 @@
 #ifndef REDMUTEXD_CORE_GRACE_H
 #define REDMUTEXD_CORE_GRACE_H
 /*
- * If the store has forgotten a lock, its holder gets a grace period to stop before the next grant.
- * A store seems to have forgotten a lock if an ACQUIRE finds neither the key nor its fence counter,
- * and either a daemon listens for the loss (listen.h), or the store was restarted during the wait.
+ * If a key is free although its last holder may still be at work, that holder gets a grace period
+ * to stop before the next grant. The answer to an ACQUIRE gives four reasons to think so:
+ *
+ *  - The store shows that the lock was flushed, broken or deleted, and a daemon listens for its
+ *    loss: see store_acquire.seeks_listener and listen.h.
+ *  - The server may have lost the lock in a restart or failover, which ends all subscriptions: see
+ *    store_acquire.doubt_until_us.
+ *  - A client of this daemon has just lost the lock.
+ *  - This daemon has waited for a holder, and then the store has changed and lacks the counter.
  *
  * The ACQUIRE takes the key in any case, which keeps all other hosts out. It is sent again when the
- * period is over, so the lock gets its whole lease. A request that can get the lock then
- * waits for that, even if it is a try, since a refusal could leave its work undone. All this only
- * delays grants, so it cannot add a holder.
+ * period is over, so the lock gets its whole lease. A request that can get the lock then waits for
+ * that, even if it is a try, since a refusal could leave its work undone. All this only delays
+ * grants, so it cannot add a holder.
  */
 #include "core/state.h"
 
-/* Can the store tell that it has forgotten this claim? Only for exclusive locks on one server. */
-static inline bool grace_applies(const struct slot *slot)
+/* Do ACQUIREs at the slot's keys look for a former holder? That takes the fence counter. */
+static inline bool grace_uses_counter(const struct slot *slot)
 {
 	const struct mutex_settings *settings = &slot->mutex->section->settings;
-	const struct store *store = slot->key_set->store;
 
-	return settings->listen_for_loss && settings->fence && !slot->claim.shared &&
-	       slot->key_set->n_keys == 1 && !store->in_process && !store_is_quorum(store);
+	return settings->listen_for_loss && settings->fence && !slot->key_set->store->in_process;
 }
 
 /* Has the open attempt got the key, so that only a grace period has kept it from a grant? */
 static inline bool grace_has_begun(const struct mutex *mutex)
 {
 	return mutex->pending->wait.attempt && mutex->pending->wait.grace_until_us;
+}
+
+/* Has the open attempt got the key, and waited long enough? */
+static inline bool grace_is_over(const struct mutex *mutex)
+{
+	return grace_has_begun(mutex) && mutex_now_us(mutex) >= mutex->pending->wait.grace_until_us;
 }
 
 /* Must the slot's value stay in the store, to keep other hosts out until the period is over? */

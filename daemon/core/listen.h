@@ -4,7 +4,7 @@
 /*
  * A daemon that holds a client's lock for longer than a second listens for its loss. Other daemons
  * publish on the key's loss channel when they break or release the lock, or find that the store has
- * forgotten it. The holder's daemon then compares the lock with the store at once.
+ * lost it. The holder's daemon then compares the lock with the store at once.
  *
  * The subscription survives a flush, so it also shows the next daemon that somebody may still use
  * the lock: see grace.h.
@@ -14,13 +14,14 @@
 /* Locks with a fixed lease may be many, and must leave room for those of long jobs. */
 enum { LISTENERS_MAX = 256, LISTENERS_UNRENEWED_MAX = 128 };
 
-/* How long a holder gets to stop after the store has forgotten its lock. */
+/* How long a holder gets to stop after its lock was taken from it. */
 #define GRACE_US (2 * SECOND_US)
 
 struct loss_listener {
 	struct mutex *mutex;
 	struct store_watch watch;
 	bool is_forgotten;	/* the last message was STORE_MESSAGE_FORGOTTEN */
+	bool is_released;	/* the last message was STORE_MESSAGE_FREE */
 	int64_t broken_us;	/* the time of the last STORE_MESSAGE_BROKEN; 0: none */
 	int64_t grace_until_us; /* after a loss, the holder may work until then; 0: no loss */
 	/* That holder's session, whose end shows that it has stopped; NULL: not known. */
@@ -35,6 +36,8 @@ void listen_stop(struct mutex *mutex);
 int64_t listen_start_due_us(const struct slot *slot);
 /* When the holder of a lost lock will have had its time to stop; CLOCK_NEVER: there is none. */
 int64_t listen_grace_due_us(const struct mutex *mutex);
+/* The same, or 0. It is also 0 if the lock was released through another daemon. */
+int64_t listen_work_end_us(const struct mutex *mutex);
 /* Keeps listening for GRACE_US, since the store has lost the claim of this held slot. */
 void listen_note_loss(struct slot *slot);
 /* Was a BREAK heard since the store last confirmed the claim of this slot? */

@@ -85,6 +85,7 @@ lua_functions = \
 	daemon/store/redis/lua/functions/enter_queue.lua \
 	daemon/store/redis/lua/functions/fence.lua \
 	daemon/store/redis/lua/functions/find_data.lua \
+	daemon/store/redis/lua/functions/flag_counter.lua \
 	daemon/store/redis/lua/functions/free_slots.lua \
 	daemon/store/redis/lua/functions/give_turns.lua \
 	daemon/store/redis/lua/functions/hand_over.lua \
@@ -110,6 +111,7 @@ lua_functions = \
 	daemon/store/redis/lua/functions/rival_slots.lua \
 	daemon/store/redis/lua/functions/set_turn.lua \
 	daemon/store/redis/lua/functions/stamp.lua \
+	daemon/store/redis/lua/functions/start_grace.lua \
 	daemon/store/redis/lua/functions/with_notes.lua
 # The files whose constants the scripts may use.
 lua_constants = \

@@ -28,14 +28,19 @@ static void hold_detached(void)
 	world_pass_ms(1);
 }
 
-static void lose(void)
+static void lose_after(enum store_message message)
 {
 	struct store_watch *watch = &world_mutex()->listener->watch;
 
-	watch->message(watch, STORE_MESSAGE_FREE);
+	watch->message(watch, message);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_GONE);
 	ck_assert_uint_eq(client_of(0)->n_lost, 1);
+}
+
+static void lose(void)
+{
+	lose_after(STORE_MESSAGE_FORGOTTEN);
 }
 
 /* The store answers an ACQUIRE, and has no fence counter. */
@@ -231,8 +236,67 @@ START_TEST(a_local_holder_gets_its_time_without_a_subscription)
 	hold_and_listen();
 	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
 	lose();
-	answer_without_counter(STORE_OK, false);
+	world_answer_ok(STORE_ACQUIRE, 8);
 	expect_grant_after_ms(2000);
+}
+END_TEST
+
+START_TEST(release_through_another_daemon_delays_nobody)
+{
+	hold_and_listen();
+	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+	lose_after(STORE_MESSAGE_FREE);
+	world_answer_ok(STORE_ACQUIRE, 8);
+	expect_done(1, OUTCOME_OK);
+}
+END_TEST
+
+/* 0: in a server; 1: in the daemon's memory */
+START_TEST(broken_holder_gets_its_time_at_its_own_daemon)
+{
+	world_store.in_process = _i;
+	upgrade_hold(0);
+	world_pass_ms(1000);
+	world_request(call_of(2), REQUEST_BREAK);
+	world_reply(STORE_BREAK, STORE_OK);
+	ck_assert_uint_eq(client_of(0)->n_lost, 1);
+	world_reply(STORE_RELEASE, STORE_GONE);
+	world_pass_ms(500);
+	world_acquire(call_of(1), client_of(1), 0);
+	world_answer_ok(STORE_ACQUIRE, 8);
+	expect_grant_after_ms(1500);
+}
+END_TEST
+
+START_TEST(only_the_last_attempt_of_a_grace_period_removes_the_flag)
+{
+	world_acquire_ttl(call_of(1), client_of(1), CLOCK_NEVER, 3000, false);
+	answer_without_counter(STORE_OK, true);
+	for (int last = 0; last <= 1; last++) {
+		world_pass_ms(last ? 500 : 1500);
+		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->acquire.seeks_listener, !last);
+		world_answer_ok(STORE_ACQUIRE, 9 + last);
+	}
+	expect_done(1, OUTCOME_OK);
+}
+END_TEST
+
+/* 0: two slots; 1: a shared lock */
+START_TEST(all_tries_that_can_get_a_lock_wait_for_the_grace_period)
+{
+	world_settings.n_slots = _i ? 1 : 2;
+	world_reload("key");
+	for (int i = 1; i <= 2; i++)
+		world_acquire_as(call_of(i), client_of(i),
+				 (struct lock_request){.options.shared = _i});
+	answer_without_counter(STORE_OK, true);
+	world_pass_ms(2000);
+	for (unsigned slot = 1; world_n_open() > 0; slot++) {
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = _i ? 0 : slot;
+		world_answer_ok(STORE_ACQUIRE, 8 + slot);
+	}
+	expect_done(1, OUTCOME_OK);
+	expect_done(2, OUTCOME_OK);
 }
 END_TEST
 
@@ -327,6 +391,10 @@ int main(void)
 	tcase_add_loop_test(tc, waiter_allows_for_a_live_holder_after_a_server_restart, 0, 3);
 	tcase_add_loop_test(tc, restarted_server_delays_a_try_until_its_doubt_is_over, 0, 3);
 	tcase_add_test(tc, a_local_holder_gets_its_time_without_a_subscription);
+	tcase_add_test(tc, release_through_another_daemon_delays_nobody);
+	tcase_add_loop_test(tc, broken_holder_gets_its_time_at_its_own_daemon, 0, 2);
+	tcase_add_test(tc, only_the_last_attempt_of_a_grace_period_removes_the_flag);
+	tcase_add_loop_test(tc, all_tries_that_can_get_a_lock_wait_for_the_grace_period, 0, 2);
 	tcase_add_loop_test(tc, try_gets_a_detached_lock_only_once_the_store_confirms, 0, 3);
 	tcase_add_loop_test(tc, detached_lock_exists_until_the_store_denies_it, 0, 2);
 	tcase_add_test(tc, try_gets_a_deleted_lock_after_its_holder_is_notified);

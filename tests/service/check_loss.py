@@ -253,12 +253,12 @@ class NoDelay(LossCase):
         self.assertEqual(self.redis.ask("GET", COUNTER), fence)
         self.assertGreater(self.redis.ask("PTTL", COUNTER), 0)
 
-    def test_waiter_without_fences_or_pubsub_or_the_setting_or_with_slots(self) -> None:
+    def test_waiter_without_fences_or_pubsub_or_the_setting(self) -> None:
         self.redis.ask("ACL", "SETUSER", "deaf", "on", ">x", "~*", "+@all", "-@pubsub")
         daemon = service()
         holder = self.listener(daemon)
         daemon.signal(signal.SIGSTOP)
-        for settings in ("fence = no", "listen_for_loss = no", "slots = 2", ""):
+        for settings in ("fence = no", "listen_for_loss = no", ""):
             self.redis.ask("FLUSHDB")
             self.assert_no_delay(settings, URL if settings else f"redis://deaf:x@127.0.0.1:{PORT}")
         self.assertFalse(holder.has_input())

@@ -19,6 +19,7 @@ choose_simulation()
 	failover_*) simulation=(tests/mistakes/failover) all_seeds=1-10000 ;;
 	fleet_quorum_*) simulation=("$sim" --fleet --nodes 3) all_seeds=0-63 ;;
 	fleet_*) simulation=("$sim" --fleet) all_seeds=0-63 ;;
+	grace_not_at_quorum) simulation=("$sim" --slow --nodes 3) all_seeds=1-2000 ;;
 	quorum_*) simulation=("$sim" --nodes 3) all_seeds=1-2000 ;;
 	drain_once_*) simulation=("$sim" --drains --once --slow) all_seeds=1-2000 ;;
 	drain_*) simulation=("$sim" --drains) all_seeds=1-2000 ;;

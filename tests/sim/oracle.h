@@ -79,6 +79,8 @@ void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);
 void oracle_check_listening(struct daemon *daemon);
 void oracle_loss_reported(const struct sim_lock *held);
+/* No lock is granted while a listening holder stops, after a flush or a BREAK. */
+void oracle_check_overlap(const struct sim_lock *held);
 /* After a restart of the store without its data, no new claim is granted for 3 s. */
 void oracle_check_restart(const struct sim_lock *held);
 /* The longest grace period that the events so far can cause; 0: none. */

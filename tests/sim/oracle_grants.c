@@ -590,6 +590,7 @@ void oracle_check_grant(struct sim_lock *held, const struct sim_request *request
 	check_beside_shared(held);
 	check_rested(held);
 	oracle_check_margin(held);
+	oracle_check_overlap(held);
 	oracle_check_restart(held);
 	oracle_once_granted(held);
 	oracle_check_promised(held);

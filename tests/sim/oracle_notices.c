@@ -69,6 +69,7 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 			world_fail(world, "d%d: %.6s is not replaced", daemon->index, lock->token);
 		break;
 	case LOST_BROKEN:
+		oracle_loss_reported(held);
 		if (!world->traits.breaks)
 			world_fail(world, "d%d: nobody broke %.6s", daemon->index, lock->token);
 		/*

@@ -212,6 +212,10 @@ void server_fail_over(struct sim_server *server)
 }
 
 /* ------------------------------------------------------------------ what verbs have in common */
+/* A smaller counter comes from an INCR of a missing one. */
+enum { COUNTER_MIN = 1000000000 };
+enum { FLAG_US = 2000000 };
+
 static void count(struct sim_server *server, struct server_call *call)
 {
 	struct sim_key *key = &server->keys[key_base(call->key)];
@@ -219,7 +223,11 @@ static void count(struct sim_server *server, struct server_call *call)
 
 	if (!call->fenced)
 		return;
-	if (call->counts_on && call->proposed) {
+	if (key->is_flagged) {
+		/* INCR refuses the counter. */
+		if (call->counts_on && call->plain)
+			return;
+	} else if (call->counts_on && call->proposed) {
 		call->fence = key->fence + 1;
 		if (key->fence && call->fence > call->floor)
 			return;
@@ -230,20 +238,38 @@ static void count(struct sim_server *server, struct server_call *call)
 	}
 	call->plain = false;
 	call->fence = key->fence + 1;
-	if (call->fence < clock)
+	call->was_flagged =
+		call->seeks_listener && key->is_flagged && clock < call->fence + FLAG_US;
+	if (call->fence < clock && !call->was_flagged)
 		call->fence = clock;
 	if (call->fence < call->floor + 1)
 		call->fence = call->floor + 1;
-	/* So small a counter comes from an INCR of a missing one. */
-	call->fence_is_new = key->fence < (call->seeks_listener ? 1000000000 : 1);
-	call->has_listener = call->seeks_listener && call->fence_is_new &&
+	call->fence_is_new = key->fence < (call->seeks_listener ? COUNTER_MIN : 1);
+	call->has_listener = call->seeks_listener && (call->fence_is_new || call->was_flagged) &&
 			     server->keys[loss_channel(call->key)].subscribers;
 }
 
 static void set_counter(struct sim_server *server, const struct server_call *call)
 {
-	if (call->fence && !(call->proposed && call->fence_is_new))
-		server->keys[key_base(call->key)].fence = call->fence;
+	struct sim_key *key = &server->keys[key_base(call->key)];
+
+	if (!call->fence || (call->proposed && call->fence_is_new))
+		return;
+	key->fence = call->fence;
+	key->is_flagged = false;
+}
+
+/* Return: whether a holder's daemon listens. */
+static bool flag_counter(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_key *key = &server->keys[key_base(call->key)];
+
+	if (!server->keys[loss_channel(call->key)].subscribers)
+		return false;
+	key->is_flagged = key->fence >= COUNTER_MIN;
+	if (key->is_flagged && !call->was_flagged)
+		key->fence = max_i64(key->fence, server_us(server, server->world->now_us));
+	return true;
 }
 
 static int64_t contenders(struct sim_server *server, const struct server_call *call)
@@ -277,10 +303,14 @@ static void publish_free(struct sim_server *server, struct server_call *call)
 	server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
 }
 
-static void publish_loss(struct sim_server *server, const struct server_call *call)
+static void publish_loss(struct sim_server *server, struct server_call *call)
 {
 	const int channel = loss_channel(call->key);
 
+	if (call->has_listener || (call->was_deleted && call->seeks_listener))
+		call->has_listener = flag_counter(server, call);
+	if (call->had_holder)
+		flag_counter(server, call);
 	if (call->verb == STORE_BREAK)
 		server_publish(server, channel, STORE_MESSAGE_BROKEN, -1);
 	else if (call->has_listener)
@@ -323,17 +353,17 @@ static void answer_not_first(struct sim_server *server, struct server_call *call
 }
 
 /* Stores the value of a new claim at a key that is free, or has a turn. */
-static void claim(struct sim_server *server, const struct server_call *call, int index,
-		  const char *value)
+static void claim(struct sim_server *server, struct server_call *call, int index, const char *value)
 {
+	call->was_deleted = *call->announce && !call->shared &&
+			    server_ms(server) < server->keys[index].announced_until_ms;
 	if (server->keys[index].stands)
 		server_remove(server, index, REMOVED_REPLACED, server->world->now_us);
 	/* Other programs had their chance. */
 	server->keys[key_base(index)].passes = 0;
 	if (server->node < 0 && !call->shared)
 		oracle_acquired(&server->world->daemons[call->daemon], key_base(index));
-	if (server->node < 0)
-		oracle_claimed(server->world, index);
+	oracle_claimed(server->world, index);
 	server->keys[index].claimed_us = server->world->now_us;
 	server_set(server, index, value, call->ttl_ms, false);
 }
@@ -381,6 +411,8 @@ static void take(struct sim_server *server, struct server_call *call, int index)
 
 	prolong(server, call, key);
 	memcpy(key->announce, call->announce, sizeof(key->announce));
+	if (*call->announce && !call->shared)
+		key->announced_until_ms = key->expire_ms;
 	set_counter(server, call);
 	call->status = STORE_OK;
 }
@@ -413,8 +445,7 @@ static void acquire(struct sim_server *server, struct server_call *call, struct 
 	if (call->writer_ms && !call->plain && !skips_wish(call, key))
 		key->writer_until_ms = 0;
 	if (hosts_is_own_turn(call, key)) {
-		/* The script reads no queue then, and reports no listener. */
-		call->has_listener = false;
+		/* The script reads no queue then. */
 		call->queuing.on = false;
 		call->queued.others = true;
 	}
@@ -437,12 +468,19 @@ static void replace(struct sim_server *server, struct server_call *call, struct 
 	take(server, call, call->key);
 }
 
+static void remove_announcement(const struct server_call *call, struct sim_key *key)
+{
+	if (!call->unannounced)
+		key->announced_until_ms = 0;
+}
+
 static void rest(struct sim_server *server, struct server_call *call, struct sim_key *key,
 		 bool same)
 {
 	if (same) {
 		server_remove(server, call->key, REMOVED_REPLACED, server->world->now_us);
 		server_set(server, call->key, call->next, call->ttl_ms, false);
+		remove_announcement(call, key);
 		if (store_kind(call->next) == STORE_KIND_DONE) {
 			oracle_marked(server->world, call->key, call->value, call->ttl_ms,
 				      token_period(call->next));
@@ -464,12 +502,18 @@ static void release(struct sim_server *server, struct server_call *call, int ind
 {
 	oracle_found(server->world, call->daemon, call->value);
 	server_remove(server, index, REMOVED_RELEASED, server->world->now_us);
+	remove_announcement(call, &server->keys[index]);
 	call->status = STORE_OK;
 }
 
 static void break_key(struct sim_server *server, struct server_call *call, int index)
 {
-	memcpy(call->broken, server->keys[index].value, TOKEN_SIZE);
+	struct sim_key *key = &server->keys[index];
+
+	memcpy(call->broken, key->value, TOKEN_SIZE);
+	call->had_holder |= *key->value != '~' || key_is_shared(key);
+	key->announced_until_ms = 0;
+	oracle_breaking(server->world, index);
 	server_remove(server, index, REMOVED_VANISHED, server->world->now_us);
 	call->status = STORE_OK;
 }
@@ -536,6 +580,8 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 	case STORE_EXTEND:
 		if (same) {
 			prolong(server, call, key);
+			if (!call->unannounced && server_ms(server) < key->announced_until_ms)
+				key->announced_until_ms = key->expire_ms;
 			call->contenders = contenders(server, call);
 			call->status = STORE_OK;
 		}
@@ -571,6 +617,8 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 		break;
 	case STORE_RAISE:
 		key = &server->keys[key_base(call->key)];
+		if (key->fence < call->floor)
+			key->is_flagged = call->keeps_flag;
 		nodes_raise(server, key_base(call->key), call->daemon, call->floor);
 		call->status = STORE_OK;
 		break;
@@ -636,8 +684,12 @@ static void acquire_slot(struct sim_server *server, struct server_call *call)
 
 	hosts_open(server, call);
 	for (unsigned i = call->n_slots; i > 0; i--) {
-		if (key_is(&server->keys[slot_key(call->key, i)], call->value))
+		const struct sim_key *key = &server->keys[slot_key(call->key, i)];
+
+		if (key_is(key, call->value))
 			at = i;
+		if (call->fence_is_new && key->stands && *key->value != '~')
+			call->has_listener = false;
 	}
 	if (!at && (at = choose_slot(server, call)))
 		claim(server, call, slot_key(call->key, at), call->value);
@@ -647,6 +699,7 @@ static void acquire_slot(struct sim_server *server, struct server_call *call)
 		take(server, call, slot_key(call->key, at));
 		hosts_leave(server, call, STORE_MESSAGE_FIRST, false);
 	} else {
+		call->has_listener = false;
 		answer_slots_held(server, call);
 	}
 	hosts_serve(server, call);
@@ -730,6 +783,7 @@ static void acquire_shared(struct sim_server *server, struct server_call *call, 
 		answer_not_first(server, call);
 		return;
 	}
+	call->has_listener &= !(call->fence_is_new && is_shared);
 	if (!is_shared)
 		claim(server, call, call->key, STORE_MARKER);
 	if (!member) {
@@ -785,6 +839,7 @@ static void execute_shared(struct sim_server *server, struct server_call *call)
 	if (call->verb == STORE_ACQUIRE) {
 		hosts_open(server, call);
 		acquire_shared(server, call, key, member);
+		call->has_listener &= call->status == STORE_OK;
 		return;
 	}
 	call->status = member ? STORE_OK : key->stands ? STORE_HELD : STORE_GONE;

@@ -27,6 +27,8 @@ void server_call_init(struct server_call *call, const struct store_op *op)
 	call->quiet = op->release.quiet;
 	call->foreign = op->release.foreign;
 	call->seeks_listener = op->acquire.seeks_listener;
+	call->keeps_flag = op->fence.is_flagged;
+	call->unannounced = op->unannounced;
 	call->shared = op->shared;
 	call->writer_ms = op->writer_ms;
 	call->n_slots = op->slots.n;

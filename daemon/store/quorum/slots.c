@@ -33,6 +33,7 @@ static void slots_finish(struct slots *slots, enum store_status status)
 	op->lasting = sub->lasting;
 	op->leftover = sub->leftover && status != STORE_OK;
 	op->fence = sub->fence;
+	op->acquire.has_listener = sub->acquire.has_listener;
 	op->acquire.doubt_until_us = sub->acquire.doubt_until_us;
 	op->contenders = sub->contenders;
 	op->receivers = sub->receivers;

@@ -69,7 +69,7 @@ static void ear_message(struct store_watch *watch, enum store_message message)
 	if (message == STORE_MESSAGE_ENTER && !is_advisor(ear))
 		message = STORE_MESSAGE_WANT;
 	if (message == STORE_MESSAGE_FREE || message == STORE_MESSAGE_GAP ||
-	    message == STORE_MESSAGE_BROKEN) {
+	    message == STORE_MESSAGE_BROKEN || message == STORE_MESSAGE_FORGOTTEN) {
 		const int64_t at_us = now_us(quorum);
 		unsigned n_heard = 0;
 

@@ -132,13 +132,14 @@ static void execute(const struct side *side, int daemon, struct store_op *op, ch
 	fclose(out);
 }
 
-/* Between two commands, time passes, daemons come and go, and the counter may get lost. */
+/* Between two commands, time passes, daemons come and go, and keys may get lost. */
 static void change_surroundings(struct op_source *source, int daemon)
 {
 	const bool is_for_loss = op_source_chance(source, 20);
 	const bool listens = op_source_chance(source, is_for_loss ? 30 : 75);
 	const bool changes_subscription = op_source_chance(source, 25);
 	const bool loses_counter = op_source_chance(source, 4);
+	const bool loses_key = op_source_chance(source, 4);
 	const int64_t n_steps_max = op_source_chance(source, 4) ? 500 : 10;
 
 	if (op_source_chance(source, 60))
@@ -150,6 +151,8 @@ static void change_surroundings(struct op_source *source, int daemon)
 			sides[i]->listen(daemon, is_for_loss, listens);
 		if (loses_counter)
 			sides[i]->lose_counter();
+		if (loses_key)
+			sides[i]->lose_key();
 	}
 }
 

@@ -106,13 +106,13 @@ static void make_acquire(struct op_source *source, int daemon, struct store_op *
 		op->queuing.called = op_source_chance(source, 15);
 		op->queuing.freed = op_source_chance(source, 20);
 	}
+	op->acquire.seeks_listener = op->fence.wanted && op_source_chance(source, 60);
 	if (op->shared)
 		return;
 	if (op->queuing.on || op_source_chance(source, 50))
 		op->writer_ms = PICK(source, ttls_ms);
 	if (op->slots.n || source->is_quorum)
 		return;
-	op->acquire.seeks_listener = op->fence.wanted && op_source_chance(source, 50);
 	if (op->want || op->announce || op->writer_ms)
 		return;
 	if (op->fence.origin || !op->fence.wanted)
@@ -217,6 +217,7 @@ void op_source_next(struct op_source *source, int daemon, struct store_op *op)
 		break;
 	case STORE_RAISE:
 		op->fence.floor = choose_floor(source);
+		op->fence.is_flagged = op_source_chance(source, 20);
 		break;
 	case STORE_COOLDOWN:
 		make_cooldown(source, op);

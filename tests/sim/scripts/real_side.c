@@ -166,6 +166,12 @@ static void lose_counter(void)
 	redis_server_ask(&server, "DEL " STEM ":fence");
 }
 
+static void lose_key(void)
+{
+	if (strcmp(redis_server_ask(&server, "GET " LOCK_KEY), STORE_MARKER) != 0)
+		redis_server_ask(&server, "DEL " LOCK_KEY);
+}
+
 static void execute(int daemon, struct store_op *op, unsigned heard[MAX_DAEMONS])
 {
 	const struct script_caller caller = {
@@ -237,4 +243,5 @@ static void print_keys(FILE *out)
 	      out);
 }
 
-const struct side real_side = {reset, set_clock, set_listening, lose_counter, execute, print_keys};
+const struct side real_side = {reset,	 set_clock, set_listening, lose_counter,
+			       lose_key, execute,   print_keys};

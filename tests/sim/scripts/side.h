@@ -16,6 +16,7 @@ struct side {
 	void (*listen)(int daemon, bool is_for_loss, bool listens);
 	/* Removes the fence counter, as its expiry or an eviction would. */
 	void (*lose_counter)(void);
+	void (*lose_key)(void); /* of the first slot, unless the lock is shared */
 	/*
 	 * Carries out a daemon's command, and sets its answer.
 	 * @heard: gets a bit for each enum store_message that each daemon has received

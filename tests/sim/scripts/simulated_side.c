@@ -71,6 +71,10 @@ void oracle_acquired(struct daemon *daemon, int key)
 {
 }
 
+void oracle_breaking(struct world *world, int index)
+{
+}
+
 void oracle_claimed(struct world *world, int index)
 {
 }
@@ -111,6 +115,13 @@ static void set_listening(int daemon, bool is_for_loss, bool listens)
 static void lose_counter(void)
 {
 	first_key->fence = 0;
+	first_key->is_flagged = false;
+}
+
+static void lose_key(void)
+{
+	if (server_key(lone_server, 0)->stands && !key_is_shared(first_key))
+		server_remove(lone_server, 0, REMOVED_VANISHED, lone_world.now_us);
 }
 
 static void execute(int daemon, struct store_op *op, unsigned heard[MAX_DAEMONS])
@@ -179,8 +190,8 @@ static void print_keys(FILE *out)
 	for (member = next_member(""); member; member = next_member(member->value))
 		print_expiring(out, "member", member->value, member->expire_ms);
 	print_queue(out, &first_key->queue);
-	fprintf(out, " counter=%" PRId64, first_key->fence);
+	fprintf(out, " counter=%s%" PRId64, first_key->is_flagged ? "0" : "", first_key->fence);
 }
 
-const struct side simulated_side = {reset,	  set_clock, set_listening,
-				    lose_counter, execute,   print_keys};
+const struct side simulated_side = {reset,    set_clock, set_listening, lose_counter,
+				    lose_key, execute,	 print_keys};

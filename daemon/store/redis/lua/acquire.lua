@@ -23,7 +23,8 @@ if fence_floor == '' then holder_key = KEYS[2] end
 local fence, failure = next_fence(counter_key, fence_floor, counter_ttl_ms, loss_channel)
 if failure then return failure end
 
-if not redis.call('SET', lock_key, value, 'NX', 'PX', ttl_ms) then
+local is_new = redis.call('SET', lock_key, value, 'NX', 'PX', ttl_ms)
+if not is_new then
   --include held_reply
   --include publish
   --include read_rival
@@ -46,12 +47,14 @@ if not redis.call('SET', lock_key, value, 'NX', 'PX', ttl_ms) then
 end
 
 save_fence(fence, counter_key, counter_ttl_ms)
+local granted = fence.is_new and -fence.value or fence.value
+local was_deleted
 if holder_key then
   --include announce
-  announce(holder_key, value, ttl_ms, announcement, fence.time)
+  was_deleted = announce(holder_key, value, ttl_ms, announcement, fence.time, is_new)
 end
-if fence.has_listener then
-  redis.pcall('PUBLISH', loss_channel, 'forgotten -')
-  return {SCRIPT_NOTED, -fence.value, HAS_LISTENER}
-end
-return fence.is_new and -fence.value or fence.value
+if not fence.has_listener and not was_deleted then return granted end
+
+--include start_grace
+if not start_grace(fence, counter_key, loss_channel) then return granted end
+return {SCRIPT_NOTED, granted, HAS_LISTENER}

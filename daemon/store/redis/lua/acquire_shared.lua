@@ -8,15 +8,16 @@
 --   marker
 --   fence_floor, counter_ttl_ms  '': no fence is wanted
 --   announcement                 '': none
+--   loss_channel                 '': don't look for a former holder
 --   channel, message             optional: published if this daemon has to wait outside the queue
 --   the queue's arguments        optional
--- Replies, perhaps inside SCRIPT_QUEUED:
+-- Replies, perhaps inside SCRIPT_NOTED and SCRIPT_QUEUED:
 --   fence                        joined; negative: the counter is new; 0: no fence is wanted
 --   {SCRIPT_HELD, left_ms, n_receivers, prefix, fence, is_counter_new, writer_waits}
 --   {SCRIPT_OTHER, data_kind, left_ms}
 local lock_key, members_key, wish_key, counter_key = unpack(KEYS)
-local value, ttl_ms, marker, fence_floor, counter_ttl_ms, announcement, channel, message,
-  queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
+local value, ttl_ms, marker, fence_floor, counter_ttl_ms, announcement, loss_channel, channel,
+  message, queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
 
 --include fence
 --include may_take
@@ -24,7 +25,7 @@ local value, ttl_ms, marker, fence_floor, counter_ttl_ms, announcement, channel,
 --include queue
 --include read_clock
 --include read_rival
-local fence, failure = next_fence(counter_key, fence_floor, counter_ttl_ms, '')
+local fence, failure = next_fence(counter_key, fence_floor, counter_ttl_ms, loss_channel)
 if failure then return failure end
 local current, refusal = read_rival(lock_key, value)
 if refusal then return refusal end
@@ -77,4 +78,11 @@ if host then
 end
 -- The next host may be a reader, too, or a writer that has to close the lock.
 leave_queue(queue, 'turn', has_turn)
-return with_queue(queue, fence.is_new and -fence.value or fence.value)
+local granted = fence.is_new and -fence.value or fence.value
+-- After a flush, the lock is not shared. If it is, its holders have only outlasted the counter.
+if fence.has_listener and not (fence.is_new and is_shared) then
+  --include start_grace
+  --include with_notes
+  granted = with_notes(granted, start_grace(fence, counter_key, loss_channel))
+end
+return with_queue(queue, granted)

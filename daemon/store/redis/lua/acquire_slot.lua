@@ -9,14 +9,15 @@
 --   value, ttl_ms                the lock
 --   fence_floor, counter_ttl_ms  '': no fence is wanted
 --   announcement                 '': none
+--   loss_channel                 '': don't look for a former holder
 --   channel, message             optional: published if this daemon has to wait outside the queue
 --   the queue's arguments        optional
 -- Replies, perhaps inside SCRIPT_NOTED and SCRIPT_QUEUED:
 --   {SCRIPT_DONE, fence, slot_no, is_counter_new}
 --   {SCRIPT_HELD, shortest_ms, n_receivers, prefix, fence, is_counter_new}
 --   {SCRIPT_OTHER, '', shortest_ms}
-local n_slots, mask, limit, value, ttl_ms, fence_floor, counter_ttl_ms, announcement, channel,
-  message, queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
+local n_slots, mask, limit, value, ttl_ms, fence_floor, counter_ttl_ms, announcement, loss_channel,
+  channel, message, queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
 n_slots, limit = tonumber(n_slots), tonumber(limit)
 local counter_key = KEYS[n_slots + 1]
 
@@ -49,7 +50,7 @@ local function choose_slot(values, queue)
   return own_turn or free or other_turn
 end
 
-local fence, failure = next_fence(counter_key, fence_floor, counter_ttl_ms, '')
+local fence, failure = next_fence(counter_key, fence_floor, counter_ttl_ms, loss_channel)
 if failure then return failure end
 local values, unreadable = read_slots(n_slots)
 if unreadable then return unreadable end
@@ -70,12 +71,23 @@ if slot_no then
   local holder_key = KEYS[n_slots + 1 + slot_no]
   redis.call('SET', KEYS[slot_no], value, 'PX', ttl_ms)
   save_fence(fence, counter_key, counter_ttl_ms)
-  if holder_key then announce(holder_key, value, ttl_ms, announcement, fence.time) end
+  local is_new = values[slot_no] ~= value
+  local was_deleted =
+    holder_key and announce(holder_key, value, ttl_ms, announcement, fence.time, is_new)
+  -- After a flush, no slot has a lock. If one has, its holder has only outlasted the counter.
+  for i = 1, fence.has_listener and fence.is_new and n_slots or 0 do
+    if values[i] and not string.find(tostring(values[i]), '^~') then fence.has_listener = false end
+  end
+  local has_listener
+  if fence.has_listener or was_deleted then
+    --include start_grace
+    has_listener = start_grace(fence, counter_key, loss_channel)
+  end
   values[slot_no] = value
   leave_queue(queue, 'first')
   give_turns(queue, free_slots(values, mask, limit))
   local reply = {SCRIPT_DONE, fence.value, slot_no, fence.is_new and NEW_COUNTER or OLD_COUNTER}
-  return with_queue(queue, with_notes(reply, false, rival_n_slots))
+  return with_queue(queue, with_notes(reply, has_listener, rival_n_slots))
 end
 
 -- The reply reports a cooldown ('~'), or a key of another type, only if all taken slots are of that

@@ -45,13 +45,20 @@ local has_wish = wish == WISH or wish == QUEUED_WISH
 -- The two usual ways to the lock read no queue. They repeat the writes of the general way, since a
 -- function that uses so many variables would cost a twentieth of the lock.
 local has_turn = queue_flags and current == STORE_TURN_PREFIX .. daemon_id
-local is_uncontended = not queue_flags and not current and not fence.has_listener
+local is_uncontended = not queue_flags and not current
 if has_turn or is_uncontended then
   redis.call('SET', lock_key, value, 'PX', ttl_ms)
   if has_wish then redis.call('DEL', wish_key) end
   save_fence(fence, counter_key, counter_ttl_ms)
-  if holder_key then announce(holder_key, value, ttl_ms, announcement, fence.time) end
-  return granted
+  local was_deleted =
+    holder_key and announce(holder_key, value, ttl_ms, announcement, fence.time, true)
+  if not fence.has_listener and not was_deleted then return granted end
+
+  --include start_grace
+  if not start_grace(fence, counter_key, loss_channel) then return granted end
+  local reply = {SCRIPT_NOTED, granted, HAS_LISTENER}
+  -- Like the bare number, this says that other hosts may be in the queue.
+  return has_turn and {SCRIPT_QUEUED, reply, 0, 1, 0} or reply
 end
 
 local all_expired = false
@@ -73,11 +80,16 @@ if current == value or may_take(queue, current) then
   redis.call('SET', lock_key, value, 'PX', ttl_ms)
   if has_wish then redis.call('DEL', wish_key) end
   save_fence(fence, counter_key, counter_ttl_ms)
-  if holder_key then announce(holder_key, value, ttl_ms, announcement, fence.time) end
+  local was_deleted =
+    holder_key and announce(holder_key, value, ttl_ms, announcement, fence.time, current ~= value)
   if all_expired then redis.pcall('ZREMRANGEBYSCORE', members_key, '-inf', '+inf') end
   leave_queue(queue, 'first')
-  if fence.has_listener then redis.pcall('PUBLISH', loss_channel, 'forgotten -') end
-  return with_queue(queue, with_notes(granted, fence.has_listener))
+  local has_listener
+  if fence.has_listener or was_deleted then
+    --include start_grace
+    has_listener = start_grace(fence, counter_key, loss_channel)
+  end
+  return with_queue(queue, with_notes(granted, has_listener))
 end
 
 --include enter_or_publish

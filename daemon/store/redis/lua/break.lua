@@ -8,22 +8,24 @@
 --   n_slots, mask     the slots to free
 --   force             '1': also remove data, if it is a string that expires
 --   marker
+--   counter_key       flagged if a holder listens. Not a declared key, since it may be missing
 --   loss_channel      tells the holders
 --   channel, message  optional: published if a lock was removed
 -- Replies:
 --   {SCRIPT_DONE, first_removed}             '': it was data, or not a string
 --   {SCRIPT_GONE}                            the slots were free
 --   {SCRIPT_OTHER, data_kind, PTTL_MISSING}  the taken slots have only data
-local n_slots, mask, force, marker, loss_channel, channel, message = unpack(ARGV)
+local n_slots, mask, force, marker, counter_key, loss_channel, channel, message = unpack(ARGV)
 n_slots = tonumber(n_slots)
 
 --include find_data
+--include flag_counter
 --include publish
 --include read_slots
 local values, unreadable = read_slots(n_slots)
 if unreadable then return unreadable end
 
-local first_removed, refusal
+local first_removed, refusal, had_holder
 for i = 1, n_slots do
   local is_chosen = values[i] and string.byte(mask, i) == SCRIPT_SELECTED
   local data_kind = is_chosen and find_data(KEYS[i], values[i])
@@ -33,11 +35,13 @@ for i = 1, n_slots do
     redis.call('DEL', KEYS[i])
     redis.pcall('DEL', KEYS[n_slots + i])
     if values[i] == marker then redis.pcall('ZREMRANGEBYSCORE', KEYS[#KEYS], '-inf', '+inf') end
+    had_holder = had_holder or values[i] == marker or not string.find(tostring(values[i]), '^~')
     first_removed = first_removed or data_kind and '' or values[i]
   end
 end
 if not first_removed then return refusal or {SCRIPT_GONE} end
 
+if had_holder then flag_counter(counter_key, loss_channel) end
 redis.pcall('PUBLISH', loss_channel, 'broken -')
 publish(channel, message)
 return {SCRIPT_DONE, type(first_removed) == 'string' and first_removed or ''}

@@ -14,6 +14,8 @@ local PTTL_MISSING = -2
 local OTHER_TYPE = true
 -- The first byte of a negative argument.
 local BYTE_MINUS = 45
+-- The first byte of a fence counter that flag_counter() has flagged.
+local BYTE_ZERO = 48
 
 -- The values of a wish: the writer waits outside the queue of hosts, or in it.
 local WISH = '~wish'

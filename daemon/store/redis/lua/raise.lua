@@ -3,7 +3,7 @@
 -- Keys:
 --   counter_key
 -- Arguments:
---   fence_floor, counter_ttl_ms  never negative
+--   fence_floor, counter_ttl_ms  never negative. A leading zero flags the counter
 -- Replies:
 --   {SCRIPT_DONE}
 local counter_key = KEYS[1]

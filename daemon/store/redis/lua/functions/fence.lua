@@ -4,13 +4,15 @@
 local RENEW_EVERY_US = 600000000
 local MIN_TTL_MS = 20000
 local INT32_LEN_MAX = 11
+-- A flag counts for one grace period: by then, the holder has had its time.
+local FLAG_US = 2000000
 
 -- Returns the next fence, which is larger than the counter, the floor and the server's clock in us.
 -- A negative floor says that the counter was compared with the clock a moment ago. Then the counter
 -- plus one is enough.
 --
--- Without a counter, the server may have forgotten the lock. Then fence.has_listener tells whether
--- the daemon of a former holder still listens on `loss_channel`, unless that is ''.
+-- Without a counter, the server may have forgotten the lock. Then, or if the counter is flagged,
+-- fence.has_listener tells whether a holder's daemon listens on `loss_channel`, unless that is ''.
 --
 -- Fails if the clock may not be read, or the counter is out of range.
 local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
@@ -28,7 +30,8 @@ local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
     if string.byte(counter_ttl_ms) == BYTE_MINUS then
       -- At a quorum, no missing counter may be created, so there is no INCR.
       fence.old_count = redis.call('GET', counter_key) or ''
-      fence.value = (tonumber(fence.old_count) or 0) + 1
+      local is_flagged = string.byte(fence.old_count) == BYTE_ZERO
+      fence.value = is_flagged and 0 or (tonumber(fence.old_count) or 0) + 1
     else
       fence.value = tonumber(redis.pcall('INCR', counter_key)) or 0
     end
@@ -47,6 +50,11 @@ local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
     redis.pcall('PEXPIRE', counter_key, math.abs(counter_ttl_ms))
   end
   local value, next_count = time[1] * 1000000 + time[2], (count and tonumber(count) or 0) + 1
+  if loss_channel ~= '' and count and string.byte(count) == BYTE_ZERO and
+    value < next_count + FLAG_US then
+    -- The counter was the clock a moment ago, and has to keep showing the age of its flag.
+    fence.is_flagged, value = true, next_count
+  end
   if value <= floor then value = floor + 1 end
   if value < next_count then value = next_count end
   if value >= STORE_FENCE_LIMIT then
@@ -57,15 +65,16 @@ local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
   fence.old_count = count or ''
   fence.time = time
 
-  if loss_channel ~= '' and #fence.old_count < FENCE_MIN_DIGITS then
-    fence.is_new = true
+  if loss_channel == '' then return fence end
+  fence.is_new = #fence.old_count < FENCE_MIN_DIGITS
+  if fence.is_new or fence.is_flagged then
     local n_listeners = tonumber(redis.pcall('PUBSUB', 'NUMSUB', loss_channel)[2]) or 0
     if n_listeners > 0 then fence.has_listener = true end
   end
   return fence
 end
 
--- Writes the fence to the counter, unless an INCR has done so.
+-- Writes the fence to the counter, unless an INCR has done so. That removes a flag.
 local function save_fence(fence, counter_key, counter_ttl_ms)
   if not fence.old_count then return end
 
