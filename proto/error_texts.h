@@ -24,6 +24,9 @@
  */
 #define PROTO_TEXT_ENCLOSED "the lock is held by an enclosing command"
 
+/* EVENT WARNING: the reply to an ACQUIRE will be late, because of a grace period. */
+#define PROTO_TEXT_GRACE "so that an earlier holder can stop"
+
 /* ERR already_locked, ERR unlock_fail and failure=: the key holds the data of another program. */
 #define PROTO_TEXT_NO_LOCK " instead of a lock"
 /* In front of that phrase, if the data is a string with an expiry, which force=yes would delete. */

@@ -114,6 +114,7 @@ extended_tests = \
 	tests/service/check_failed_jobs.py \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
+	tests/service/check_grace.py \
 	tests/service/check_loss.py \
 	tests/service/check_max_age.py \
 	tests/service/check_new_url.py \

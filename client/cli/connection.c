@@ -18,10 +18,14 @@
 
 enum {
 	SILENCE_MS = 1000, /* until the notice that the daemon does not answer */
+	GRACE_MS = 3000,   /* the longest grace period */
 	GIVE_UP_MS = 10000,
 	START_POLL_MS = 200,	 /* between attempts to reach a daemon that has not started yet */
 	RESTART_WAIT_MS = 15000, /* how long a waiter waits for the service to come back */
 };
+
+/* The daemon has said why it may not reply before this time. */
+static int64_t explained_until_us;
 
 /* ---- requests ---- */
 
@@ -56,13 +60,14 @@ int exchange_await(struct connection *conn, struct exchange *exchange)
 				{.events = POLLIN}};
 	/* Under systemd, a daemon that has not started yet has a socket, and is just silent. */
 	const int64_t limit_ms = max_i64(GIVE_UP_MS, rm_ms_until(conn->start_end_us));
-	const int64_t notice_us = after_ms(SILENCE_MS), give_up_us = after_ms(limit_ms);
+	const int64_t silence_us = after_ms(SILENCE_MS), give_up_us = after_ms(limit_ms);
 	const struct signal_source *signals = exchange->signals;
 	bool noticed = conn->quiet;
 
 	redmutex_flush(conn->rm);
 	while (!exchange->done) {
-		const int64_t end_us = exchange->signo > 0 ? notice_us : give_up_us;
+		const int64_t end_us = exchange->signo > 0 ? silence_us : give_up_us;
+		const int64_t notice_us = max_i64(silence_us, explained_until_us);
 
 		if (redmutex_now_us() >= end_us)
 			break;
@@ -72,7 +77,7 @@ int exchange_await(struct connection *conn, struct exchange *exchange)
 			noticed = true;
 		}
 		fds[1].fd = signals != NULL && exchange->signo == 0 ? signals->fd : -1;
-		poll(fds, 2, poll_timeout(noticed ? end_us : notice_us));
+		poll(fds, 2, poll_timeout(noticed ? end_us : min_i64(end_us, notice_us)));
 		if (fds[1].revents != 0) {
 			exchange->signo = signals_take(signals);
 			if (exchange->signo < 0)
@@ -160,6 +165,8 @@ struct text connection_command(const struct connection *conn)
 static void print_warning(const char *text, void *arg)
 {
 	(void)arg;
+	if (strstr(text, PROTO_TEXT_GRACE) != NULL)
+		explained_until_us = after_ms(GRACE_MS + SILENCE_MS);
 	print_notice("warning: %s", text);
 }
 

@@ -51,6 +51,8 @@ static inline bool grace_needs_claim(const struct slot *slot)
 bool grace_delays(struct slot *slot);
 /* After grace_has_begun(): may the request get a lock when the period is over? */
 bool grace_keeps(const struct lock_request *request);
+/* After grace_has_begun(): tells the client why its ACQUIRE waits, if only the period delays it. */
+void grace_tell(const struct lock_request *request);
 /* After grace_has_begun(): refuses the other tries, or ends the period if no request is left. */
 void grace_update(struct mutex *mutex);
 

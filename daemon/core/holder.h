@@ -34,6 +34,12 @@ enum lost_reason {
 	N_LOST_REASONS
 };
 
+/* Why a grant waits for an earlier holder: see grace.h. */
+enum grace_cause {
+	GRACE_LOSS,    /* the lock was flushed, broken or deleted */
+	GRACE_RESTART, /* the server may have lost its locks */
+};
+
 /* Notifications to a holder. The functions must not call the core. */
 struct holder_class {
 	/* The lock is freed after the call. */
@@ -41,6 +47,9 @@ struct holder_class {
 	void (*expiring)(struct holder *holder, const struct lock *lock, int64_t left_ms);
 	/* Called when an owner has no lock left. May be NULL. */
 	void (*idle)(struct holder *holder);
+	/* An ACQUIRE that has met no holder waits for a grace period. May be NULL. */
+	void (*delayed)(const struct lock_request *request, enum grace_cause cause,
+			int64_t left_ms);
 };
 
 enum holder_kind {

@@ -48,7 +48,7 @@ static void expiring(struct holder *holder, const struct lock *lock, int64_t lef
 	(void)holder, (void)lock, (void)left_ms;
 }
 
-static const struct holder_class job_class = {lost, expiring, NULL};
+static const struct holder_class job_class = {.lost = lost, .expiring = expiring};
 
 static void acquired(struct lock_request *request)
 {

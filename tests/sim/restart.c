@@ -90,7 +90,8 @@ static void on_expiring(struct holder *holder, const struct lock *lock, int64_t 
 
 static void resume(struct survivor *survivor, struct sim_lock *held)
 {
-	static const struct holder_class survivor_class = {on_lost, on_expiring, NULL};
+	static const struct holder_class survivor_class = {.lost = on_lost,
+							   .expiring = on_expiring};
 	struct daemon *daemon = survivor->daemon;
 	const struct mutex *mutex = daemon_mutex(daemon, held->mutex);
 	struct lock *lock = (struct lock *)mutex_find_lock(mutex, held->token);

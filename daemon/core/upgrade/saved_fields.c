@@ -250,6 +250,7 @@ static const struct record_row wait_rows[] = {
 	TIME(struct wait_state, cooldown_until_us, "rest_until_us"),
 	TIME(struct wait_state, cooldown_ended_us, "rested_us"),
 	TIME(struct wait_state, grace_until_us, "grace_until_us"),
+	RECORD_NUMBER(struct wait_state, grace_cause, "grace_cause", 0, GRACE_RESTART, 0),
 	/* No row: holder_seen_us. The next attempt finds the holder again. */
 	/* No row: given_up_us. The new process finds out again that replicas are missing. */
 	/* No row: state, attempt. They follow from the states of the mutex and its slots. */

@@ -11,6 +11,7 @@
 
 #include "common/process.h"
 #include "core/cleanup.h"
+#include "core/grace.h"
 #include "core/placeholder.h"
 #include "core/take.h"
 #include "proto/basics.h"
@@ -104,6 +105,8 @@ static void write_position(struct session *session, struct reply_writer *w,
 			reply_member(w, MEMBER_BLOCKER, "sibling");
 		else if (is_behind_larger(&call->request))
 			reply_member(w, MEMBER_BLOCKER, "larger");
+		else if (grace_has_begun(mutex))
+			reply_member(w, MEMBER_BLOCKER, "grace");
 		return;
 	}
 }
