@@ -19,6 +19,8 @@ void cleanup_record_cooldown(struct mutex *mutex, struct claim *claim, const cha
 bool cleanup_is_outlasting_cooldown(const struct task *task);
 /* True while such a cooldown lasts, also if it is one slot's, or an earlier daemon began it. */
 bool cleanup_has_cooldown(const struct mutex *mutex);
+/* True if a cleanup keeps a cooldown at the mutex's present keys, or is about to begin one. */
+bool cleanup_has_present_cooldown(const struct mutex *mutex);
 /* After a BREAK: drops the journal entries of the cooldowns that the store no longer has. */
 void cleanup_check_cooldowns(struct mutex *mutex);
 /* Starts a cleanup for a claim that an earlier process of this daemon left behind. */

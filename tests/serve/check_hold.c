@@ -412,6 +412,49 @@ START_TEST(changed_connection_settings_keep_local_cooldowns)
 }
 END_TEST
 
+/* Without `key`, a name has another key in a section of its own than under a pattern. */
+#define PATTERN "[defaults]\nurl = local:\n[mutex *]\n"
+
+START_TEST(new_section_keeps_a_local_cooldown_and_a_mark)
+{
+	const bool is_mark = _i;
+	const char *refusal = is_mark ? "ERR already_done*" : "ERR already_locked *cooling down*";
+	char *lock;
+
+	daemon_reload(daemons[0], "", PATTERN, "reloaded");
+	lock = acquire(client1, "job %s=%d", is_mark ? "once" : "hold", LONG_MS);
+	release(client1, "job", lock, " done=yes");
+	free(lock);
+	daemon_reload(daemons[0], "", PATTERN "[mutex job]\n", "reloaded");
+	for (int step = 0; step < 4; step++) {
+		if (step == 1) {
+			kill(daemons[0]->pid, SIGUSR2);
+			daemon_expect_log(daemons[0], "after a pause of ");
+		} else if (step > 1) {
+			restart(step == 2 ? SIGTERM : SIGKILL);
+		}
+		say(client1, "ACQUIRE job once=%d", LONG_MS);
+		expect(client1, refusal);
+	}
+	say(client1, "BREAK job");
+	expect(client1, "OK");
+	free(acquire(client1, "job"));
+}
+END_TEST
+
+START_TEST(waiter_gets_a_moved_local_lock_after_its_cooldown)
+{
+	char *lock;
+
+	daemon_reload(daemons[0], "", PATTERN, "reloaded");
+	lock = acquire(client1, "job hold=%d", SHORT_MS);
+	daemon_reload(daemons[0], "", PATTERN "[mutex job]\n", "reloaded");
+	release(client1, "job", lock, "");
+	free(lock);
+	free(acquire(client1, "job wait=forever"));
+}
+END_TEST
+
 /* ------------------------------------------------------------------ on a server */
 
 START_TEST(cooldown_value_replaces_the_lock_in_redis)
@@ -678,6 +721,8 @@ static Suite *hold_suite(void)
 	tcase_add_checked_fixture(memory, setup_memory, teardown);
 	add_tests_of_all_stores(memory);
 	tcase_add_test(memory, changed_connection_settings_keep_local_cooldowns);
+	tcase_add_loop_test(memory, new_section_keeps_a_local_cooldown_and_a_mark, 0, 2);
+	tcase_add_test(memory, waiter_gets_a_moved_local_lock_after_its_cooldown);
 	tcase_add_test(memory, a_local_cooldown_survives_restarts_stops_and_crashes);
 	tcase_add_loop_test(memory, a_broken_local_cooldown_does_not_return_after_a_crash, 0, 2);
 	suite_add_tcase(suite, memory);
