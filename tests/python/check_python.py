@@ -734,7 +734,7 @@ class WithLocks(Base):
         until("the callback", lambda: notified == [lock])
         client.connect()
         client.ping()
-        self.assertFalse(client.exists("a"))
+        until("the end of the margin", lambda: not client.exists("a"))
         client.close()
 
     def test_call_connects_again(self):

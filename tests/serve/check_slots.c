@@ -668,6 +668,8 @@ START_TEST(try_is_one_command_for_any_number_of_slots)
 	long long before;
 
 	take_all(client1, "s", locks);
+	say(remote, "ACQUIRE s"); /* the first one also tests whether Pub/Sub is allowed */
+	expect(remote, "ERR already_locked *");
 	before = n_commands();
 	say(remote, "ACQUIRE s");
 	expect(remote, "ERR already_locked *");

@@ -43,7 +43,7 @@ class HoldingCase(UrlCase):
 class Lock(HoldingCase):
     def test_lease_is_the_host_timeout(self) -> None:
         self.holder().lock("a")
-        self.assertIn(self.left_ms("a"), range(1, 60_001))
+        self.assertIn(self.left_ms("a"), range(1, 65_001), "the lease, and its margin")
 
     def test_killed_holder_frees_its_lock(self) -> None:
         os.killpg(self.hold().process.pid, signal.SIGKILL)
