@@ -17,7 +17,7 @@ static const struct {
 	{"redis://h", "key", "red_mutex_lock:{name}"},
 	{"redis://h?key=a%26b:{name}", "key", "a&b:{name}"},
 	{"redis://h", "host_timeout_seconds", "60"},
-	{"redis://h?host_timeout_seconds=0", "host_timeout_seconds", NULL},
+	{"redis://h?host_timeout_seconds=0", "host_timeout_seconds", "0"},
 	{"redis://h?host_timeout_seconds=90", "host_timeout_seconds", "90"},
 	{"redis://h?fence=no", "fence", "no"},
 	{"redis://h?slots.*=3", "slots", "3"},
