@@ -43,8 +43,8 @@ const char *server_lost_socket_file(const struct server *server);
 /* Creates the socket file of a user daemon again, if its directory is private. */
 void server_restore_socket_file(struct server *server);
 
-/* @drain: true: stop reading requests, apart from PING and HELLO; false: read them again */
-void server_drain(struct server *server, bool drain);
+/* While the server is quiescing, it reads no requests apart from PING and HELLO. */
+void server_quiesce(struct server *server, bool is_quiescing);
 
 /* Runs the event loop until the daemon has stopped. */
 void server_run(struct server *server);

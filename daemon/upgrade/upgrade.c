@@ -36,7 +36,7 @@
 #include "util/record.h"
 
 /* The longest wait for open store commands. The new program repeats the unanswered ones. */
-#define DRAIN_US (200 * MS_US)
+#define QUIESCE_US (200 * MS_US)
 /* The longest wait for a good moment to stop reading requests: see is_calm(). */
 #define CALM_US SECOND_US
 /* Added to CALM_US for each mutex, so that a LIST in progress has time to end. */
@@ -56,11 +56,11 @@ static const char ready_words[] = "ready to take over: redmutexd ";
 #define GOING_ON "; continuing with redmutexd " PACKAGE_VERSION
 
 enum upgrade_state {
-	UPGRADE_ASKED,	  /* waits for the end of the recovery after a crash or an upgrade */
-	UPGRADE_WRITING,  /* quiet mutexes are saved while clients are still served */
-	UPGRADE_TRIAL,	  /* a child runs the new program, which checks the state */
-	UPGRADE_AGREED,	  /* the check succeeded; mutexes that have changed are written again */
-	UPGRADE_DRAINING, /* waits for open commands; answers only PING and HELLO */
+	UPGRADE_ASKED,	   /* waits for the end of the recovery after a crash or an upgrade */
+	UPGRADE_WRITING,   /* quiet mutexes are saved while clients are still served */
+	UPGRADE_TRIAL,	   /* a child runs the new program, which checks the state */
+	UPGRADE_AGREED,	   /* the check succeeded; mutexes that have changed are written again */
+	UPGRADE_QUIESCING, /* waits for open commands; answers only PING and HELLO */
 };
 
 struct upgrade {
@@ -70,7 +70,7 @@ struct upgrade {
 	struct record_writer w;
 	struct saver *saver; /* writes to `w`; NULL: the state is not begun */
 	size_t n_batches;    /* how many more batches state_continue() may write in this `state` */
-	/* When the wait ends: for is_calm() in AGREED, for open commands in DRAINING. */
+	/* When the wait ends: for is_calm() in AGREED, for open commands in QUIESCING. */
 	int64_t until_us;
 	int64_t since_us;
 
@@ -179,8 +179,8 @@ static void upgrade_cancel(struct server *server)
 	}
 	state_end(upgrade);
 	server->upgrade = NULL;
-	if (upgrade->state == UPGRADE_DRAINING)
-		server_drain(server, false);
+	if (upgrade->state == UPGRADE_QUIESCING)
+		server_quiesce(server, false);
 	free(upgrade);
 }
 
@@ -515,7 +515,7 @@ static bool upgrade_step(struct server *server, bool has_more)
 		state_begin(upgrade);
 		enter_writing(upgrade, UPGRADE_WRITING);
 	}
-	if ((upgrade->state != UPGRADE_DRAINING && state_continue(upgrade)) || has_more)
+	if ((upgrade->state != UPGRADE_QUIESCING && state_continue(upgrade)) || has_more)
 		return true;
 	if (upgrade->state == UPGRADE_WRITING) {
 		if (!trial_start(upgrade))
@@ -533,10 +533,10 @@ static bool upgrade_step(struct server *server, bool has_more)
 		}
 		if (!is_calm(upgrade, n_commands))
 			return false;
-		upgrade->state = UPGRADE_DRAINING;
+		upgrade->state = UPGRADE_QUIESCING;
 		upgrade->since_us = server_now_us(server);
-		upgrade->until_us = upgrade->since_us + DRAIN_US;
-		server_drain(server, true);
+		upgrade->until_us = upgrade->since_us + QUIESCE_US;
+		server_quiesce(server, true);
 		shared_history_flush(server->report.shared_history);
 	}
 	if (awaits_stores(server, n_commands) && server_now_us(server) < upgrade->until_us)

@@ -68,7 +68,7 @@ void outage_warnings_send(struct server *server, int64_t now_us)
 
 int64_t outage_warnings_due_us(const struct server *server)
 {
-	if (!server->report.may_have_waiters || server->draining)
+	if (!server->report.may_have_waiters || server->is_quiescing)
 		return CLOCK_NEVER;
 	return server->report.waiters_checked_us + CHECK_US;
 }
