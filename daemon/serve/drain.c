@@ -19,14 +19,21 @@ enum { ITEMS_MAX = 200 }; /* the most locks that one reply lists */
 
 /* ------------------------------------------------------------------ beginning and end */
 
-/* Records the drain or its end for the next daemon, and has all waiters checked. */
+/* Records the drain or its end for the next daemon. */
+static void save(struct server *server)
+{
+	struct server_drain *drain = &server->drain;
+
+	drain->is_saved = drain->save && drain->save(server, table_drain_until_us(server->table));
+}
+
+/* After the beginning or the end of a drain. Has all waiters checked. */
 static void note_change(struct server *server)
 {
 	struct server_drain *drain = &server->drain;
-	const int64_t until_us = table_drain_until_us(server->table);
 
-	drain->is_saved = drain->save && drain->save(server, until_us);
-	drain->is_active = until_us != 0;
+	save(server);
+	drain->is_active = table_drain_until_us(server->table) != 0;
 	drain->next = NULL;
 	drain->due_us = 0;
 	drain->has_checked_all = false;
@@ -49,8 +56,12 @@ static void start(struct session *session, const struct request *request)
 	table_drain(server->table, request_has(request, OPTION_TTL)
 					   ? now_us + request->options.ttl_ms * MS_US
 					   : max_i64(old_us, now_us + DEFAULT_TTL_US));
-	server->drain.number += !old_us;
-	note_change(server);
+	if (old_us) {
+		save(server);
+	} else {
+		server->drain.number++;
+		note_change(server);
+	}
 	log_info("drained for %s by %s", drain_left_text(server).s, peer_text(&session->peer, who));
 }
 
