@@ -43,6 +43,7 @@ EXTRA_DIST += \
 	bench/common.sh \
 	bench/crash-recovery \
 	bench/distant-hosts \
+	bench/drain \
 	bench/first-lock \
 	bench/fleet \
 	bench/forgetting \
