@@ -218,9 +218,9 @@ END_TEST
 
 START_TEST(locks_that_are_written_together_share_one_wait)
 {
-	enum { N = 50 };
+	enum { N = 1000 };
 	static struct answer answers[N];
-	struct store_key keys[N];
+	static struct store_key keys[N];
 
 	open_store(2, 1);
 	ck_assert_int_eq(ASK(STORE_CHECK, 'a'), STORE_GONE);
@@ -282,9 +282,8 @@ END_TEST
 
 START_TEST(a_request_without_a_connection_is_refused_in_time)
 {
-	enum { N = 1000 }; /* several batches */
+	enum { N = 100 }; /* for one key, so each needs a batch of its own */
 	static struct answer answers[N];
-	static struct store_key keys[N];
 	int64_t began_ms = now_ms();
 	int n_queued = 0;
 
@@ -292,11 +291,7 @@ START_TEST(a_request_without_a_connection_is_refused_in_time)
 	ck_assert_int_eq(ASK(STORE_CHECK, 'a'), STORE_GONE);
 	redis_server_pause(&replicas[0]);
 	for (int i = 0; i < N; i++) {
-		char name[16];
-
-		snprintf(name, sizeof(name), "key%d", i);
-		store_key_init(&keys[i], name);
-		answer_init(&answers[i], STORE_ACQUIRE, &keys[i], 'a');
+		answer_init(&answers[i], STORE_ACQUIRE, &key, 'a');
 		fixture_submit(&fixture, &answers[i]);
 	}
 	for (int i = 0; i < N; i++) {
@@ -308,8 +303,6 @@ START_TEST(a_request_without_a_connection_is_refused_in_time)
 	}
 	ck_assert_int_gt(n_queued, 0);
 	ck_assert_int_lt(now_ms() - began_ms, 2 * COMMAND_MS);
-	for (int i = 0; i < N; i++)
-		store_key_deinit(&keys[i]);
 }
 END_TEST
 

@@ -7,8 +7,12 @@
 #include <assert.h>
 
 #include "proto/basics.h"
+#include "util/keyed_hash.h"
 
-enum { BATCH_MAX = 128 }; /* the most ops that share one WAIT */
+enum {
+	BATCH_MAX = 2048, /* the most ops that share one WAIT */
+	BATCH_FILTER_BITS = 8 * BATCH_MAX,
+};
 
 /* Notes whether the server will count this daemon among the channel's subscribers. */
 static void link_note_listens(struct link *link, struct store_op *op)
@@ -107,10 +111,12 @@ static void link_write_first(struct link *link)
 }
 
 /* Would the op's answer overtake that of an op of its mutex which waits for the replicas? */
-static bool op_would_overtake(const struct store_op *op, struct store_op *const *batch, unsigned n)
+static bool link_would_overtake(const struct link *link, const struct store_op *op)
 {
-	for (unsigned i = 0; i < n; i++) {
-		if (ops_share_mutex(batch[i], op))
+	const struct store_op *other;
+
+	TAILQ_FOREACH (other, &link->sent, entry) {
+		if (other->link.waits && ops_share_mutex(other, op))
 			return true;
 	}
 	return false;
@@ -120,14 +126,23 @@ static bool op_would_overtake(const struct store_op *op, struct store_op *const 
 static void link_write_batch(struct link *link)
 {
 	const int64_t now_us = link_now_us(link);
-	struct store_op *batch[BATCH_MAX], *op;
+	uint8_t filter[BATCH_FILTER_BITS / 8] = {
+		0}; /* a bit for each mutex with an op that waits */
+	struct store_op *op;
 	unsigned n = 0;
 
-	while ((op = TAILQ_FIRST(&link->waiting)) && n < BATCH_MAX &&
-	       !op_would_overtake(op, batch, n)) {
+	while ((op = TAILQ_FIRST(&link->waiting)) && n < BATCH_MAX) {
+		const size_t bit =
+			keyed_hash(op->key->stem, strlen(op->key->stem)) % BATCH_FILTER_BITS;
+		const uint8_t mask = 1u << bit % 8;
+
+		if ((filter[bit / 8] & mask) && link_would_overtake(link, op))
+			break;
 		op->link.waits = script_needs_replicas(op) || op->verb == STORE_COOLDOWN;
-		if (op->link.waits)
-			batch[n++] = op;
+		if (op->link.waits) {
+			filter[bit / 8] |= mask;
+			n++;
+		}
 		link_write_first(link);
 		if (link->hung)
 			break;
