@@ -51,6 +51,7 @@ EXTRA_DIST += \
 	bench/lock-cost \
 	bench/marks \
 	bench/other-services \
+	bench/replicas \
 	bench/run \
 	bench/scaling \
 	bench/throughput \

@@ -11,7 +11,7 @@
 struct bench_options {
 	const char *socket; /* of the daemon or of Redis; bench_command: the command */
 	const char *prefix; /* client i locks PREFIX-i */
-	const char *calls;  /* bench_library: "plain", "nowait" or "simple" */
+	const char *calls;  /* bench_library: "plain", "nowait" or "simple"; bench_direct: "wait" */
 	unsigned clients;
 	double seconds;
 	bool one;   /* all clients want the same lock, and wait for it */

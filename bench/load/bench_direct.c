@@ -4,6 +4,8 @@
  * the usual libraries: SET NX PX to lock, and a script that compares and deletes to release. A
  * client that has to wait tries again each millisecond.
  *
+ * With `-m wait`, a WAIT for one replica follows each SET, in the same write.
+ *
  * A socket is a path, or a TCP port of 127.0.0.1.
  *
  * Several sockets, with commas between, make it Redlock: each command goes to all servers before
@@ -155,6 +157,19 @@ static void acquire(struct client *client)
 	}
 }
 
+/* For one server, and a lock that nobody else wants. */
+static void acquire_and_wait(struct client *client)
+{
+	const char *argv[] = {"WAIT", "1", "10000"};
+
+	acquire_append(client);
+	command_append(client, 3, argv);
+	if (!command_worked(client))
+		bench_die("%s is locked by somebody else", client->key);
+	if (!command_worked(client))
+		bench_die("no replica has confirmed %s", client->key);
+}
+
 static void release(struct client *client)
 {
 	release_append(client);
@@ -164,6 +179,7 @@ static void release(struct client *client)
 
 static void run(struct bench_thread *thread)
 {
+	const bool waits = strcmp(thread->options->calls, "wait") == 0;
 	struct client client = {0};
 
 	client_open(&client, thread->options, thread->index);
@@ -171,7 +187,10 @@ static void run(struct bench_thread *thread)
 	do {
 		const uint64_t begin_ns = bench_now_ns();
 
-		acquire(&client);
+		if (waits)
+			acquire_and_wait(&client);
+		else
+			acquire(&client);
 		release(&client);
 		bench_count(thread, begin_ns);
 	} while (bench_goes_on());
