@@ -7,6 +7,7 @@ import json
 import re
 import shutil
 import signal
+import time
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from url_case import DAEMON, PORT, UrlCase, own_machine, start_server, world
 
 PLAIN_URL = f"redis://127.0.0.1:{PORT}"
 N_LOCKS = 20
+SLOW_S = 0.25  # over the 100 ms that a replica may take, and under the 400 ms for which a lock waits
 
 
 class PlainCase(UrlCase):
@@ -83,6 +85,17 @@ class Waiting(PlainCase):
             self.take_locks()
             self.assertEqual(self.n_calls("wait"), 1)
         world.until("a quick replica", lambda: self.take_locks() or self.section(service)["wait_replicas"] == 1)
+
+    def test_slow_replica_delays_one_lock(self) -> None:
+        replica = self.add_replica()
+        self.service()
+        with world.paused(replica.process.pid):
+            self.client.say("ACQUIRE slow")
+            world.until("the WAIT", lambda: self.n_calls("wait") or b"flags=b" in self.redis.ask("CLIENT", "LIST"))
+            time.sleep(SLOW_S)
+        self.assertRegex(self.client.hear(), "^OK")
+        self.take_locks()
+        self.assertEqual(self.n_calls("wait"), 1)
 
     def test_held_lock_is_confirmed_after_an_upgrade_from_1_0_8(self) -> None:
         self.add_replica()
