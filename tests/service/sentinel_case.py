@@ -107,9 +107,13 @@ class Host(world.Daemon):
         assert reply.startswith("OK"), f"{reply}\n{self.log_text()}"
         return reply.split()[1]
 
+    def command(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        argv = [REDMUTEX, "-s", self.path, *arguments]
+        return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
     def status(self) -> str:
         """Return the output of `redmutex status`, as one line."""
-        return " ".join(subprocess.check_output([REDMUTEX, "-s", self.path, "status"], text=True).split())
+        return " ".join(self.command("status").stdout.split())
 
     def end(self) -> None:
         if hasattr(self, "client"):  # the daemon has started
