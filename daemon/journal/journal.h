@@ -89,6 +89,10 @@ bool journal_restore(struct journal_file *file);
  * Return: true if the next daemon would find all entries.
  */
 bool journal_flush(struct journal_file *file);
+/* Shows the next daemon that this one is about to exit. The mark ends with the process. */
+void journal_mark_stopping(struct journal_file *file);
+/* True if the daemon that has the file at @path open is about to exit. */
+bool journal_is_stopping(const char *path);
 bool journal_is_empty(const struct journal_file *file);
 /*
  * Copies the entries of @from into @to, before journal_recover(). The caller then removes @from.
