@@ -6,6 +6,7 @@
 #include "core/resume.h"
 #include "core/table.h"
 #include "journal/journal.h"
+#include "serve/holders/owner.h"
 #include "serve/listener.h"
 #include "serve/report/shared_history.h"
 #include "serve/resume.h"
@@ -24,6 +25,15 @@
 #define LAST_REQUESTS_US (100 * MS_US)
 #define RELEASING_US (800 * MS_US)
 
+static bool any_process_owns_a_lock(const struct server *server)
+{
+	for (const struct owner *owner = server->holders.owners; owner; owner = owner->hh.next) {
+		if (owner->holder.n_owned > 0)
+			return true;
+	}
+	return false;
+}
+
 static bool awaits_a_holder(const struct server *server)
 {
 	const struct session *session;
@@ -34,7 +44,8 @@ static bool awaits_a_holder(const struct server *server)
 		if (session->holder.n_owned > 0 && !will_resume)
 			return true;
 	}
-	return false;
+	/* Otherwise the next daemon notices when a process ends. */
+	return table_has_no_successor(server->table) && any_process_owns_a_lock(server);
 }
 
 static bool any_client_awaits_a_reply(const struct server *server)
@@ -119,6 +130,8 @@ static void begin_stop(struct server *server, bool is_restart)
 		server->upgrade_hooks->cancel(server);
 	/* A lock can only be resumed if the next daemon finds it in the state file. */
 	is_recorded = server->env.journal && journal_flush(server->env.journal);
+	if (server->env.journal)
+		journal_mark_stopping(server->env.journal);
 	server->is_restarting = is_recorded && expects_next;
 	log_info("%s", server->is_restarting && !server->env.is_single_user
 			       ? "stopping for a restart"

@@ -14,7 +14,7 @@ struct server;
  * start it again.
  */
 void server_stop(struct server *server);
-/* As server_stop(), when the host goes down. Locks then stay for five minutes at most. */
+/* As server_stop(), when the host goes down. Holders' locks stay for five minutes at most. */
 void server_stop_with_host(struct server *server);
 /* As server_stop(), but within two seconds. Clients that can resume see their connections end. */
 void server_restart(struct server *server);

@@ -141,7 +141,8 @@ struct holder *table_nobody(struct table *table);
 /* ------------------------------------------------------------------ the end */
 /* No daemon will adopt the locks, so table_stop() notifies even the holders that could resume. */
 void table_expect_no_successor(struct table *table);
-/* The host goes down: as table_expect_no_successor(), and shortens the leases of connections. */
+bool table_has_no_successor(const struct table *table);
+/* The host goes down: as table_expect_no_successor(), and shortens the leases of its holders. */
 void table_expect_shutdown(struct table *table);
 /*
  * table_stop - prepare for the end of the daemon
