@@ -22,6 +22,9 @@
 #include "proto/basics.h"
 #include "proto/line.h"
 
+/* Without a daemon, nothing reports a loss. So a check then trusts a lease for only this long. */
+#define UNCONFIRMED_US INT64_C(60000000)
+
 /*
  * Return: the rest of a lease in ms, or 0 if the lock is not held any more, or this is not known.
  */
@@ -104,6 +107,27 @@ static bool await_renewal(struct redmutex *rm, const char *token)
 	return !wait.gone;
 }
 
+/* @was_alone: the end of the connection was known before this check */
+static void limit_unconfirmed(struct redmutex *rm, const char *token, bool was_alone)
+{
+	struct rm_lease *lease = rm_lease_find_held(rm, token);
+
+	/* A job's checks only watch its lease, and a stop of the daemon is reported to it. */
+	if (lease == NULL || lease->releasing || lease->is_job)
+		return;
+	/* A connection that does not reconnect cannot tell whether a daemon is running. */
+	if (rm_is_closed(rm))
+		return;
+	if (lease->alone_us == 0) {
+		lease->seen_us = redmutex_now_us();
+		return;
+	}
+	/* The daemon may have ended at any time since the last check. */
+	if (!was_alone)
+		lease->alone_us = lease->seen_us;
+	rm_lease_end_by(rm, lease, lease->alone_us + UNCONFIRMED_US);
+}
+
 static int note_loss(const struct redmutex *rm, struct span reason)
 {
 	return rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %.*s", (int)reason.len,
@@ -175,6 +199,7 @@ static int check(struct redmutex *rm, const char *token, enum purpose purpose, i
 	char name[REDMUTEX_NAME_SIZE] = "";
 	struct rm_lease *lease;
 	int64_t left;
+	bool was_alone;
 	int error = rm_enter(rm);
 
 	if (left_ms != NULL)
@@ -190,7 +215,12 @@ static int check(struct redmutex *rm, const char *token, enum purpose purpose, i
 		lease->checked = true;
 	if (lease != NULL && purpose == AFTER_WORK && !rm_lease_is_running(rm, token))
 		lease->confirm_by_us = rm_time_after(rm->timeout_ms);
-	if (!rm_read(rm) || !await_resume(rm, token) || !ask_at_last(rm, token))
+	was_alone = lease != NULL && lease->alone_us != 0;
+	if (!rm_read(rm) || !await_resume(rm, token))
+		return REDMUTEX_ECLOSED;
+	if (purpose != AFTER_WORK)
+		limit_unconfirmed(rm, token, was_alone);
+	if (!ask_at_last(rm, token))
 		return REDMUTEX_ECLOSED;
 	if (purpose == BEFORE_LONG_STEP && !await_renewal(rm, token))
 		return REDMUTEX_ECLOSED;

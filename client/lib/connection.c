@@ -113,8 +113,18 @@ static bool needs_connection(const struct redmutex *rm)
 	       (rm->resume.n_absent > 0 || (last != NULL && last->outcome == 0));
 }
 
+/* False for the library's own requests, and for those of a check while the work continues. */
+static bool is_for_program(struct redmutex *rm, const struct rm_call *call)
+{
+	const struct rm_lease *lease = rm_lease_find(rm, call->token);
+
+	if (lease != NULL && lease->query_id == call->id)
+		return lease->confirm_by_us != 0;
+	return call->ask.wait != NULL || call->ask.done != NULL || call->ask.is_nowait;
+}
+
 /* True if no call of the program needs a connection, which would start a stopped service. */
-static bool would_undo_stop(const struct redmutex *rm)
+static bool would_undo_stop(struct redmutex *rm)
 {
 	const struct rm_call *call;
 	char path[PATH_MAX];
@@ -122,7 +132,7 @@ static bool would_undo_stop(const struct redmutex *rm)
 	if (rm->url != NULL || rm->own_daemon)
 		return false;
 	TAILQ_FOREACH (call, &rm->unsent, entry)
-		if (call->ask.wait != NULL || call->ask.done != NULL || call->ask.is_nowait)
+		if (is_for_program(rm, call))
 			return false;
 	snprintf(path, sizeof(path), "%s.stopped", rm->path);
 	return access(path, F_OK) == 0;
@@ -140,6 +150,7 @@ bool rm_retry(struct redmutex *rm, bool block)
 	is_due = needs_connection(rm) && redmutex_now_us() >= rm_unsent_due(rm);
 	if (is_due && would_undo_stop(rm)) {
 		rm->retry_us = rm_time_after(RETRY_STOPPED_MS);
+		rm_leases_note_unreachable(rm, "redmutexd was stopped");
 	} else if (is_due) {
 		error = connect_once(rm, block);
 		if (error < 0)

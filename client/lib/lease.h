@@ -40,6 +40,9 @@ const char *rm_lease_loss_text(const struct rm_lease *lease, char text[RM_TEXT_S
 /* Notes the loss as the error of the current call. Return: REDMUTEX_EUNLOCK_FAIL. */
 int rm_lease_loss_error(const struct redmutex *rm, const struct rm_lease *lease);
 
+/* Takes the lease to be over at @end_us at the latest, unless a daemon confirms it again. */
+void rm_lease_end_by(struct redmutex *rm, struct rm_lease *lease, int64_t end_us);
+
 /* True if no loss is known, and the lease has certainly not ended. */
 bool rm_lease_is_running(struct redmutex *rm, const char *token);
 
@@ -73,6 +76,15 @@ void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable);
 
 /* Ends the lease of a lost lock, and reports the loss. Calls back, so unlocks rm->mutex. */
 void rm_lease_lose(struct redmutex *rm, struct rm_lease *lease, const char *reason);
+
+/* Notes that the daemon is stopping or gone, which may make the program's calls fail. */
+void rm_leases_note_stop(struct redmutex *rm);
+
+/*
+ * True if a blocking ACQUIRE would wait for a lock that its own thread has kept through a stop of
+ * the daemon. A program may take a failed call for the loss of all its locks, and start over.
+ */
+bool rm_lease_blocks_caller(struct redmutex *rm, const struct rm_call *call);
 
 /*
  * Marks each lock as absent if it waits for the next daemon, and otherwise as stale.

@@ -157,6 +157,7 @@ static bool defer_to_next_daemon(struct redmutex *rm, struct rm_call *call)
 {
 	if (call->ask.verb != VERB_RESUME)
 		rm_resume_expect_no_restart(rm);
+	rm_leases_note_stop(rm);
 	rm->ending = rm->reconnect_ms != 0;
 	if (!rm_call_may_send_again(rm, call))
 		return false;

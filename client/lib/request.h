@@ -26,8 +26,8 @@ void rm_call_defer(struct redmutex *rm, struct rm_call *call);
 int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **callp);
 
 /*
- * Call it when the work under a lost lock has ended. A stopping daemon keeps such a lock for its
- * holder, so this sends a RELEASE, whose reply is dropped.
+ * Call it when the work under a lost lock has ended. A daemon that stops, and a URL daemon that is
+ * killed, leave the lock in its store. Then this sends a RELEASE, whose reply is dropped.
  */
 void rm_release_if_kept(struct redmutex *rm, const char *token);
 

@@ -223,7 +223,7 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
         `wait`, clamped to between 1 and 5 seconds. Unanswered requests are resent, except `break_()` and
         `dequeue()`.
 
-    Locks survive a restart or crash of a daemon that has a state file. Otherwise, or with `reconnect=0`, a dropped
+    Locks survive a stop or crash of a daemon that has a state file. Otherwise, or with `reconnect=0`, a dropped
     connection loses its locks (reason `disconnected`), unless they have a different `owner`.
 
     Any number of threads can share a client. A forked child gets its own connection, and holds none of the parent's
