@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The Python example of doc/own-client.md stops whenever another client could get its lock."""
 
+import signal
 import sys
 
 from url_case import OTHER_HOST, PASSWORD, URL, Holder, own_machine, world
@@ -38,13 +39,46 @@ class WithService(ClientCase):
         second.exit()
         self.assertFalse(self.is_held("backup"))
 
-    def test_stops_before_the_next_daemon_starts(self) -> None:
-        for how in (CRASH, RESTART):
-            client = self.working(LONG_LEASE)
+    def start_worker(self, url: str = LONG_LEASE) -> Holder:
+        """It lives on after each lock, and has more descriptors than select(2) can watch."""
+        program = (
+            "import os, resource, connection_lock\n"
+            "resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))\n"
+            "while os.dup(0) < 1024: pass\n"
+            "while True:\n"
+            "    try:\n"
+            "        with connection_lock.locked('backup') as lock:\n"
+            "            if input('working\\n') == 'watch':\n"
+            "                try: lock.wait_for_input(0)\n"
+            "                finally: print('stopped', flush=True)\n"
+            "        input('released\\n')\n"
+            "    except connection_lock.LockError:\n"
+            "        input('failed\\n')\n"
+        )
+        return self.start(sys.executable, "-Bc", program, url=url, PYTHONPATH=EXAMPLES)
+
+    def test_worker_stops_before_the_next_daemon_starts_and_leaves_no_lock(self) -> None:
+        worker = self.start_worker()
+        for how in (CRASH, RESTART, signal.SIGTERM):
+            worker.expect("working")
+            worker.send("watch")
             self.service.signal(how)
-            self.assert_stops(client)
+            worker.expect("stopped")
             self.service.wait()
             self.service.start()
+            worker.expect("failed")
+            self.assertFalse(self.is_held("backup"))
+            worker.send("")
+
+    def test_busy_worker_keeps_its_lock_and_repeats_its_release(self) -> None:
+        worker = self.start_worker()
+        for how in (CRASH, RESTART):
+            worker.expect("working")
+            self.replace_daemon(how)
+            self.assertTrue(self.is_held("backup"))
+            self.assertEqual(worker.ask(""), "released")
+            self.assertFalse(self.is_held("backup"))
+            worker.send("")
 
     def test_stops_after_a_break(self) -> None:
         client = self.working(LONG_LEASE)
@@ -52,9 +86,10 @@ class WithService(ClientCase):
         self.assert_stops(client)
 
     def test_stops_if_the_daemon_hangs(self) -> None:
-        client = self.working(SHORT_LEASE)
+        worker = self.start_worker(SHORT_LEASE)
+        worker.expect("working")
         with self.paused(self.service.process.pid):
-            self.assert_stops(client)
+            self.assertEqual(worker.ask("watch"), "stopped")
 
     def test_stops_in_a_long_outage(self) -> None:
         client = self.working(SHORT_LEASE)
