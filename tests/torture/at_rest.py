@@ -9,7 +9,6 @@ import os
 import random
 import re
 import signal
-import time
 from typing import Optional
 
 import world
@@ -125,19 +124,21 @@ class Stock:
         return int(counts[-1]) if counts else 0
 
     def crash(self) -> None:
-        """Nobody may get the lock of a connection within a second, so that its client notices the loss."""
-        names = [name for name in self.mutexes if self.is_full(name)][-AT_ONCE:]
+        """The locks of connections stay, since this process lives on."""
+        owned = [(name, lock) for name, locks in self.mutexes.items() for lock in locks if lock.owner == "connection"]
         self.daemon.kill()
-        killed = time.monotonic()
+        closed = [(name, lock) for name, lock in owned if not self.is_held(lock)]
+        for _, lock in owned:
+            if self.is_held(lock):
+                lock.owner = "none"  # like a detached lock, it ends with RELEASE
         for connection in list(self.connections):
             self.hang_up(connection)
         self.daemon.start()
         self.connections = [TaggedConnection(self.daemon.path)]
-        replies = ask([(self.connections[0], f"ACQUIRE {name}") for name in names])
-        if any(reply.startswith("OK") for reply in replies) and time.monotonic() < killed + 1:
-            raise AssertionError("a mutex was free right after a crash")
-        self.hang_up(self.connections[0])
-        self.connections = [TaggedConnection(self.daemon.path)]
+        # The daemon may have been killed before it noticed that these connections were closed.
+        for first in range(0, len(closed), AT_ONCE):
+            portion = closed[first : first + AT_ONCE]
+            ask([(self.connections[0], f"RELEASE {name} {lock.string}") for name, lock in portion])
 
     def end_process(self) -> None:
         self.process.kill()
