@@ -120,6 +120,7 @@ extended_tests = \
 	tests/service/check_new_url.py \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
+	tests/service/check_orphans.py \
 	tests/service/check_plain_clients.py \
 	tests/service/check_plain_replicas.py \
 	tests/service/check_replica_outage.py \
@@ -149,6 +150,7 @@ extended_tests = \
 	tests/table/check_scope.py \
 	tests/table/check_simple.py \
 	tests/table/check_start.py \
+	tests/table/check_stop.py \
 	tests/table/check_warnings.py \
 	tests/torture/check_jobs.py \
 	tests/torture/check_reloads.py \

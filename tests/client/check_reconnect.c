@@ -101,6 +101,47 @@ START_TEST(without_reconnect_ms_calls_fail_with_a_hint_until_it_is_followed)
 }
 END_TEST
 
+START_TEST(a_thread_does_not_wait_for_a_lock_that_it_has_kept_through_a_stop)
+{
+	const bool is_crash = _i;
+	struct redmutex_lock lock = REDMUTEX_LOCK_INIT, other = REDMUTEX_LOCK_INIT;
+	redmutex_t *rm;
+
+	ck_assert_int_eq(redmutex_connect(&rm, NULL, NULL), 0);
+	ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
+	kill(daemon_->pid, is_crash ? SIGKILL : SIGTERM);
+	while (redmutex_acquire(rm, "m", NULL, &other) == REDMUTEX_EALREADY_LOCKED)
+		nap_ms(1);
+	ck_assert_int_eq(work(rm), REDMUTEX_EDEADLOCK);
+	daemon_kill(daemon_);
+	daemon_start(daemon_);
+	ck_assert_int_eq(redmutex_reconnect(rm), 0);
+	ck_assert_int_eq(work(rm), REDMUTEX_EDEADLOCK);
+	ck_assert_ptr_nonnull(
+		strstr(redmutex_error_text(rm), "m: this thread still holds the lock"));
+	ck_assert_int_eq(redmutex_release(rm, "m", lock.lock), 0);
+	ck_assert_int_eq(work(rm), 0);
+	redmutex_close(rm);
+}
+END_TEST
+
+START_TEST(a_shutdown_ends_once_the_lost_lock_is_released)
+{
+	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+	redmutex_t *rm;
+
+	ck_assert_int_eq(redmutex_connect(&rm, NULL, NULL), 0);
+	ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
+	kill(daemon_->pid, SIGPWR);
+	AWAIT(HARNESS_WAIT_MS, redmutex_check(rm, lock.lock, NULL) < 0, nap_ms(1), "no loss");
+	ck_assert_int_eq(redmutex_release(rm, "m", lock.lock), REDMUTEX_EUNLOCK_FAIL);
+	ck_assert_int_eq(waitpid(daemon_->pid, NULL, 0), daemon_->pid);
+	daemon_start(daemon_);
+	ck_assert_int_eq(sh("$R run -n m -- true"), 0);
+	redmutex_close(rm);
+}
+END_TEST
+
 START_TEST(the_call_that_finds_the_loss_has_the_hint_too)
 {
 	redmutex_t *rm;
@@ -186,6 +227,9 @@ int main(void)
 	tcase_add_test(tcase, a_worker_that_follows_the_guide_outlives_stops_of_the_daemon);
 	tcase_add_loop_test(tcase, without_reconnect_ms_calls_fail_with_a_hint_until_it_is_followed,
 			    0, ARRAY_SIZE(restart_waits_ms));
+	tcase_add_loop_test(
+		tcase, a_thread_does_not_wait_for_a_lock_that_it_has_kept_through_a_stop, 0, 2);
+	tcase_add_test(tcase, a_shutdown_ends_once_the_lost_lock_is_released);
 	tcase_add_test(tcase, the_call_that_finds_the_loss_has_the_hint_too);
 	tcase_add_test(tcase, there_is_no_hint_with_reconnect_ms_or_at_a_close);
 	tcase_add_test(tcase, the_simple_interface_omits_the_hint);

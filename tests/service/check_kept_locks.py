@@ -190,17 +190,18 @@ class FlushedRelease(RestartCase):
         uneven = world.Daemon(f"[mutex *]\nurl = {self.redis.url}\nkey = lock:{{name}}\nslots = 2\nannounce = yes\n")
         self.addCleanup(uneven.end)
         self.assertRegex(ask(uneven, "ACQUIRE uneven owner=none wait=forever"), "^OK")
-        programs = self.start_holders("on-warning", "open-request", "on-failure")
+        programs = self.start_holders("on-warning", "open-request")
         self.restart()
         self.take_step(programs, "flushed")
         self.assert_kept(*programs)
         self.take_step(programs, "callback")
         self.assert_freed(*programs)
 
-    def test_next_call_releases_one_lock_and_resumes_the_other(self) -> None:
-        programs = self.start_holders("second-lock")
+    def test_next_call_repeats_the_release_and_resumes_another_lock(self) -> None:
+        programs = self.start_holders("second-lock", "on-failure")
         self.restart()
         self.take_step(programs, "flushed")
+        self.assert_kept(*programs)
         self.take_step(programs, "called")
         self.assert_freed(*programs)
         self.assert_kept("second")

@@ -125,8 +125,7 @@ class Survival(RestartCase):
         self.assertEqual(self.host.wait(), 0)
         self.assert_job_is_stopped()
         for name in self.programs:
-            limit_s = 3600 if name in ("socket-pid", "c-pid", "node") else 300
-            self.assertIn(self.redis.ask("TTL", f"lock:{name}"), range(limit_s - 30, limit_s + 6), name)
+            self.assertIn(self.redis.ask("TTL", f"lock:{name}"), range(270, 306), name)
 
     def test_after_a_stop_the_lock_of_a_process_expires(self) -> None:
         self.take(f"job owner=pid:{os.getpid()} renew=yes ttl=2000")

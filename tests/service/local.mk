@@ -12,6 +12,7 @@ TESTS += \
 	tests/service/check_new_url.py \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
+	tests/service/check_orphans.py \
 	tests/service/check_plain_clients.py \
 	tests/service/check_plain_replicas.py \
 	tests/service/check_quorum_tries.py \

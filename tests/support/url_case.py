@@ -12,6 +12,7 @@ SIGHUP, and exits at the end of its input without releasing anything. It answers
 
 The holders of the libraries also take these:
 
+    check                ok, unless the lock is lost
     queue NAME           ok; a thread or task waits for the lock, and reports its result on standard error
     crowd N              ok N_GRANTED, after asking for n0, n1 and so on at once; not in blocking Python
     fork                 ok, after a child has exited normally

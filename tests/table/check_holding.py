@@ -78,9 +78,6 @@ class Lock(HoldingCase):
     def test_lock_outlasts_a_restart_and_a_crash(self) -> None:
         holder = self.hold()
         self.restart(RESTART)
-        if (self.client, self.daemon_kind) == ("node", "sidecar"):  # as doc/containers.md says
-            self.assertEqual(holder.ask("lost"), "lost")
-            return
         self.command("exists", "a")
         self.restart(CRASH)
         self.assert_kept(holder)

@@ -174,6 +174,8 @@ static int obey(struct holder *holder, const char *line)
 	} else if (strcmp(line, "lost\n") == 0) {
 		dispatch_until(holder, &holder->is_lost);
 		strcpy(holder->reply, "lost");
+	} else if (strcmp(line, "check\n") == 0) {
+		error = redmutex_check(holder->rm, holder->lock.lock, NULL);
 	} else if (strcmp(line, "list\n") == 0) {
 		error = redmutex_list_all_hosts(holder->rm, NULL, add_name, holder);
 	} else if (strcmp(line, "close\n") == 0) {

@@ -29,6 +29,7 @@ const verbs = {
         return `ok ${results.filter(({ status }) => status === "fulfilled").length}`;
     },
     release: () => lock.release(),
+    check: () => lock.signal.throwIfAborted(),
     lost: async () => (lock.signal.aborted || (await once(lock.signal, "abort"))) && "lost",
     list: async () => ["ok", ...(await client.list()).filter((info) => info.locked).map((info) => info.name)].join(" "),
     ping: async () => void (await client.request("PING")),

@@ -57,6 +57,8 @@ async def serve(client: Any) -> None:
                 reply = f"ok {sum(not isinstance(result, Exception) for result in crowd)}"
             elif verb == "release":
                 await result_of(lock.release())
+            elif verb == "check":
+                await result_of(lock.check())
             elif verb == "lost":
                 await result_of(lock.lost.wait())
                 reply = "lost"

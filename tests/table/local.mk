@@ -29,4 +29,5 @@ TESTS += \
 	tests/table/check_scope.py \
 	tests/table/check_simple.py \
 	tests/table/check_start.py \
+	tests/table/check_stop.py \
 	tests/table/check_warnings.py
