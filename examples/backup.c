@@ -17,7 +17,7 @@ int main(void)
 	redmutex_t *rm;
 	int is_held, error;
 
-	connection.restart_wait_ms = 15000; // keep the lock if the service restarts
+	connection.restart_wait_ms = 15000; // keep waiting if the service restarts
 	connection.login_wait_ms = 60000;   // with a URL, wait if Redis starts late
 	if (redmutex_connect(&rm, NULL, &connection) < 0)
 		errx(1, "%s", redmutex_error_text(NULL));

@@ -80,8 +80,8 @@ int main(int argc, char **argv)
 	redmutex_t *rm;
 	int error;
 
-	connect_options.restart_wait_ms = 15 * 1000; /* keep the lock if the service restarts */
-	options.renew = REDMUTEX_RENEW_YES;	     /* and for as long as the work takes */
+	connect_options.restart_wait_ms = 15 * 1000; /* keep waiting if the service restarts */
+	options.renew = REDMUTEX_RENEW_YES;	     /* however long the work takes */
 	options.wait_ms = 60 * 1000;
 	connect_options.login_wait_ms = options.wait_ms; /* with a URL, Redis may start late */
 	error = redmutex_connect(&rm, NULL, &connect_options);
