@@ -9,7 +9,7 @@
 #include "oracle.h"
 
 #define FOREACH_JOB(var, world)                                                                    \
-	for (struct job *var = (world)->jobs; var < (world)->jobs + (world)->n_jobs; var++)
+	for (struct job *var = (world)->jobs; var && var < (world)->jobs + (world)->n_jobs; var++)
 
 static bool is_valid(const struct job *job)
 {
