@@ -185,6 +185,18 @@ START_TEST(the_key_is_released_if_the_waiter_leaves)
 }
 END_TEST
 
+START_TEST(request_that_comes_just_after_the_waiter_left_is_delayed_too)
+{
+	world_acquire(call_of(2), client_of(2), CLOCK_NEVER);
+	answer_without_counter(STORE_OK, true);
+	request_cancel(&call_of(2)->request);
+	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+	world_pass_ms(0);
+	answer_without_counter(STORE_OK, true);
+	expect_grant_after_ms(2000);
+}
+END_TEST
+
 START_TEST(grace_period_outlasts_an_upgrade)
 {
 	const int64_t end_us = world_now_us + GRACE_US;
@@ -387,6 +399,7 @@ int main(void)
 	tcase_add_test(tc, try_fails_a_command_timeout_after_the_grace_period);
 	tcase_add_test(tc, waiter_that_hangs_up_in_the_grace_period_is_cancelled);
 	tcase_add_test(tc, the_key_is_released_if_the_waiter_leaves);
+	tcase_add_test(tc, request_that_comes_just_after_the_waiter_left_is_delayed_too);
 	tcase_add_test(tc, grace_period_outlasts_an_upgrade);
 	tcase_add_loop_test(tc, waiter_allows_for_a_live_holder_after_a_server_restart, 0, 3);
 	tcase_add_loop_test(tc, restarted_server_delays_a_try_until_its_doubt_is_over, 0, 3);
