@@ -21,10 +21,10 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 	if (!entry->same_boot)
 		return NULL;
 	if (entry->kind == HOLDER_CONNECTION && !id.proof) {
-		id.pid = entry->lock.credentials.pid;
-		id.orphaned_us =
+		const int64_t orphaned_us =
 			entry->unseen_us ? entry->unseen_us : server->report.stats.started_us;
-		return table_find_absent(server->table, &id, id.orphaned_us);
+
+		return table_find_orphan(server->table, &entry->lock.credentials, orphaned_us);
 	}
 	if (entry->kind == HOLDER_PID) {
 		struct owner *owner;

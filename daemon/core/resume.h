@@ -30,6 +30,13 @@ void table_expect_waiters(struct table *table);
  */
 struct holder *table_find_absent(struct table *table, const struct holder_id *id,
 				 int64_t unseen_us);
+/*
+ * As table_find_absent(), for a connection without a proof.
+ * @credentials: of the process that made the connection; the pid is 0 if it is not known
+ * @orphaned_us: when a daemon first found the connection ended; not 0
+ */
+struct holder *table_find_orphan(struct table *table, const struct credentials *credentials,
+				 int64_t orphaned_us);
 /* As table_find_absent(), but leaves the first check to a later table_tick(). Never NULL. */
 struct holder *table_add_absent(struct table *table, const struct holder_id *id, int64_t unseen_us);
 

@@ -117,14 +117,21 @@ static enum liveness check_process(struct survivors *survivors, const struct hol
 	return id->pid_namespace == INITIAL_PID_NAMESPACE ? HOLDER_ALIVE : HOLDER_UNSEEN;
 }
 
+/* An orphan's start time is not known. If its pid is reused, its locks stay for their leases. */
+static enum liveness check_orphan(const struct holder_id *id)
+{
+	if (id->pid <= 0)
+		return HOLDER_UNSEEN;
+	return has_ended(id->pid) ? HOLDER_DEAD : HOLDER_ALIVE;
+}
+
 static enum liveness check_holder(struct life_probe *probe, const struct holder_id *id)
 {
 	struct survivors *survivors = container_of(probe, struct survivors, probe);
 	enum liveness liveness = HOLDER_UNSEEN;
 
-	/* If the pid was reused, the locks only stay for their leases. */
 	if (id->orphaned_us)
-		return id->pid > 0 && has_ended(id->pid) ? HOLDER_DEAD : HOLDER_UNSEEN;
+		return check_orphan(id);
 	if (id->proof && survivors->proof_directory)
 		liveness = proof_check(survivors->proof_directory, id->uid, id->proof);
 	return liveness == HOLDER_UNSEEN && id->pid ? check_process(survivors, id) : liveness;
