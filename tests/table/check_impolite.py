@@ -262,11 +262,7 @@ class Faults(ImpoliteCase):
         self.replace_daemon(RESTART)
         if self.client == "python":  # it resumes its lock in a background thread, which runs during a step
             self.idle = list(self.programs.values())
-        if (self.client, self.daemon_kind) == ("node", "sidecar"):  # its lock belongs to the connection
-            self.assert_checks("lost")
-            self.assert_blocks_end("lost")
-        else:
-            self.assert_kept()
+        self.assert_kept()
 
     @can_stop
     def test_stop_ends_only_a_job(self) -> None:
