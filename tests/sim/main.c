@@ -27,7 +27,7 @@ static void usage(FILE *to)
 {
 	fputs("usage: sim [--seed N | --seeds A-B] [--steps N] [--minutes N]\n"
 	      "           [--nodes N] [--nested] [--fleet] [--slow] [--once] [--replicas]\n"
-	      "           [--drains] [--trace]\n"
+	      "           [--drains] [--stops] [--trace]\n"
 	      "  --seed N       run the simulation with this seed\n"
 	      "  --seeds A-B    run it with each of these seeds (default 1-400)\n"
 	      "  --steps N      steps before everything has to come to rest (default 10000)\n"
@@ -39,6 +39,7 @@ static void usage(FILE *to)
 	      "  --once         with work that must succeed once\n"
 	      "  --replicas     with wait_replicas, and replicas that are often away\n"
 	      "  --drains       with daemons that are drained at random\n"
+	      "  --stops        with frequent stops, restarts, shutdowns and crashes\n"
 	      "  --trace        print everything that happens\n",
 	      to);
 }
@@ -66,13 +67,21 @@ static double now(void)
 int main(int argc, char **argv)
 {
 	static const struct option options[] = {
-		{"seed", required_argument, NULL, 's'},	 {"seeds", required_argument, NULL, 'S'},
-		{"steps", required_argument, NULL, 'n'}, {"minutes", required_argument, NULL, 'm'},
-		{"nodes", required_argument, NULL, 'N'}, {"trace", no_argument, NULL, 't'},
-		{"help", no_argument, NULL, 'h'},	 {"nested", no_argument, NULL, 'j'},
-		{"fleet", no_argument, NULL, 'F'},	 {"slow", no_argument, NULL, 'w'},
-		{"once", no_argument, NULL, 'o'},	 {"replicas", no_argument, NULL, 'r'},
-		{"drains", no_argument, NULL, 'd'},	 {0},
+		{"seed", required_argument, NULL, 's'},
+		{"seeds", required_argument, NULL, 'S'},
+		{"steps", required_argument, NULL, 'n'},
+		{"minutes", required_argument, NULL, 'm'},
+		{"nodes", required_argument, NULL, 'N'},
+		{"trace", no_argument, NULL, 't'},
+		{"help", no_argument, NULL, 'h'},
+		{"nested", no_argument, NULL, 'j'},
+		{"fleet", no_argument, NULL, 'F'},
+		{"slow", no_argument, NULL, 'w'},
+		{"once", no_argument, NULL, 'o'},
+		{"replicas", no_argument, NULL, 'r'},
+		{"drains", no_argument, NULL, 'd'},
+		{"stops", no_argument, NULL, 'p'},
+		{0},
 	};
 	uint64_t from = 1, to = 400, steps = 10000, taken = 0, worlds = 0;
 	uint64_t grants = 0, refused = 0, lost = 0, unavailable = 0, commands = 0;
@@ -119,6 +128,9 @@ int main(int argc, char **argv)
 			break;
 		case 'd':
 			world.drains = true;
+			break;
+		case 'p':
+			world.stops = true;
 			break;
 		case 't':
 			world.verbose = true;

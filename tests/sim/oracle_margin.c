@@ -18,7 +18,7 @@ static int64_t least_margin_us(int64_t ttl_us)
 void oracle_note_margin(struct sim_lock *held)
 {
 	const struct claim *claim = lock_claim(held->lock);
-	const bool is_owed = held->renew && !held->is_cut && !claim->is_margin_due;
+	const bool is_owed = held->renew && !held->cut_ttl_ms && !claim->is_margin_due;
 
 	held->claim_ttl_us = held->claim_ttl_us ? min_i64(held->claim_ttl_us, claim->lease.ttl_us)
 						: claim->lease.ttl_us;

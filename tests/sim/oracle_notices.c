@@ -83,6 +83,7 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 	case LOST_SHUTDOWN:
 		if (!daemon->stopping)
 			world_fail(world, "d%d: does not stop, but tells so", daemon->index);
+		restart_check_notice(held);
 		break;
 	case LOST_RELEASED:
 	case N_LOST_REASONS:
@@ -112,10 +113,10 @@ static void check_cut_lease(const struct sim_lock *held)
 	const struct sim_key *key = &world->server.keys[held->at_key];
 	const struct lock *lock = held->lock;
 	const int64_t needed_us =
-		max_i64(GOODBYE_TTL_MS * MS, lock->hold_until_us - local_now(held->daemon));
+		max_i64(held->cut_ttl_ms * MS, lock->hold_until_us - local_now(held->daemon));
 	int64_t left_us;
 
-	if (!held->is_cut || held->was_extended || lock_claim(lock)->internal ||
+	if (!held->cut_ttl_ms || held->was_extended || lock_claim(lock)->internal ||
 	    world->traits.n_nodes || !key_is(key, held->value))
 		return;
 	if (mutex_value_is_unconfirmed(lock->mutex, held->value) || lock_claim(lock)->late_ttl_ms)
@@ -126,11 +127,11 @@ static void check_cut_lease(const struct sim_lock *held)
 			   held->daemon->index, held->token, (long long)(left_us / MS));
 }
 
-void oracle_lease_cut(struct sim_lock *held)
+void oracle_lease_cut(struct sim_lock *held, int64_t ttl_ms)
 {
 	TRACE(held->daemon->world, "d%d: goodbye of %t", held->daemon->index,
 	      trace_tag(held->token));
-	held->is_cut = true;
+	held->cut_ttl_ms = ttl_ms;
 	if (held->lock->renew && !held->renew)
 		held->renewed_from_us = held->daemon->world->now_us;
 	held->renew = held->lock->renew;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/goodbye.h"
 #include "core/resume.h"
 #include "oracle.h"
 #include "proto/basics.h"
@@ -13,14 +14,14 @@
 
 /*
  * A holder whose daemon has ended. It may be busy for long, die, or resume its lock early or late.
- * Its proof is open for as long as the oracle's lock is live.
+ * Its proof is open, or an orphan's process runs, for as long as the oracle's lock is live.
  */
 struct survivor {
 	struct daemon *daemon;
 	char token[TOKEN_SIZE];
 	struct credentials credentials;
 	struct holder session;
-	bool can_resume;   /* false: its proof came with the notice of a restart, which is unread */
+	bool can_resume;   /* false: a plain client, which never sends RESUME */
 	bool is_connected; /* it has resumed the lock with the present daemon */
 	struct event event;
 	LIST_ENTRY(survivor) entry;
@@ -36,15 +37,16 @@ static bool is_unseen(uint64_t proof)
 enum liveness restart_check_holder(struct life_probe *probe, const struct holder_id *id)
 {
 	const struct daemon *daemon = container_of(probe, struct daemon, probe);
+	const uint64_t number = id->orphaned_us ? (uint64_t)id->pid : id->proof;
 	const struct sim_lock *held;
 	const struct client *client;
 
 	TAILQ_FOREACH (client, &daemon->clients, entry)
-		if (client->session_open && client->session.proof == id->proof)
+		if (client->session_open && client->session.proof == number)
 			return HOLDER_ALIVE;
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
-		if (held->live && held->has_survived && held->proof == id->proof)
-			return is_unseen(id->proof) ? HOLDER_UNSEEN : HOLDER_ALIVE;
+		if (held->live && held->has_survived && held->proof == number)
+			return is_unseen(number) ? HOLDER_UNSEEN : HOLDER_ALIVE;
 	return HOLDER_DEAD;
 }
 
@@ -104,6 +106,7 @@ static void resume(struct survivor *survivor, struct sim_lock *held)
 		return;
 	}
 	survivor->is_connected = true;
+	held->is_orphan = false;
 	held->proof = survivor->session.proof; /* the old proof is closed now */
 }
 
@@ -151,7 +154,7 @@ static void survivor_acts(struct world *world, struct event *event)
 
 	if (held && !held->live)
 		held = NULL;
-	if (!held || world->calm || chance(world, 3000)) {
+	if (!held || world->calm || chance(world, held->is_orphan ? 1000 : 3000)) {
 		if (die(survivor, held))
 			survivor_free(survivor);
 		else
@@ -170,7 +173,7 @@ static void survive(struct sim_lock *held)
 
 	survivor->daemon = survivor->event.daemon = held->daemon;
 	survivor->event.run = survivor_acts;
-	survivor->can_resume = !held->client->is_unaware;
+	survivor->can_resume = held->is_orphan ? held->proof % 2 == 0 : !held->client->is_unaware;
 	survivor->credentials = held->lock->credentials;
 	memcpy(survivor->token, held->token, TOKEN_SIZE);
 	LIST_INSERT_HEAD(&held->daemon->survivors, survivor, entry);
@@ -183,6 +186,24 @@ static bool can_survive(const struct sim_lock *held)
 {
 	return held->live && held->proof && held->client && held->client->session_open &&
 	       held->kind == HOLDER_CONNECTION;
+}
+
+/* Most clients without a proof are still at work when their daemon ends. The others end with it. */
+static void make_orphans(struct client *client)
+{
+	struct world *world = client->daemon->world;
+	struct sim_lock *held;
+
+	if (!world->traits.resumes || !client->session_open || client->session.proof ||
+	    chance(world, 3000))
+		return;
+	world->n_proofs++;
+	TAILQ_FOREACH (held, &client->daemon->locks, daemon_entry) {
+		if (held->client != client || held->kind != HOLDER_CONNECTION || !held->live)
+			continue;
+		held->is_orphan = true;
+		held->proof = world->n_proofs;
+	}
 }
 
 /* Remembers the client's place in a queue, so that it can ask the next daemon for it. */
@@ -233,6 +254,62 @@ bool restart_is_due(const struct daemon *daemon)
 	return false;
 }
 
+enum stop_kind restart_choose_stop(struct world *world)
+{
+	if (!world->traits.resumes)
+		return STOP_PLAIN;
+	if (chance(world, world->stops ? 3300 : 6000))
+		return STOP_RESTART;
+	return !world->nested && chance(world, 5000) ? STOP_SHUTDOWN : STOP_PLAIN;
+}
+
+static const struct lock *lock_of(const struct sim_lock *held)
+{
+	const struct mutex *mutex = held->known ? daemon_mutex(held->daemon, held->mutex) : NULL;
+
+	return mutex ? mutex_find_lock(mutex, held->token) : NULL;
+}
+
+/* The lease must outlast the shutdown, but not by much. A detached lock outlasts the host. */
+static void check_shutdown_lease(const struct sim_lock *held, const struct lock *lock)
+{
+	struct daemon *daemon = held->daemon;
+	const int64_t cut_us = SHUTDOWN_TTL_MS * MS, left_us = lock_left_us(lock);
+	const int64_t before_us = held->end_us - local_now(daemon);
+	const bool is_detached = held->kind == HOLDER_NOBODY;
+
+	if (left_us < (is_detached ? before_us : min_i64(before_us, cut_us * 9 / 10)))
+		world_fail(daemon->world, "d%d: the shutdown leaves %.6s only %lld ms",
+			   daemon->index, held->token, (long long)(left_us / MS));
+	if (!is_detached && left_us > cut_us)
+		world_fail(daemon->world, "d%d: %.6s stays for %lld ms after the shutdown",
+			   daemon->index, held->token, (long long)(left_us / MS));
+}
+
+void restart_expect_shutdown(struct daemon *daemon)
+{
+	struct sim_lock *held;
+
+	TRACE(daemon->world, "d%d: the host shuts down", daemon->index);
+	daemon_settle(daemon);
+	table_expect_shutdown(daemon->table);
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
+		const struct lock *lock = lock_of(held);
+
+		if (!lock || !held->live)
+			continue;
+		check_shutdown_lease(held, lock);
+		if (lock->lease.ttl_us != SHUTDOWN_TTL_MS * MS)
+			continue;
+		if (held->lock)
+			oracle_lease_cut(held, SHUTDOWN_TTL_MS);
+		held->cut_ttl_ms = SHUTDOWN_TTL_MS;
+		held->renew = lock->renew;
+		held->ttl_us = min_i64(held->ttl_us, lock->lease.ttl_us);
+		held->end_us = local_now(daemon) + lock_left_us(lock);
+	}
+}
+
 void restart_part(struct daemon *daemon)
 {
 	struct survivor *survivor;
@@ -248,19 +325,25 @@ void restart_part(struct daemon *daemon)
 			survivor->is_connected = false;
 }
 
-/* The client works on without reading, so for the oracle its locks stay live. */
+/*
+ * The client works on, so for the oracle its locks stay live. If it reads in the background, that
+ * closes the proof of its notices, and it becomes an orphan.
+ */
 static void miss_notices(struct client *client, uint64_t proof)
 {
 	struct daemon *daemon = client->daemon;
+	const bool reads = chance(daemon->world, 3000);
+	const uint64_t pid = ++daemon->world->n_proofs;
 	struct sim_lock *held;
 
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
 		if (held->client != client || held->kind != HOLDER_CONNECTION || !held->live)
 			continue;
-		TRACE(daemon->world, "d%d: the holder of %t reads nothing", daemon->index,
+		TRACE(daemon->world, "d%d: the holder of %t ignores its loss", daemon->index,
 		      trace_tag(held->token));
 		client->is_unaware = true;
-		held->proof = proof;
+		held->is_orphan = reads;
+		held->proof = reads ? pid : proof;
 		survive(held);
 		client_forget_lock(client, held);
 		held->client = NULL;
@@ -278,7 +361,7 @@ void restart_announce(struct daemon *daemon)
 	TAILQ_FOREACH (client, &daemon->clients, entry) {
 		const uint64_t proof = ++world->n_proofs;
 
-		if (!client->session_open)
+		if (!client->session_open || client->session.proof)
 			continue;
 		if (client->session.n_owned > 0 && chance(world, 7000))
 			miss_notices(client, proof);
@@ -303,6 +386,8 @@ void restart_note_exit(struct daemon *daemon)
 
 	LIST_FOREACH (survivor, &daemon->survivors, entry)
 		survivor->is_connected = false;
+	TAILQ_FOREACH (client, &daemon->clients, entry)
+		make_orphans(client);
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
 		if (can_survive(held))
 			survive(held);
@@ -313,8 +398,15 @@ void restart_note_exit(struct daemon *daemon)
 struct holder *restart_find_holder(struct daemon *daemon, const struct journal_cell *cell)
 {
 	const struct holder_id id = {.proof = cell->lock.proof, .uid = cell->lock.credentials.uid};
+	const struct sim_lock *held = oracle_find(daemon->world, cell->token);
+	const struct credentials process = {.pid = (pid_t)held->proof, .uid = id.uid};
 
-	return id.proof ? table_find_absent(daemon->table, &id, 0) : NULL;
+	if (id.proof)
+		return table_find_absent(daemon->table, &id, 0);
+	if (!held->is_orphan)
+		world_fail(daemon->world, "d%d: the journal lacks the proof of %.6s", daemon->index,
+			   held->token);
+	return table_find_orphan(daemon->table, &process, local_now(daemon));
 }
 
 void restart_free_survivors(struct daemon *daemon)
@@ -362,7 +454,7 @@ void restart_forget_guesses(struct daemon *daemon)
 bool restart_is_overdue(const struct sim_lock *held)
 {
 	/* A lock is renewed for an unseen holder for one lease, which began after its grant. */
-	return held->has_survived && is_unseen(held->proof) &&
+	return held->has_survived && (held->is_orphan || is_unseen(held->proof)) &&
 	       held->daemon->world->now_us - held->granted_us > held->ttl_us * 9 / 10;
 }
 
@@ -383,11 +475,41 @@ void restart_check_dead(const struct daemon *daemon)
 	const int64_t awake_us = max_i64(daemon->resumed_us, daemon->upgraded_us);
 	const struct sim_lock *held;
 
-	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
-		if (held->known && held->died_us && !daemon->frozen &&
+	/* During a stop, the session of a dead survivor may still be open. */
+	if (daemon->frozen || daemon->stopping)
+		return;
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
+		const struct lock *orphan = held->is_orphan && !held->lock ? lock_of(held) : NULL;
+
+		if (held->known && held->died_us &&
 		    world->now_us > max_i64(held->died_us, awake_us) + 1020 * MS)
 			world_fail(world, "d%d: %.6s outlives its dead holder", daemon->index,
 				   held->token);
+		if (orphan && orphan->renew &&
+		    world->now_us > awake_us + orphan->lease.ttl_us * 102 / 100 + 1020 * MS)
+			world_fail(world, "d%d: %.6s is renewed for an orphan beyond one lease",
+				   daemon->index, held->token);
+	}
+}
+
+void restart_check_notice(const struct sim_lock *held)
+{
+	const struct daemon *daemon = held->daemon;
+
+	if (daemon->stop_kind != STOP_SHUTDOWN && can_survive(held))
+		world_fail(daemon->world, "d%d: %.6s could be resumed, but is reported as lost",
+			   daemon->index, held->token);
+}
+
+void restart_check_all_told(const struct daemon *daemon)
+{
+	const struct sim_lock *held;
+
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
+		if (can_survive(held))
+			world_fail(daemon->world,
+				   "d%d: the holder of %.6s is not told of the shutdown",
+				   daemon->index, held->token);
 }
 
 void restart_check_stop(struct daemon *daemon)

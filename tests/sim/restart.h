@@ -11,9 +11,12 @@ void restart_offer_proof(struct client *client);
 
 /* True while a client has several locks. Restarts at random times would seldom meet that. */
 bool restart_is_due(const struct daemon *daemon);
+enum stop_kind restart_choose_stop(struct world *world);
+/* Does what the daemon does first at the host's shutdown, and checks the leases that result. */
+void restart_expect_shutdown(struct daemon *daemon);
 /* Does what the daemon does first at a restart: parts with the sessions that have a proof. */
 void restart_part(struct daemon *daemon);
-/* Tells the other sessions of their loss. Most of their clients are at work, and do not read it. */
+/* Tells the sessions without a proof of their loss. Most of their clients continue their work. */
 void restart_announce(struct daemon *daemon);
 /* Does what the daemon does when the grace of a stop is over. */
 void restart_end_grace(struct daemon *daemon);
@@ -35,8 +38,12 @@ void restart_forget_guesses(struct daemon *daemon);
 bool restart_is_overdue(const struct sim_lock *held);
 /* The daemon has dropped a lock without a notice. Fails if a survivor still relies on it. */
 void restart_check_dropped(const struct sim_lock *held);
-/* Fails if the daemon keeps the lock of a survivor that has died more than a second ago. */
+/* Fails if the daemon keeps a dead survivor's lock for a second, or an orphan's beyond a lease. */
 void restart_check_dead(const struct daemon *daemon);
+/* The holder is told that its daemon stops. Fails if it could have resumed its lock instead. */
+void restart_check_notice(const struct sim_lock *held);
+/* Call it after table_stop() at a shutdown. Fails if a connection was not told of its loss. */
+void restart_check_all_told(const struct daemon *daemon);
 /* Call it after restart_end_grace(). Fails if the lock of a dead survivor would stay. */
 void restart_check_stop(struct daemon *daemon);
 /* Lets the core check the mutex's absent holders. Fails if a dead one keeps an exclusive lock. */

@@ -18,6 +18,8 @@ divisor=10
 "$sim" --seeds "${SIM_REPLICAS_SEEDS:-1-$((300 / divisor))}" --replicas || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --replicas --nodes 3 || exit
 "$sim" --seeds "${SIM_SLOW_SEEDS:-1-$((50 / divisor))}" --replicas --once --slow || exit
+"$sim" --seeds "${SIM_STOPS_SEEDS:-1-$((300 / divisor))}" --stops || exit
+"$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --stops --nodes 3 || exit
 "$sim" --seeds "${SIM_DRAINS_SEEDS:-1-$((300 / divisor))}" --drains || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-$((50 / divisor))}" --drains --nodes 3 || exit
 "$sim" --seeds "${SIM_SLOW_SEEDS:-1-$((50 / divisor))}" --drains --once --slow || exit

@@ -97,6 +97,8 @@ void world_fail(struct world *world, const char *format, ...)
 		printf(" --replicas");
 	if (world->drains)
 		printf(" --drains");
+	if (world->stops)
+		printf(" --stops");
 	puts(" --trace");
 	fflush(stdout);
 	_Exit(1);

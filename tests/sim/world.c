@@ -139,11 +139,13 @@ static void mishap(struct world *world, struct event *event)
 						   ? 2 * traits->timeout_ms * MS
 						   : 2 * traits->ttl_ms * MS % (10 * SECOND) + 1));
 	} else if (restart_is_due(daemon)) {
-		daemon_stop(daemon, true);
+		daemon_stop(daemon, STOP_RESTART);
+	} else if (world->stops && lot >= 60 && lot < 90) {
+		daemon_stop(daemon, restart_choose_stop(world));
 	} else if (lot < 50 && traits->crashes) {
 		daemon_crash(daemon);
 	} else if (lot < 60 && traits->stops) {
-		daemon_stop(daemon, traits->resumes && chance(world, 6000));
+		daemon_stop(daemon, restart_choose_stop(world));
 	} else if (lot < 75 && traits->reloads) {
 		daemon_reload(daemon);
 	} else if (lot < 85 && traits->cut) {
@@ -296,6 +298,8 @@ static void choose_traits(struct world *world)
 		t->crashes = chance(world, 4000);
 		t->stops = chance(world, 3000);
 		t->resumes = (t->crashes || t->stops) && world->seed % 5 < 3;
+		if (world->stops)
+			t->crashes = t->stops = t->resumes = true;
 		/*
 		 * A start after a crash needs the section of each mutex, so reloads must not remove
 		 * any.
@@ -347,6 +351,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	const bool verbose = world->verbose, nested = world->nested;
 	const bool only_fleets = world->only_fleets, slow_jobs = world->slow_jobs;
 	const bool once = world->once, replicas = world->replicas, drains = world->drains;
+	const bool stops = world->stops;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
@@ -357,6 +362,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	world->once = once;
 	world->replicas = replicas;
 	world->drains = drains;
+	world->stops = stops;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -463,7 +469,7 @@ static void come_to_rest(struct world *world)
 	TRACE(world, "at rest");
 	world->ending = true;
 	for (int i = 0; i < traits->n_daemons; i++)
-		daemon_stop(&world->daemons[i], false);
+		daemon_stop(&world->daemons[i], STOP_PLAIN);
 	for (bool any = true; any;) {
 		any = false;
 		for (int i = 0; i < traits->n_daemons; i++)
