@@ -127,6 +127,31 @@ bool process_survives(const struct process *process, int signo)
 	return process_ignores(process, signo) || process_catches(process, signo);
 }
 
+bool process_ignores_keyboard(const struct process *process)
+{
+	return process_ignores(process, SIGINT) && process_ignores(process, SIGQUIT);
+}
+
+bool process_getenv(pid_t pid, const char *name, char *out, size_t size)
+{
+	const size_t len = strlen(name);
+	char path[32], *entry = NULL;
+	size_t entry_size = 0;
+	FILE *file;
+
+	out[0] = '\0';
+	snprintf(path, sizeof(path), "/proc/%d/environ", (int)pid);
+	file = fopen(path, "re");
+	if (file == NULL)
+		return false;
+	while (getdelim(&entry, &entry_size, '\0', file) > 0)
+		if (strncmp(entry, name, len) == 0 && entry[len] == '=')
+			snprintf(out, size, "%s", entry + len + 1);
+	free(entry);
+	fclose(file);
+	return true;
+}
+
 bool process_is_ancestor(pid_t pid)
 {
 	struct process process = {.parent = getppid()};

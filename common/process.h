@@ -46,6 +46,16 @@ bool process_read(pid_t pid, struct process *process);
 bool process_ignores(const struct process *process, int signo);
 bool process_catches(const struct process *process, int signo);
 bool process_survives(const struct process *process, int signo);
+/* True if it ignores SIGINT and SIGQUIT, as the background jobs of a script do. */
+bool process_ignores_keyboard(const struct process *process);
+
+/*
+ * process_getenv - read a variable of the environment with which a process has started
+ * @out: receives the value, which may be truncated; "" if the variable is not set
+ *
+ * Return: false if the process may not be inspected.
+ */
+bool process_getenv(pid_t pid, const char *name, char *out, size_t size);
 
 /* process_is_ancestor - true if the caller descends from @pid */
 bool process_is_ancestor(pid_t pid);

@@ -44,6 +44,7 @@ command_sources = \
 	client/cli/run/run.c \
 	client/cli/run/schedule.c \
 	client/cli/run/schedule_option.c \
+	client/cli/run/servers.c \
 	client/cli/run/slot_env.c \
 	client/cli/signals.c \
 	client/cli/subcommand.c \

@@ -21,6 +21,15 @@ FILES = {
     "checkpoint": BEGIN
     + "trap 'echo >>$1.signals' TERM; echo $$ >$1.pid; until [ -e is-open ]; do read -r _ <&8; done; : >$1.finished",
     "server": "#!/bin/sh\necho $$ >$1.pid; exec sleep infinity",
+    "reset": '#!/bin/sh\nexec env --default-signal "$@"',  # as Node.js does with its signals
+    "master": """#!/usr/bin/env python3
+import ctypes, os, subprocess, sys
+# Like the master of ssh(1), this keeps pipes to a child that stays in the job's session.
+stdout = subprocess.PIPE if sys.argv[1] == "proxy" else None
+child = subprocess.Popen(sys.argv[2:], stdin=subprocess.PIPE, stdout=stdout)
+ctypes.CDLL(None).daemon(1, 1)
+os.read(os.pipe()[0], 1)
+""",
     "Makefile": "all: a b\na b:\n\t@./step $@; true\n",
 }
 NEXT = ("sh", "-c", "if flock -n work true; then echo alone; else echo overlap; fi")
@@ -248,6 +257,11 @@ class OtherUsers(FailedJobCase):
         self.first.process.terminate()
         self.assert_is_stopped(-signal.SIGTERM)
 
+    def test_su_in_the_background(self) -> None:
+        self.start(f"su alice -c './step a; true' & {FAIL}", "a")
+        self.first.send("")
+        self.assert_is_stopped(3)
+
     def test_the_servers_of_su_are_spared(self) -> None:
         killed = "timeout 4h su alice -c 'nohup ./server b & setsid -f ./server c; read -r _ <gate' 2>/dev/null"
         self.start(f"su alice -c './server a &'; {killed}", "a", "b", "c")
@@ -283,13 +297,16 @@ class OtherUsers(FailedJobCase):
 class Servers(FailedJobCase):
     DATABASE = f"{world.REDIS} --port 0 --unixsocket sock --daemonize yes --pidfile $PWD/db.pid >/dev/null"
 
-    def assert_survives(self, program: str, script: str) -> None:
+    def assert_survives(self, program: str, script: str, shell: str = "sh") -> None:
         """The script starts a server, and writes its pid to a.pid. One job fails, and a second one is killed."""
         if not shutil.which(program):
             self.skipTest(f"{program} is not installed")
         for status in (3, -signal.SIGTERM):
-            self.start(f"export HOME=$PWD/home{status}; mkdir -m 700 $HOME; {script}\necho started; {FAIL}", "a")
+            home = f"export HOME=$PWD/home{status}; mkdir -m 700 $HOME"
+            Path("job").write_text(f"{home}; {script}\necho started; {FAIL}")
+            self.start(f"exec {shell} job", "a")
             self.first.expect("started")
+            self.pass_time(1)  # a very young process is spared more readily
             if status == 3:
                 self.first.send("")
             else:
@@ -306,6 +323,45 @@ class Servers(FailedJobCase):
 
     def test_setsid(self) -> None:
         self.assert_survives("setsid", "setsid -f ./server a")
+
+    def test_setsid_in_the_background(self) -> None:
+        self.assert_survives("setsid", "setsid ./server a &")
+
+    def test_nohup_with_a_program_that_resets_its_signals(self) -> None:
+        self.assert_survives("bash", "nohup ./reset ./server a &", shell="bash")
+
+    def test_setsid_with_a_program_that_resets_its_signals(self) -> None:
+        self.assert_survives("bash", "setsid ./reset ./server a &", shell="bash")
+
+    def test_nohup_before_redmutex_spares_no_step(self) -> None:
+        self.start(f"./step a & {FAIL}", "a", before=["env", "_=/usr/bin/nohup", "nohup"])
+        self.first.send("")
+        self.assert_finishes("a", 3)
+
+    def test_nohup_below_a_subshell(self) -> None:
+        """bash keeps one for `cd /srv && nohup ./server &`. It is stopped, since it might have more to do."""
+        self.start(f"(nohup ./server a; true) & {FAIL}", "a")
+        self.first.send("")
+        self.assert_is_stopped(3)
+        self.assertTrue(self.lives("a"))
+
+    def test_the_readers_of_a_servers_output(self) -> None:
+        self.assert_survives("nohup", "nohup sh -c 'echo; exec sleep infinity' | cat | (read -r _; exec ./server a) &")
+
+    def test_the_proxy_of_an_ssh_master(self) -> None:
+        self.assert_survives("python3", "./master proxy sh -c 'exec ./server a 4<&0 5>&1 </dev/null >/dev/null'")
+
+    def test_a_step_that_reads_from_an_ssh_master_is_not_spared(self) -> None:
+        self.start(f"./master output ./step a; {FAIL}", "a")
+        self.first.send("")
+        self.assert_finishes("a", 3)
+
+    def test_a_step_that_shares_the_jobserver_of_make_with_a_server_is_not_spared(self) -> None:
+        """make is killed, or it would wait for all holders of that pipe."""
+        Path("Makefile").write_text("all:\n\t+@setsid -f ./server b; ./step a & kill -9 $$PPID\n")
+        self.start(f"env -u MAKEFLAGS make -s -j2; {FAIL}", "a", "b")
+        self.first.send("")
+        self.assert_finishes("a", 3)
 
     def test_a_program_that_calls_daemon_as_an_ssh_master_does(self) -> None:
         program = "import ctypes, os; ctypes.CDLL(None).daemon(1, 1); os.execl('server', 'server', 'a')"

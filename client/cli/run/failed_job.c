@@ -11,11 +11,9 @@ enum {
 	RELAY_MS = 500, /* by how much a signal to the group may reach the job before the guard */
 };
 
-/* A script starts its background jobs with the signals of the keyboard ignored. */
 static bool is_shielded_from(const struct process *process, int signo)
 {
-	return (signo == SIGINT || signo == SIGQUIT) && process_ignores(process, SIGINT) &&
-	       process_ignores(process, SIGQUIT);
+	return (signo == SIGINT || signo == SIGQUIT) && process_ignores_keyboard(process);
 }
 
 /* True if the process has got the signal, or would survive if its parent passed the signal on. */

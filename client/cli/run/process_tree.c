@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
+#include "client/cli/run/servers.h"
 #include "client/cli/text.h"
 #include "common/url_control.h"
 #include "common/user_client.h"
@@ -46,10 +47,10 @@ static struct {
 } left[LEFT_MAX];
 static size_t n_left;
 
-/* See tree_cover_killed_sessions(). */
+/* See tree_note_failure(). */
 static pid_t killed_leaders[KILLED_MAX];
 static size_t n_killed;
-static bool covers_killed_sessions;
+static bool has_failed;
 
 unsigned long long tree_tick_ago(int64_t age_ms)
 {
@@ -273,6 +274,37 @@ static void leave_if_detached(const struct process *process)
 		leave(process->pid, true, process->session);
 }
 
+static void leave_helpers(pid_t server, pid_t command)
+{
+	struct server_pipes of_server, of_helper;
+
+	server_find_pipes(server, &of_server);
+	for (size_t i = 0; i < n_members && of_server.n > 0; i++) {
+		if (members[i].pid == command || is_left(members[i].pid))
+			continue;
+		server_find_pipes(members[i].pid, &of_helper);
+		if (server_needs(&of_server, &of_helper))
+			leave(members[i].pid, true, 0);
+	}
+}
+
+/* Leaves the members that are servers, and those that a detached process needs. */
+static void leave_servers(pid_t command)
+{
+	struct process guard;
+
+	if (!process_read(getpid(), &guard))
+		return;
+	for (const struct process *process = members; process < members + n_members; process++)
+		if (process->pid != command && !process->killed && !is_left(process->pid) &&
+		    server_is_launched(process, &guard, command))
+			leave(process->pid, true, 0);
+	/* The list grows meanwhile, so this also finds the helpers of helpers. */
+	for (size_t i = 0; i < n_left; i++)
+		if (left[i].is_detached)
+			leave_helpers(left[i].pid, command);
+}
+
 void tree_leave_detached(pid_t command, enum tree_look look)
 {
 	static unsigned long long settled; /* detached processes older than this tick are known */
@@ -288,8 +320,10 @@ void tree_leave_detached(pid_t command, enum tree_look look)
 		if (process->pid != command && !process->killed && !is_new_orphan)
 			leave_if_detached(process);
 	}
-	if (covers_killed_sessions)
+	if (has_failed) {
 		reclaim_killed_sessions();
+		leave_servers(command);
+	}
 }
 
 pid_t tree_reap(int *status)
@@ -305,9 +339,9 @@ pid_t tree_reap(int *status)
 	return waitpid(info.si_pid, status, 0);
 }
 
-void tree_cover_killed_sessions(void)
+void tree_note_failure(void)
 {
-	covers_killed_sessions = true;
+	has_failed = true;
 }
 
 size_t tree_find_detached(struct process *first)
@@ -386,7 +420,8 @@ static void terminate_children(const struct process *parent, const struct proces
 	if (process_survives(parent, SIGTERM))
 		return;
 	for (const struct process *child = members; child < members + n_members; child++) {
-		if (child->parent == parent->pid && !process_is_detached(child, guard)) {
+		if (child->parent == parent->pid && !is_left(child->pid) &&
+		    !process_is_detached(child, guard)) {
 			kill(child->pid, SIGTERM);
 			terminate_children(child, guard);
 		}
@@ -399,6 +434,8 @@ void tree_terminate(pid_t command)
 	const bool is_known = process_read(command, &first) && process_read(getpid(), &guard);
 
 	search(true);
+	if (is_known && !process_survives(&first, SIGTERM))
+		leave_servers(command);
 	if (kill(command, SIGTERM) == 0 && is_known)
 		terminate_children(&first, &guard);
 }

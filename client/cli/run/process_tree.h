@@ -35,17 +35,18 @@ void tree_leave_children(void);
 /* tree_leave_detached - tree_leave() for all detached processes. @command never counts as one.
  * Call this before the first signal: the end of a parent makes its children look detached. */
 void tree_leave_detached(pid_t command, enum tree_look look);
-/* tree_reap - waitpid(2) for any child, without blocking. Notes a session leader that was killed.
- */
+/* tree_reap - waitpid(2) for any child, without blocking. Notes a killed session leader. */
 pid_t tree_reap(int *status);
 /*
- * tree_cover_killed_sessions - from now on, a session whose leader was killed is not detached,
- * unless that leader had detached itself before
+ * tree_note_failure - the job has failed, and the rest of its work will be stopped
  *
- * That is what an interrupted `su -c` leaves. It starts a shell in a new session, and kills only
- * that shell. The shell's current step may hang, so call this only if the work will be stopped.
+ * From now on, tree_leave_detached() also leaves the processes that servers.h recognizes.
+ *
+ * And a session whose leader was killed is not detached, unless that leader had detached itself
+ * before. That is what an interrupted `su -c` leaves: it starts a shell in a new session, and kills
+ * only that shell. The shell's current step may hang, so it counts only where it will be stopped.
  */
-void tree_cover_killed_sessions(void);
+void tree_note_failure(void);
 /* tree_find_detached - count the living processes that tree_leave_detached() has found
  * @first: out: one of them, if there is any */
 size_t tree_find_detached(struct process *first);
@@ -69,6 +70,7 @@ size_t tree_signal(int signo);
  * tree_terminate - send SIGTERM to @command, and to the children of each process that dies of it
  *
  * A process that survives the signal may pass it on, so its descendants get none from here.
+ * Servers are spared, as after tree_note_failure().
  */
 void tree_terminate(pid_t command);
 /* tree_kill - SIGKILL until no descendant is left. Return: whether there was any. */
