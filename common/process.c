@@ -167,9 +167,21 @@ bool process_is_under_nohup(const struct process *process, const struct process 
 	return process_ignores(process, SIGHUP) && !process_ignores(guard, SIGHUP);
 }
 
+/* A process that may not be inspected belongs to another user, as is usual after sudo(8). */
+static bool may_descend_from_sudo(const struct process *process, const struct process *guard)
+{
+	char command[256], inherited[sizeof(command)];
+
+	if (!process_getenv(process->pid, "SUDO_COMMAND", command, sizeof(command)))
+		return true;
+	process_getenv(guard->pid, "SUDO_COMMAND", inherited, sizeof(inherited));
+	return command[0] != '\0' && strcmp(command, inherited) != 0;
+}
+
 /*
  * On a terminal, sudo(8) starts a session, and in it a process group for its command. A process
- * that has detached itself is in the group that it has made, or in that of its session.
+ * that has detached itself is in the group that it has made, or in that of its session, unless
+ * timeout(1) has made a group in between.
  */
 static bool is_in_session_of_sudo(const struct process *process, const struct process *guard)
 {
@@ -178,7 +190,9 @@ static bool is_in_session_of_sudo(const struct process *process, const struct pr
 	if (!guard->has_terminal || process->group == process->session ||
 	    process->group == process->pid)
 		return false;
-	return !process_read(process->session, &leader) || strcmp(leader.comm, "sudo") == 0;
+	if (process_read(process->session, &leader))
+		return strcmp(leader.comm, "sudo") == 0;
+	return may_descend_from_sudo(process, guard);
 }
 
 bool process_is_detached(const struct process *process, const struct process *guard)

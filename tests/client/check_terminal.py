@@ -20,6 +20,7 @@ SUDO = f"""#!{sys.executable}
 import os, subprocess, sys
 if os.fork() == 0:
     os.setsid()
+    os.environ["SUDO_COMMAND"] = " ".join(sys.argv[1:])
     subprocess.run(sys.argv[1:], preexec_fn=os.setpgrp)
 else:
     os.wait()
@@ -99,14 +100,15 @@ class AtTerminal(unittest.TestCase):
         until("the release", lambda: not locked())
         assert not os.path.exists(f"/proc/{pid}")
 
-    def run_with_sudo(self, shell: Terminal, script: str) -> int:
+    def run_with_sudo(self, shell: Terminal, script: str, wrapper: str = "$SUDO") -> int:
         """The script starts $WORK. Return its pid."""
         sudo, pid = Path(terminal.directory, "sudo"), Path(terminal.directory, "pid")
         sudo.write_text(SUDO)
         sudo.chmod(0o755)
         pid.write_text("")
         Path(terminal.directory, "work").write_text(f"echo $$ >{pid}; exec sleep 600")
-        shell.type(f"WORK='sh {terminal.directory}/work' redmutex run m -- {sudo} sh -c '{script}'\n")
+        variables = f"export SUDO={sudo} SUDO_COMMAND=/bin/bash WORK='sh {terminal.directory}/work'"
+        shell.type(f"{variables}; redmutex run m -- {wrapper} sh -c '{script}'\n")
         work = int(until("the work", pid.read_text))
         self.addCleanup(until, "the release", lambda: not locked())
         self.addCleanup(os.kill, work, signal.SIGKILL)
@@ -128,6 +130,11 @@ class AtTerminal(unittest.TestCase):
             self.run_with_sudo(self.prompt(), script)
             until("the release", lambda: not locked())
             self.doCleanups()
+
+    def test_a_server_below_su_and_timeout_keeps_no_lock(self) -> None:
+        """Like `su -c`, setsid(1) starts a session. timeout(1) makes a group in it, as sudo would."""
+        self.run_with_sudo(self.prompt(), 'timeout 1h sh -c "$WORK &"; true', wrapper="setsid -fw")
+        until("the release", lambda: not locked())
 
     def test_a_wait_is_shown_and_can_be_interrupted(self):
         shell = self.prompt()
