@@ -81,9 +81,11 @@ class Login(unittest.TestCase):
     def test_threads_share_one_attempt(self) -> None:
         calls = [self.pool.submit(self.client.acquire, "a", wait=0.5) for _ in range(8)]
         until("all threads", lambda: n_connecting_threads() == 8)
-        self.answer(0)
+        (wait_ms,) = until("the starter", self.waits)
+        self.answer(wait_ms)
         self.assertEqual([str(call.exception(WAIT_S)) for call in calls], ["Redis is down"] * 8)
-        self.assertEqual(self.waits(), [0])
+        self.assertEqual(self.waits(), [wait_ms])
+        self.assertGreater(wait_ms, 0, "the starter would advise how to wait longer")
 
     def test_tasks_share_one_attempt_even_if_the_first_is_cancelled(self) -> None:
         async def main() -> list[object]:
