@@ -243,6 +243,17 @@ START_TEST(restarted_server_delays_a_try_until_its_doubt_is_over)
 }
 END_TEST
 
+START_TEST(restart_during_a_grace_period_prolongs_it)
+{
+	world_acquire(call_of(1), client_of(1), 0);
+	answer_without_counter(STORE_OK, true);
+	world_pass_ms(2000);
+	world_expect(STORE_ACQUIRE)->acquire.doubt_until_us = world_now_us + 2500 * MS_US;
+	world_answer_ok(STORE_ACQUIRE, 8);
+	expect_grant_after_ms(2500);
+}
+END_TEST
+
 START_TEST(a_local_holder_gets_its_time_without_a_subscription)
 {
 	hold_and_listen();
@@ -403,6 +414,7 @@ int main(void)
 	tcase_add_test(tc, grace_period_outlasts_an_upgrade);
 	tcase_add_loop_test(tc, waiter_allows_for_a_live_holder_after_a_server_restart, 0, 3);
 	tcase_add_loop_test(tc, restarted_server_delays_a_try_until_its_doubt_is_over, 0, 3);
+	tcase_add_test(tc, restart_during_a_grace_period_prolongs_it);
 	tcase_add_test(tc, a_local_holder_gets_its_time_without_a_subscription);
 	tcase_add_test(tc, release_through_another_daemon_delays_nobody);
 	tcase_add_loop_test(tc, broken_holder_gets_its_time_at_its_own_daemon, 0, 2);

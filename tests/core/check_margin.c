@@ -92,6 +92,26 @@ START_TEST(late_release_of_a_lost_lock_leaves_the_key)
 }
 END_TEST
 
+START_TEST(internal_claim_passes_on_only_after_the_margin)
+{
+	world_settings.handoff = HANDOFF_LOCAL;
+	world_reload("key");
+	acquire(&acquire_a, &a, renewed);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	acquire(&acquire_b, &b, (struct lock_options){.ttl_ms = 3000, .renew = true});
+	acquire(&acquire_c, &c, (struct lock_options){.ttl_ms = 3000});
+	world_release(&release, acquire_a.token);
+	OUTCOME(acquire_b, OUTCOME_OK);
+	world_jump_ms(3000);
+	ck_assert_uint_eq(b.n_lost, 1);
+	world_pass_ms(999);
+	ck_assert(!acquire_c.done);
+	ck_assert_uint_eq(world_n_open(), 0);
+	world_pass_ms(1);
+	ck_assert(acquire_c.done || world_n_open() > 0);
+}
+END_TEST
+
 START_TEST(exiting_holder_has_no_margin)
 {
 	acquire(&acquire_a, &a, renewed);
@@ -114,6 +134,7 @@ int main(void)
 	tcase_add_test(tc, library_that_gets_the_claim_of_a_job_gets_a_margin);
 	tcase_add_test(tc, holder_that_reports_a_loss_leaves_a_cooldown_for_its_margin);
 	tcase_add_test(tc, late_release_of_a_lost_lock_leaves_the_key);
+	tcase_add_test(tc, internal_claim_passes_on_only_after_the_margin);
 	tcase_add_test(tc, exiting_holder_has_no_margin);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);

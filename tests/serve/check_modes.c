@@ -76,6 +76,11 @@ static void start_cluster(void)
 		 ">/dev/null",
 		 servers[0].port, servers[1].port, servers[2].port);
 	ck_assert_int_eq(system(command), 0);
+	/* A daemon that meets a young server which is down at first delays its grants. */
+	for (int i = 0; i < 3; i++)
+		AWAIT(HARNESS_WAIT_MS,
+		      strstr(redis_server_ask(&servers[i], "CLUSTER INFO"), "cluster_state:ok"),
+		      nap_ms(20), "node %d is down", i);
 	snprintf(url, sizeof(url), "redis-cluster://127.0.0.1:%d,127.0.0.1:%d", servers[0].port,
 		 servers[1].port);
 }

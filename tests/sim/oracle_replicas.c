@@ -19,10 +19,12 @@ static const char *new_value(const struct store_op *op)
 bool oracle_may_be_in_grace(struct daemon *daemon, int key, const char *value)
 {
 	const struct sim_replication *last = &daemon->replication[key];
+	const int64_t doubted_us = daemon->world->doubted_us;
 
-	return strcmp(last->confirmed, value) == 0 &&
-	       local_now(daemon) <
-		       last->confirmed_us + (daemon->world->has_doubts ? 3 * SECOND : GRACE_US);
+	if (strcmp(last->confirmed, value) != 0)
+		return false;
+	return local_now(daemon) < last->confirmed_us + GRACE_US ||
+	       (doubted_us && daemon->world->now_us < doubted_us + 3100 * MS);
 }
 
 /* Promise 7: the daemon has had its turn, and begins again at the end of the queue of hosts. */
