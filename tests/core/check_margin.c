@@ -98,17 +98,16 @@ START_TEST(internal_claim_passes_on_only_after_the_margin)
 	world_reload("key");
 	acquire(&acquire_a, &a, renewed);
 	world_answer_ok(STORE_ACQUIRE, 7);
-	acquire(&acquire_b, &b, (struct lock_options){.ttl_ms = 3000, .renew = true});
-	acquire(&acquire_c, &c, (struct lock_options){.ttl_ms = 3000});
+	acquire(&acquire_b, &b, (struct lock_options){.ttl_ms = 300, .renew = true});
+	acquire(&acquire_c, &c, renewed);
 	world_release(&release, acquire_a.token);
 	OUTCOME(acquire_b, OUTCOME_OK);
-	world_jump_ms(3000);
+	world_jump_ms(300);
 	ck_assert_uint_eq(b.n_lost, 1);
-	world_pass_ms(999);
+	world_pass_ms(99);
 	ck_assert(!acquire_c.done);
-	ck_assert_uint_eq(world_n_open(), 0);
 	world_pass_ms(1);
-	ck_assert(acquire_c.done || world_n_open() > 0);
+	OUTCOME(acquire_c, OUTCOME_OK);
 }
 END_TEST
 
