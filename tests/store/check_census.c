@@ -71,7 +71,7 @@ START_TEST(another_replica_is_noticed_although_the_numbers_are_the_same)
 }
 END_TEST
 
-#define MASTER(flags, ping, rest) "m h:1@2 " flags " - " ping " 7 1 " rest "\n"
+#define MASTER(flags, ping, rest) "m h:1@2 " flags " - " ping " 5000 1 " rest "\n"
 #define REPLICA(ping, link) "r h:3@4,name slave m " ping " 7 1 " link "\n"
 
 static const struct {
@@ -83,7 +83,8 @@ static const struct {
 	{MASTER("master,nofailover", "0", "connected 5") REPLICA("0", "connected"), true, 1},
 	{MASTER("master", "0", "connected 5") REPLICA("0", "disconnected"), true, 0},
 	{MASTER("master", "0", "connected 5") REPLICA("1700", "connected"), true, 0},
-	{MASTER("master", "1700", "connected 5") REPLICA("0", "connected"), false, 1},
+	{MASTER("master", "0", "connected 5") REPLICA("4500", "connected"), true, 1},
+	{MASTER("master", "5001", "connected 5") REPLICA("0", "connected"), false, 1},
 	{MASTER("master", "0", "disconnected 5"), false, 0},
 	{MASTER("master,fail?", "0", "connected 5"), false, 0},
 	{MASTER("master,fail", "0", "connected 5"), false, 0},
@@ -98,6 +99,17 @@ START_TEST(view_vouches_only_for_a_master_that_answers_and_has_slots)
 
 	ck_assert_int_eq(cluster_view_vouches(views[_i].view, "m", &n_alive), views[_i].vouches);
 	ck_assert_uint_eq(n_alive, views[_i].n_alive);
+}
+END_TEST
+
+START_TEST(only_a_large_cluster_ignores_a_few_judges)
+{
+	ck_assert_uint_eq(cluster_settle_count((unsigned[]){1}, 0, 0), 0);
+	ck_assert_uint_eq(cluster_settle_count((unsigned[]){1, 0}, 2, 1), 1);
+	ck_assert_uint_eq(cluster_settle_count((unsigned[]){0, 1, 0, 0, 0, 0}, 6, 4), 0);
+	ck_assert_uint_eq(cluster_settle_count((unsigned[]){0, 1, 0, 0, 1, 0}, 6, 4), 1);
+	/* Three judges would leave enough masters to promote the replica. */
+	ck_assert_uint_eq(cluster_settle_count((unsigned[]){0, 1, 0, 0}, 4, 4), 1);
 }
 END_TEST
 
@@ -161,6 +173,7 @@ int main(void)
 	tcase_add_test(tcase, another_replica_is_noticed_although_the_numbers_are_the_same);
 	tcase_add_loop_test(tcase, view_vouches_only_for_a_master_that_answers_and_has_slots, 0,
 			    ARRAY_SIZE(views));
+	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);
 	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);
 	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
 	suite_add_tcase(suite, tcase);

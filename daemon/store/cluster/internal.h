@@ -190,5 +190,8 @@ void judge_free(struct judge *judge);
  * @n_alive: out; the number of its replicas that answer
  */
 bool cluster_view_vouches(const char *view, const char *master_id, unsigned *n_alive);
+/* Return: one number for the n_alive of @n judges, of whom a verdict needs @n_needed. Sorts them.
+ */
+unsigned cluster_settle_count(unsigned *counts, unsigned n, unsigned n_needed);
 
 #endif

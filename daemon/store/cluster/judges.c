@@ -19,7 +19,7 @@
 #include "store/message.h"
 
 enum {
-	N_SPARE_JUDGES = 1,	 /* asked in addition, in case one does not vouch */
+	PING_OVERDUE_MS = 1000,
 	JUDGE_LATE_MS = 200,	 /* after this time, another master is asked too */
 	JUDGE_PAUSE_MS = 1000,	 /* before a master that has not vouched is asked again */
 	JUDGE_UNUSED_MS = 10000, /* after this time, the connection is closed */
@@ -36,30 +36,67 @@ struct judge {
 
 /* ------------------------------------------------------------------ one master's view */
 
+/* A line of CLUSTER NODES: "id address flags master ping-sent pong-received epoch link slots..." */
+struct view_line {
+	char id[SERVER_ID_SIZE], flags[64], master_id[SERVER_ID_SIZE];
+	int64_t ping_ms,
+		pong_ms; /* by the judge's clock; ping_ms is 0 unless a ping is unanswered */
+	bool is_connected, has_slots;
+};
+
+/* Reads the next valid line, and moves @at behind it. Return: false at the end of the view. */
+static bool view_next_line(const char **at, struct view_line *line)
+{
+	while (*(*at += strspn(*at, "\r\n"))) {
+		char text[1024], ping[19], pong[19], link[16], slots[2] = "";
+		const size_t len = strcspn(*at, "\r\n");
+
+		snprintf(text, sizeof(text), "%.*s", (int)min_i64(len, sizeof(text)), *at);
+		*at += len;
+		if (sscanf(text, "%40s %*s %63s %40s %18s %18s %*s %15s %1s", line->id, line->flags,
+			   line->master_id, ping, pong, link, slots) < 6)
+			continue;
+		line->ping_ms = strtoll(ping, NULL, 10);
+		line->pong_ms = strtoll(pong, NULL, 10);
+		line->is_connected = strcmp(link, "connected") == 0;
+		line->has_slots = *slots;
+		return true;
+	}
+	return false;
+}
+
+/* Return: the latest time in a view. It is close to the present, since a node pings every second.
+ */
+static int64_t view_latest_ms(const char *view)
+{
+	struct view_line line;
+	int64_t latest_ms = 0;
+
+	while (view_next_line(&view, &line))
+		latest_ms = max_i64(latest_ms, max_i64(line.ping_ms, line.pong_ms));
+	return latest_ms;
+}
+
 /*
- * A line is "id address flags master ping-sent pong-received epoch link-state slots...". A silent
- * or loading node is "connected" too, but has an unanswered ping.
+ * A silent or loading node is "connected" too, but has an unanswered ping. While a ping may only be
+ * on its way, the safe guess is that the master is silent, and that the replica is alive.
  */
 bool cluster_view_vouches(const char *view, const char *master_id, unsigned *n_alive)
 {
+	const int64_t overdue_ms = view_latest_ms(view) - PING_OVERDUE_MS;
+	struct view_line line;
 	bool is_well = false;
 
 	*n_alive = 0;
-	for (const char *at = view; *at; at += strspn(at, "\r\n")) {
-		char line[1024], id[41], flags[64], master[41], ping[24], link[16], slots[2] = "";
-		const size_t len = strcspn(at, "\r\n");
-
-		snprintf(line, sizeof(line), "%.*s", (int)min_i64(len, sizeof(line)), at);
-		at += len;
-		if (sscanf(line, "%40s %*s %63s %40s %23s %*s %*s %15s %1s", id, flags, master,
-			   ping, link, slots) < 5)
-			continue;
-		if (strcmp(link, "connected") != 0 || strcmp(ping, "0") != 0)
+	while (view_next_line(&view, &line)) {
+		if (!line.is_connected)
 			continue;
 		/* A master whose replica has taken over is still a master, but without slots. */
-		if (strcmp(id, master_id) == 0)
-			is_well = strstr(flags, "master") && !strstr(flags, ",fail") && *slots;
-		*n_alive += strcmp(master, master_id) == 0;
+		if (strcmp(line.id, master_id) == 0)
+			is_well = line.ping_ms == 0 && line.has_slots &&
+				  strstr(line.flags, "master") && !strstr(line.flags, ",fail");
+		if (strcmp(line.master_id, master_id) == 0)
+			*n_alive += line.ping_ms == 0 || line.ping_ms > overdue_ms;
 	}
 	return is_well;
 }
@@ -234,35 +271,62 @@ static void cluster_ask_about(struct node *node, int64_t since_us, int64_t n)
 	}
 }
 
+/*
+ * A master tries to reconnect to a dead node ten times a second, and shows it as connected during
+ * each try. Among many judges, a few will always do so. Return: how many of those may be ignored.
+ */
+static unsigned n_outliers(unsigned n_needed)
+{
+	return n_needed / 4;
+}
+
+static int compare_counts(const void *a, const void *b)
+{
+	const unsigned *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+/* At least @n_needed judges must reach no more replicas than the result. */
+unsigned cluster_settle_count(unsigned *counts, unsigned n, unsigned n_needed)
+{
+	const unsigned n_ignored = (unsigned)min_i64(n - n_needed, n_outliers(n_needed));
+
+	qsort(counts, n, sizeof(*counts), compare_counts);
+	return n > 0 ? counts[n - 1 - n_ignored] : 0;
+}
+
 static bool cluster_vouch(void *arg, int64_t since_us, unsigned n_listed, unsigned *n_alive)
 {
 	struct node *node = arg, *other;
 	const int64_t now_us = cluster_now_us(node->cluster);
-	int64_t n_others = 0, n_for = 0, n_awaited = 0, n_missing;
-	unsigned n_most = 0;
+	unsigned counts[NODES_MAX], n_others = 0, n_for = 0, n_awaited = 0, n_needed;
 
 	if (node->n_hash_slots == 0)
 		return false;
 	LIST_FOREACH (other, &node->cluster->nodes, entry) {
-		unsigned n;
-
 		if (!node_can_judge(other, node))
 			continue;
 		n_others++;
-		if (judge_vouches(other->judge, node, since_us, &n)) {
-			n_most = (unsigned)max_i64(n_most, n);
+		if (judge_vouches(other->judge, node, since_us, &counts[n_for]))
 			n_for++;
-		} else {
+		else
 			n_awaited += judge_is_awaited(other->judge, now_us);
-		}
 	}
 	/* Half of the masters, with this one, are enough: the rest cannot promote a replica. */
-	n_missing = n_others / 2 - n_for;
-	if (n_missing > 0) {
-		cluster_ask_about(node, since_us, n_missing + N_SPARE_JUDGES - n_awaited);
+	n_needed = n_others / 2;
+	if (n_for < n_needed) {
+		/* One more is asked, in case one does not vouch. */
+		const int64_t n_wanted = n_needed + n_outliers(n_needed) + 1;
+
+		cluster_ask_about(node, since_us, n_wanted - n_for - n_awaited);
 		return false;
 	}
-	*n_alive = node->cluster->refuses_views ? (unsigned)max_i64(n_most, n_listed) : n_most;
+	if (n_awaited > 0 && n_for < n_needed + n_outliers(n_needed))
+		return false;
+	*n_alive = cluster_settle_count(counts, n_for, n_needed);
+	if (node->cluster->refuses_views)
+		*n_alive = (unsigned)max_i64(*n_alive, n_listed);
 	return true;
 }
 
