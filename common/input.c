@@ -179,6 +179,12 @@ static bool is_typographic(long number)
 	return number >= 0x2010 && number <= 0x201f;
 }
 
+/* True for the copies of ASCII that an input method for Chinese or Japanese types. */
+static bool is_full_width(long number)
+{
+	return number >= 0xff01 && number <= 0xff5e;
+}
+
 struct character character_at(const char *at)
 {
 	struct character c = {0};
@@ -188,7 +194,7 @@ struct character character_at(const char *at)
 		return (struct character){
 			.len = 1, .number = -1, .is_odd = true, .is_hidden = true};
 	c.is_hidden = is_hidden(c.number);
-	c.is_odd = c.is_hidden || is_typographic(c.number);
+	c.is_odd = c.is_hidden || is_typographic(c.number) || is_full_width(c.number);
 	return c;
 }
 
