@@ -59,6 +59,57 @@ done
 has_journal "stopping for a restart" || fail "systemd did not send RestartKillSignal="
 ok "restart and crash: jobs continue, and waiters keep their order"
 
+# begin_slow_stop UNIT...: stops them together with a unit that has the advised After=, and lasts until end_slow_stop
+begin_slow_stop()
+{
+	inside systemd-run --quiet --collect --unit=slow --property=After=redmutexd.service \
+		--property='ExecStop=sh -c "until rm /run/slow.end 2>/dev/null; do sleep 0.1; done"' sleep 300
+	inside systemctl stop --no-block slow.service "$@" 2>/dev/null
+	await "the unit begins to stop" is_state slow.service deactivating
+}
+
+end_slow_stop()
+{
+	inside touch /run/slow.end
+	await "the unit has stopped" is_state slow.service inactive
+}
+
+has_no_jobs()
+{
+	[ -z "$(inside systemctl list-jobs --no-legend)" ]
+}
+
+# kill_for_good WHEN
+kill_for_good()
+{
+	inside systemctl kill --kill-who=main --signal=KILL redmutexd.service
+	end_slow_stop
+	await "systemd has finished" has_no_jobs
+	[ "$(property MainPID)" = 0 ] || fail "$1: a crash has started the daemon"
+}
+
+begin_job redis
+begin_slow_stop
+crash
+crash
+is_held redis || fail "a crash beside a unit that stops has cost a job its lock"
+end_slow_stop
+end_job "a crash beside a unit that stops"
+ok "crash: the restart does not wait for a unit that is stopping"
+
+begin_slow_stop redmutexd.service
+kill_for_good "before its stop"
+mkdir -p "$root/etc/systemd/system/redmutexd.service.d"
+printf '[Service]\nRestart=no\n' >"$root/etc/systemd/system/redmutexd.service.d/restart.conf"
+inside systemctl daemon-reload
+inside systemctl start redmutexd.service || fail "start"
+begin_slow_stop
+kill_for_good "with Restart=no"
+rm "$root/etc/systemd/system/redmutexd.service.d/restart.conf"
+inside systemctl daemon-reload
+inside systemctl start redmutexd.service || fail "start"
+ok "crash: it neither cancels a stop nor overrides Restart=no"
+
 # With -u, socat never reads from the socket.
 begin_plain_client()
 {
