@@ -160,6 +160,9 @@ void server_stop_with_host(struct server *server)
 {
 	if (server->phase == SERVER_RUNNING)
 		table_expect_shutdown(server->table);
+	/* The boot ID would not end a drain after a soft reboot, or in a system container. */
+	if (server->drain.save)
+		server->drain.save(server, 0);
 	begin_stop(server, false);
 }
 

@@ -389,6 +389,13 @@ class Survival(DrainCase):
         self.here.start()
         self.assertFalse(self.is_drained())
 
+    def test_a_shutdown_ends_it_even_if_the_boot_id_stays(self) -> None:
+        self.drain()
+        self.here.signal(signal.SIGPWR)
+        self.assertEqual(self.here.wait(), 0)
+        self.here.start()
+        self.assertFalse(self.is_drained())
+
     def test_a_daemon_without_a_state_file_warns(self) -> None:
         self.here = world.Daemon(section(), "state_file = /proc/state")
         self.assertIn("a restart would end the drain", self.drain().stderr)
