@@ -180,4 +180,5 @@ EXTRA_DIST += \
 	tests/data \
 	tests/packages/other_system \
 	tests/run \
-	tests/support/driver
+	tests/support/driver \
+	tests/systemd/holder.c

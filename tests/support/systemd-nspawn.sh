@@ -11,7 +11,7 @@
 # The part `install` runs alone: it tests scripts/install, and so needs a container without redmutexd.
 #
 # The container has the Debian release of the host. mmdebstrap makes it once, which needs the network, and it
-# is kept in the build directory or in $NSPAWN_CACHE. That takes two minutes, and the test two or three more,
+# is kept in the build directory or in $NSPAWN_CACHE. That takes two minutes, and the test about five more,
 # so `make check` leaves it out. `make check-systemd` and .ci/run run it.
 #
 # $DEBS: a directory with Debian packages for the release $CODENAME, which are tested instead of the build:
@@ -26,9 +26,15 @@ export LC_ALL=C
 build=$PWD
 cache=${NSPAWN_CACHE:-$build/nspawn}
 tests=$(cd "$(dirname "$0")/.." && pwd)
+# The container that the functions below act on. A test can add a second one: see tests/systemd/hosts.sh.
+host_name=one
 root=
 leader=
 nspawn=
+other_host=(two '' '' '')
+# /srv/shared in each container. It has Unix sockets, whose paths must be short.
+shared=
+shared_redis=
 cgroup=redmutexd-nspawn-$$
 
 skip()
@@ -37,7 +43,15 @@ skip()
 	exit 77
 }
 
-clean_up()
+switch_host()
+{
+	local this_host=("$host_name" "$root" "$leader" "$nspawn")
+
+	host_name=${other_host[0]} root=${other_host[1]} leader=${other_host[2]} nspawn=${other_host[3]}
+	other_host=("${this_host[@]}")
+}
+
+remove_host()
 {
 	# With the container's first process all others of it end, and then systemd-nspawn.
 	[ -z "$leader" ] || kill -KILL "$leader" 2>/dev/null || true
@@ -46,6 +60,16 @@ clean_up()
 		wait "$nspawn" 2>/dev/null || true
 	fi
 	[ -z "$root" ] || rm -rf "$root"
+	root='' leader='' nspawn=''
+}
+
+clean_up()
+{
+	remove_host
+	switch_host
+	remove_host
+	[ -z "$shared_redis" ] || kill "$shared_redis" 2>/dev/null || true
+	[ -z "$shared" ] || rm -rf "$shared"
 	find /sys/fs/cgroup{,/systemd,/unified}/"$cgroup" -depth -type d -exec rmdir {} + 2>/dev/null || true
 }
 
@@ -102,6 +126,8 @@ if [ ! -e "$image" ]; then
 	}
 	mv "${image%.tar}.new.tar" "$image"
 fi
+shared=$(mktemp -d)
+chmod 777 "$shared"
 root=$(mktemp -d "$cache/root.XXXXXX")
 tar -x -f "$image" -C "$root" --exclude='./dev/*'
 write_conf()
@@ -174,6 +200,7 @@ inside()
 fail()
 {
 	echo "FAILED: $*"
+	inside systemctl list-jobs --no-pager || true
 	inside systemctl status --no-pager --lines=0 redmutexd.service redmutexd.socket || true
 	inside journalctl --no-pager -b -n 50 -u redmutexd.service -u redmutexd.socket || true
 	exit 1
@@ -262,8 +289,8 @@ enter_own_cgroup()
 
 	for hierarchy in /sys/fs/cgroup{,/systemd,/unified}; do
 		if [ -w "$hierarchy/cgroup.procs" ]; then
-			mkdir -p "$hierarchy/$cgroup"
-			echo "$BASHPID" >"$hierarchy/$cgroup/cgroup.procs"
+			mkdir -p "$hierarchy/$cgroup/$host_name"
+			echo "$BASHPID" >"$hierarchy/$cgroup/$host_name/cgroup.procs"
 		fi
 	done
 }
@@ -271,20 +298,37 @@ enter_own_cgroup()
 # With a network of its own: it needs none.
 boot()
 {
+	echo "$host_name" >"$root/etc/hostname"
 	(
 		enter_own_cgroup
 		exec systemd-nspawn --quiet --directory="$root" --boot --register=no --keep-unit \
-			--console=passive --private-network --link-journal=no --settings=no
+			--console=passive --private-network --link-journal=no --settings=no \
+			--bind="$shared:/srv/shared"
 	) </dev/null >"$cache/boot.log" 2>&1 &
 	nspawn=$!
 	await "booting" is_booted
 }
 
+is_off()
+{
+	! kill -0 "$nspawn" 2>/dev/null
+}
+
+# await_power_off STATUS: systemd-nspawn exits with 133 if the container has asked for a reboot.
+await_power_off()
+{
+	local status=0
+
+	await "the shutdown ends" is_off
+	wait "$nspawn" || status=$?
+	leader='' nspawn=''
+	[ "$status" = "$1" ] || fail "the container has ended with status $status"
+}
+
 reboot()
 {
 	inside systemctl poweroff
-	wait "$nspawn" || fail "the container did not shut down"
-	leader=
+	await_power_off 0
 	boot
 }
 
@@ -292,7 +336,11 @@ boot
 ok "booted"
 # shellcheck source=tests/systemd/packages.sh
 [ -z "${DEBS:-}" ] || . "$tests/systemd/packages.sh"
-[ $# -gt 0 ] || set -- service restart user url samples schedule boot
+if [ $# = 0 ]; then
+	set -- service restart user url samples schedule boot
+	# The root for the packages has neither Python nor a compiler.
+	[ -n "${DEBS:-}" ] || set -- "$@" shutdown rebooting
+fi
 for part; do
 	# shellcheck source=/dev/null
 	. "$tests/systemd/$part.sh"
