@@ -5,9 +5,11 @@ systemd_units = \
 	systemd/redmutexd.socket
 systemd_snippets = \
 	systemd/redmutexd.sysusers \
-	systemd/redmutexd.tmpfiles
+	systemd/redmutexd.tmpfiles \
+	systemd/wg-quick.conf
 
 EXTRA_DIST += \
+	systemd/redmutexd-tunnel@.target \
 	systemd/redmutexd.service.in \
 	systemd/redmutexd.socket.in \
 	$(systemd_snippets)
@@ -22,15 +24,17 @@ systemd/redmutexd.service: $(srcdir)/systemd/redmutexd.service.in
 systemd/redmutexd.socket: $(srcdir)/systemd/redmutexd.socket.in
 
 if INSTALL_UNITS
-systemdsystemunit_DATA = $(systemd_units)
+systemdsystemunit_DATA = $(systemd_units) systemd/redmutexd-tunnel@.target
+wg_quick_dir = $(systemdsystemunitdir)/wg-quick@.service.d
 
-# Both are installed as redmutexd.conf.
+# Each snippet is installed as redmutexd.conf.
 install-data-local:
-	$(MKDIR_P) $(DESTDIR)$(prefix)/lib/sysusers.d $(DESTDIR)$(prefix)/lib/tmpfiles.d
+	$(MKDIR_P) $(DESTDIR)$(prefix)/lib/sysusers.d $(DESTDIR)$(prefix)/lib/tmpfiles.d $(DESTDIR)$(wg_quick_dir)
 	$(INSTALL_DATA) $(srcdir)/systemd/redmutexd.sysusers \
 		$(DESTDIR)$(prefix)/lib/sysusers.d/redmutexd.conf
 	$(INSTALL_DATA) $(srcdir)/systemd/redmutexd.tmpfiles \
 		$(DESTDIR)$(prefix)/lib/tmpfiles.d/redmutexd.conf
+	$(INSTALL_DATA) $(srcdir)/systemd/wg-quick.conf $(DESTDIR)$(wg_quick_dir)/redmutexd.conf
 
 # A unit with Wants=redmutexd.socket can start the socket again for as long as systemd knows it. So stop the units
 # once more after their files are gone. That fails if neither is running.
@@ -42,6 +46,7 @@ remove_units = \
 
 # Stop the service before its program is removed, unless it belongs to a Debian package.
 uninstall-local:
+	rm -f $(DESTDIR)$(wg_quick_dir)/redmutexd.conf
 	@test -n "$(DESTDIR)" || test "$(systemdsystemunitdir)/redmutexd.service" != \
 		"`systemctl show --property=FragmentPath --value redmutexd.service 2>/dev/null`" || \
 		{ $(remove_units); }

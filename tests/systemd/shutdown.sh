@@ -163,3 +163,32 @@ for name in "${names[@]}"; do
 	await "the other host gets $name after the boot" has_record "$name" "began on one finished began on two finished"
 done
 ok "shutdown: cron's jobs outlive the daemon without an overlap, and the boot frees their locks"
+
+# ---------------------------------------------------------------------- a tunnel to Redis
+# It has the ordering of wireguard-tools' unit. The tunnel `hung` never comes up, as with a peer whose name is unknown.
+cat >"$root/etc/systemd/system/wg-quick@.service" <<'END'
+[Unit]
+After=network-online.target nss-lookup.target
+Wants=network-online.target nss-lookup.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=sh -c '[ %i != hung ] || exec sleep infinity'
+ExecStart=setsid -f socat UNIX-LISTEN:/run/tunnel.sock,fork,mode=777 UNIX-CONNECT:/srv/shared/redis.sock
+END
+inside systemctl mask --quiet systemd-networkd-wait-online.service # the container has no network to wait for
+inside systemctl start wg-quick@wg0.service
+inside systemd-run --quiet --property=After=redmutexd.service --property='ExecStop=sleep 2' \
+	"$redmutex" run tunnel -- work tunnel
+await "the job behind the tunnel begins" has_files runs tunnel
+inside systemctl poweroff
+await_power_off 0
+are_free tunnel || fail "the tunnel has gone before the daemon"
+boot
+ok "shutdown: a tunnel of wg-quick outlasts the daemon"
+
+inside systemctl start --no-block wg-quick@hung.service
+await "the tunnel hangs" is_state wg-quick@hung.service activating
+inside timeout 20 systemctl restart redmutexd.service || fail "the daemon waits for a tunnel"
+inside systemctl stop wg-quick@hung.service
+ok "a tunnel that does not come up does not delay the daemon"
