@@ -155,6 +155,7 @@ extended_tests = \
 	tests/torture/check_jobs.py \
 	tests/torture/check_reloads.py \
 	tests/torture/check_restarts.py \
+	tests/torture/check_stops.py \
 	tests/tree/% \
 	tests/url/check_fleet.py \
 	tests/url/check_late_redis.py \

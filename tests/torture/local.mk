@@ -3,11 +3,15 @@
 noinst_PROGRAMS += tests/torture/client
 tests_torture_client_SOURCES = tests/torture/client.c
 tests_torture_client_LDADD = $(client_libs)
+noinst_PROGRAMS += tests/torture/default_holder
+tests_torture_default_holder_CPPFLAGS = $(AM_CPPFLAGS) -I$(srcdir)/client/lib
+tests_torture_default_holder_LDADD = $(client_libs)
 
 TESTS += \
 	tests/torture/check_jobs.py \
 	tests/torture/check_reloads.py \
 	tests/torture/check_restarts.py \
+	tests/torture/check_stops.py \
 	tests/torture/check_torture.py
 EXTRA_DIST += \
 	tests/torture/jobs \

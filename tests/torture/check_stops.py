@@ -1,0 +1,250 @@
+# SPDX-License-Identifier: MIT
+"""Records who holds each lock while the daemon is stopped, restarted and killed at random. No two holders may overlap.
+
+A client holds a lock from its grant until it has finished its work, or until one of its checks fails. The same run on
+1.0.8, with that release's clients, must show overlaps. For a long run:
+
+    FAULTS=300 pytest tests/torture/check_stops.py
+
+SEED repeats the random choices of an earlier run. OPERATIONS names a directory for the two histories, in the format
+of operations.py.
+"""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import releases
+import world
+from holders import WAIT_MS, Holder
+from versions import NO_NODE, has_node
+
+N_FAULTS = int(os.environ.get("FAULTS", 6))
+SEED = int(os.environ.get("SEED", random.randrange(1 << 30)))
+FAULTS = (signal.SIGTERM, signal.SIGUSR1, signal.SIGKILL)
+STORES = ("local", "redis")
+SECTIONS = """
+[mutex local-*]
+url = local:
+key = {{name}}
+[mutex redis-*]
+url = {url}
+key = {{name}}
+"""
+TEMPTATION_S = 1.5  # how long slow work outlasts a fault; 1.0.8 frees locks a second after a crash
+TESTS = Path(world.SRCDIR, "tests")
+IN_THREAD = "process.stdin.pipe(new worker_threads.Worker(process.argv[1], { stdin: true }).stdin)"
+
+world.limit(300 + 10 * N_FAULTS)
+
+
+class Release(NamedTuple):
+    """The programs of one version."""
+
+    daemon: str
+    c_holder: str
+    clients: str  # the directory that contains python/ and node/
+
+    def holders(self) -> dict[str, list[str]]:
+        return {
+            "plain": [sys.executable, "-IS", f"{TESTS}/torture/plain_holder.py"],
+            "c": [self.c_holder],
+            "python": [sys.executable, f"{TESTS}/table/holder.py", "sync"],
+            "node": ["node", f"{TESTS}/table/holder.js"],
+            "thread": ["node", "-e", IN_THREAD, f"{TESTS}/table/holder.js"],  # there, the connection owns the locks
+        }
+
+
+class Grant(NamedTuple):
+    lock: str
+    who: str
+    asked_ns: int
+    granted_ns: int
+    finished_ns: int  # the work has ended, or has paused for the check that failed
+    released_ns: int
+    was_lost: bool
+
+    def operations(self) -> Iterator[dict[str, object]]:
+        common = {"lock": self.lock, "who": self.who, "mode": "exclusive", "fence": 0}
+        yield {"do": "acquire", "call": self.asked_ns, "return": self.granted_ns, **common}
+        yield {"do": "release", "call": self.finished_ns, "return": self.released_ns, **common}
+
+
+def overlaps(grants: list[Grant]) -> Iterator[tuple[Grant, Grant]]:
+    """Yield each grant that came while another client held the lock, after the grant of that client."""
+    last_to_finish: dict[str, Grant] = {}
+    for grant in sorted(grants, key=lambda each: each.granted_ns):
+        earlier = last_to_finish.get(grant.lock)
+        if earlier and grant.granted_ns < earlier.finished_ns:
+            yield earlier, grant
+        if not earlier or grant.finished_ns > earlier.finished_ns:
+            last_to_finish[grant.lock] = grant
+
+
+class Worker(threading.Thread):
+    """Has a holder take one lock again and again. A slow worker mostly works through the next fault."""
+
+    def __init__(self, run: Run, kind: str, lock: str, daemon: world.Daemon, role: str) -> None:
+        super().__init__(name=f"{kind} {role} of {lock}", daemon=True)
+        self.owner = run
+        self.lock = lock
+        self.role = role
+        self.chance = random.Random(f"{SEED} {self.name}")
+        self.argv = run.release.holders()[kind]
+        self.variables = {**run.variables, "REDMUTEX_SOCKET": daemon.path}
+        self.holder = Holder(self.argv, self.variables)
+        self.round = -1  # of its last grant
+        self.error: Exception | None = None
+
+    def acquire(self) -> int:
+        """Return when the successful request was made. Requests may fail while no daemon runs."""
+        while True:
+            asked_ns = time.monotonic_ns()
+            reply = self.holder.ask(f"lock {self.lock} {WAIT_MS}")
+            if reply.startswith("ok"):
+                return asked_ns
+            if reply == "exiting":
+                self.end_holder()
+                self.holder = Holder(self.argv, self.variables)
+            time.sleep(0.05)
+
+    def work(self) -> tuple[int, bool]:
+        """Return when the work has ended, and whether a check has failed."""
+        outlasts_fault = self.role == "slow holder" and self.chance.random() < 0.75
+        end_s = time.monotonic() + self.chance.uniform(0, 3 if self.role == "slow holder" else 0.01)
+        checks = self.chance.random() < 0.3
+        while self.round == self.owner.round < N_FAULTS and (outlasts_fault or time.monotonic() < end_s):
+            time.sleep(0.05 if self.role == "slow holder" else 0.002)
+            paused_ns = time.monotonic_ns()
+            if checks and self.holder.ask("check") != "ok":
+                return paused_ns, True
+        return time.monotonic_ns(), False
+
+    def run(self) -> None:
+        try:
+            while self.round < N_FAULTS:
+                asked_ns = self.acquire()
+                granted_ns = time.monotonic_ns()
+                self.round = self.owner.round
+                finished_ns, was_lost = self.work()
+                self.holder.ask("release")
+                times = (asked_ns, granted_ns, finished_ns, time.monotonic_ns())
+                self.owner.grants.append(Grant(self.lock, self.name, *times, was_lost))
+                time.sleep(self.chance.uniform(0, 0.05))
+        except Exception as error:
+            self.error = error
+
+    def until_granted(self) -> None:
+        """Wait for a grant in this round, which shows that the last fault has left no lock behind."""
+        with contextlib.suppress(AssertionError):
+            world.until("a grant", lambda: self.error or self.round == self.owner.round)
+        assert not self.error, f"the {self.name} has failed: {self.error}"
+        assert self.round == self.owner.round, f"the {self.name} gets no lock: {self.holder.errors()}"
+
+    def end_holder(self) -> None:
+        self.holder.process.kill()
+        self.holder.process.wait()
+        self.holder.close()
+
+
+class Run:
+    """In each store, all kinds of clients compete for one lock, and each kind has a lock for slow work.
+
+    Each lock also has a rival. For a lock in Redis, the rival uses a second daemon, which has no faults.
+    """
+
+    def __init__(self, release: Release, stack: contextlib.ExitStack) -> None:
+        sections = SECTIONS.format(url=stack.enter_context(world.Redis()).url)
+        self.daemon = stack.enter_context(world.Daemon(sections, program=release.daemon))
+        other_daemon = stack.enter_context(world.Daemon(sections, program=release.daemon))
+        os.symlink(f"{release.clients}/node", f"{self.daemon.directory}/redmutex")
+        self.release = release
+        self.variables = {**os.environ, "PYTHONPATH": f"{release.clients}/python", "NODE_PATH": self.daemon.directory}
+        self.round = 0  # the number of faults that are over
+        self.grants: list[Grant] = []
+        self.workers: list[Worker] = []
+        stack.callback(self.end_holders)
+        for store, rivals_daemon in zip(STORES, (self.daemon, other_daemon)):
+            self.workers.append(Worker(self, "c", f"{store}-all", rivals_daemon, "rival"))
+            for kind in release.holders():
+                self.workers.append(Worker(self, kind, f"{store}-all", self.daemon, "quick holder"))
+                self.workers.append(Worker(self, kind, f"{store}-{kind}", self.daemon, "slow holder"))
+                self.workers.append(Worker(self, "c", f"{store}-{kind}", rivals_daemon, "rival"))
+
+    def end_holders(self) -> None:
+        for worker in self.workers:
+            worker.end_holder()
+
+    def record(self) -> list[Grant]:
+        chance = random.Random(SEED)
+        faults = [FAULTS[i % len(FAULTS)] for i in range(N_FAULTS)]
+        chance.shuffle(faults)
+        for worker in self.workers:
+            worker.start()
+        for fault in faults:
+            for worker in self.workers:
+                if worker.role != "rival":  # a rival may have to wait until the fault is over
+                    worker.until_granted()
+            time.sleep(chance.uniform(0, 0.5))
+            self.daemon.signal(fault)
+            self.daemon.wait()
+            time.sleep(chance.choice((0, 0.5)) * chance.random())
+            self.daemon.start()
+            time.sleep(TEMPTATION_S)
+            self.round += 1
+        for worker in self.workers:
+            worker.until_granted()
+            worker.join()
+        return self.grants
+
+
+@unittest.skipUnless(world.REDIS, "redis-server is not installed")
+@unittest.skipUnless(has_node(), NO_NODE)
+class Stops(unittest.TestCase):
+    def record(self, release: Release, file_name: str) -> list[Grant]:
+        print(f"SEED={SEED}", flush=True)
+        with contextlib.ExitStack() as stack:
+            grants = Run(release, stack).record()
+        if directory := os.environ.get("OPERATIONS"):
+            lines = (f"{json.dumps(operation)}\n" for grant in grants for operation in grant.operations())
+            Path(directory, file_name).write_text("".join(lines), "utf-8")
+        counts = collections.Counter(earlier.lock for earlier, _ in overlaps(grants))
+        print(f"{len(grants)} grants, {N_FAULTS} faults, overlaps: {dict(sorted(counts.items())) or 'none'}")
+        return grants
+
+    def build_c_holder(self, library: str) -> str:
+        if not shutil.which("cc"):
+            self.skipTest("cc is not installed")
+        directory = tempfile.mkdtemp(prefix="rmx")
+        self.addCleanup(shutil.rmtree, directory)
+        source, program = f"{TESTS}/torture/default_holder.c", f"{directory}/holder"
+        options = [f"-I{TESTS}/data/redmutex-1.0.8", f"-Wl,-rpath,{os.path.dirname(library)}"]
+        subprocess.run(["cc", *options, "-o", program, source, library], check=True)
+        return program
+
+    def test_holders_never_overlap(self) -> None:
+        release = Release(world.DAEMON, f"{world.BUILD}/tests/torture/default_holder", f"{world.SRCDIR}/client")
+        grants = self.record(release, "stops.1")
+        self.assertEqual(list(overlaps(grants)), [])
+        self.assertEqual([grant for grant in grants if grant.was_lost and not grant.who.startswith("plain")], [])
+
+    def test_holders_of_1_0_8_overlap_in_each_store(self) -> None:
+        prefix = releases.prefix("1.0.8")
+        release = Release(f"{prefix}/sbin/redmutexd", self.build_c_holder(f"{prefix}/lib/libredmutex.so.0"), prefix)
+        grants = self.record(release, "stops.2")
+        self.assertEqual({earlier.lock.partition("-")[0] for earlier, _ in overlaps(grants)}, set(STORES))
