@@ -13,6 +13,7 @@ local FLAG_US = 2000000
 --
 -- Without a counter, the server may have forgotten the lock. Then, or if the counter is flagged,
 -- fence.has_listener tells whether a holder's daemon listens on `loss_channel`, unless that is ''.
+-- While a flag counts, fence.is_flagged is set, and the fence does not follow the clock.
 --
 -- Fails if the clock may not be read, or the counter is out of range.
 local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
