@@ -150,6 +150,24 @@ class Failovers(ReplicaCase):
         self.assertRegex(self.host().ask(f"ACQUIRE job wait=10000 {request}"), "^ERR already_done")
 
 
+class TwoReplicas(ReplicaCase):
+    N_REPLICAS = 2
+
+    def test_locks_work_before_the_other_replica_has_the_new_masters_data(self) -> None:
+        other, leader = self.store.servers[2], self.sentinels[1]
+        hosts = [self.host(), self.host(url_of(Relay(leader)))]
+        self.store.forbid_failovers()
+        self.replica.ask("CONFIG", "SET", "replica-priority", 1)
+        for sentinel in self.sentinels:
+            sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", stores.NEVER_MS)
+        self.cut([self.replica], [other])
+        self.master.kill()
+        world.until("the order", lambda: self.store.ask_for_failover() == b"OK")
+        world.until("the promotion", lambda: self.store.only_master() is self.replica)
+        self.assert_grants_soon(*hosts, self.host())
+        self.assertIn(b"failover_in_progress", self.store.about(leader)[b"flags"])
+
+
 class Splits(ReplicaCase):
     def check_old_side(self, resets: bool) -> None:
         busy, idle = self.working_host(), self.working_host()

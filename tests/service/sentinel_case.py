@@ -153,13 +153,15 @@ def empty(sentinel: stores.Sentinel, master: stores.Server) -> None:
 @default_timeouts
 @unittest.skipUnless(IS_APART, "this needs network namespaces with veth devices")
 class SentinelCase(unittest.TestCase):
+    N_REPLICAS = 1
+
     def setUp(self) -> None:
         self.network = machines.Network(is_apart=True)
         self.addCleanup(self.network.end)
         self.addCleanup(world.clean_up)
         nemesis = SimpleNamespace(network=self.network, chance=None)
-        self.store = stores.Replicated(nemesis, stores.Setup("sentinel", n_replicas=1))
-        self.master, self.replica = self.store.servers
+        self.store = stores.Replicated(nemesis, stores.Setup("sentinel", n_replicas=self.N_REPLICAS))
+        self.master, self.replica = self.store.servers[:2]
         self.sentinels: list[stores.Sentinel] = self.store.sentinels
         self.until_in_step()
         self.names = (f"lock-{n}" for n in itertools.count())

@@ -100,6 +100,41 @@ START_TEST(leader_of_a_failover_does_not_know_the_id_of_the_master)
 }
 END_TEST
 
+/* The old master has the port 1, and answers. */
+static const struct {
+	const char *state, *promoted_flags;
+	int named_port;
+	bool leads_failover, reaches_master;
+} leaders[] = {
+	{"wait_promotion", "slave,promoted", 1, true, true},
+	{"reconf_slaves", "slave,promoted", 2, false, true},
+	{"reconf_slaves", "s_down,slave,promoted", 2, false, false},
+	/* The promotion has come between two replies. */
+	{"reconf_slaves", "slave,promoted", 1, true, true},
+};
+
+START_TEST(leader_of_a_failover_stands_by_the_master_that_it_has_promoted)
+{
+	char words[256];
+	struct opinion opinion;
+	redisReply *reply;
+
+	snprintf(words, sizeof(words), "flags %s master-link-status ok",
+		 leaders[_i].promoted_flags);
+	opinion = opinion_of(opinion_read_replicas, words);
+	opinion.master = (struct named_server){.host = "h", .port = leaders[_i].named_port};
+	snprintf(words, sizeof(words),
+		 "ip h port 1 flags master,failover_in_progress failover-state %s",
+		 leaders[_i].state);
+	reply = reply_of(words, false);
+	opinion_read_master(&opinion, reply);
+	freeReplyObject(reply);
+	ck_assert_int_eq(opinion.leads_failover, leaders[_i].leads_failover);
+	ck_assert_int_eq(opinion.reaches_master, leaders[_i].reaches_master);
+	ck_assert_uint_eq(opinion.view.n_replicas_alive, 0);
+}
+END_TEST
+
 START_TEST(sentinels_that_one_has_forgotten_still_count)
 {
 	struct opinion opinion = opinion_of(opinion_read_master, "quorum 2 num-other-sentinels 4");
@@ -324,6 +359,8 @@ static Suite *sentinel_rules_suite(void)
 			    ARRAY_SIZE(servers));
 	tcase_add_test(tc, replica_without_a_link_to_its_master_is_not_alive);
 	tcase_add_test(tc, leader_of_a_failover_does_not_know_the_id_of_the_master);
+	tcase_add_loop_test(tc, leader_of_a_failover_stands_by_the_master_that_it_has_promoted, 0,
+			    ARRAY_SIZE(leaders));
 	tcase_add_test(tc, sentinels_that_one_has_forgotten_still_count);
 	tcase_add_loop_test(tc, master_is_chosen_by_epoch_and_votes, 0, ARRAY_SIZE(choices));
 	tcase_add_test(tc, emptied_sentinel_does_not_make_an_old_failover_look_new);

@@ -77,7 +77,9 @@ void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 		const char *link = topology_read_field(replica, "master-link-status");
 
 		view->n_replicas_shown++;
-		if (is_reached(replica, REPLICA_SILENCE_MS) && strcmp(link, "ok") == 0)
+		if (has_flag(replica, "promoted"))
+			view->reaches_promoted = is_reached(replica, SILENCE_MS);
+		else if (is_reached(replica, REPLICA_SILENCE_MS) && strcmp(link, "ok") == 0)
 			view->n_replicas_alive++;
 	}
 }
@@ -89,21 +91,34 @@ void opinion_read_address(struct opinion *opinion, const redisReply *reply)
 }
 
 /*
- * This reply has an address, too, but that is not used: the leader of a failover reports the old
- * master's address and id here, together with the new epoch.
+ * Has the leader of a failover named the new master? Its failover goes on until the other replicas
+ * have that master's data, which can take minutes.
  */
+static bool names_promoted(const struct opinion *opinion, const redisReply *old_master)
+{
+	if (strcmp(topology_read_field(old_master, "failover-state"), "reconf_slaves") != 0)
+		return false;
+	return strcmp(topology_read_field(old_master, "ip"), opinion->master.host) != 0 ||
+	       (int)read_number(old_master, "port") != opinion->master.port;
+}
+
+/* The leader of a failover describes the old master here, but with the new epoch. */
 void opinion_read_master(struct opinion *opinion, const redisReply *reply)
 {
+	const bool is_leader = has_flag(reply, "failover_in_progress");
+	const bool has_promoted = names_promoted(opinion, reply);
+
 	opinion->epoch = strtoll(topology_read_field(reply, "config-epoch"), NULL, 10);
 	opinion->quorum = read_number(reply, "quorum");
 	opinion->n_sentinels = 1 + read_number(reply, "num-other-sentinels");
 	opinion->n_replicas = read_number(reply, "num-slaves");
 	opinion->is_alone = opinion->n_sentinels < opinion->quorum;
-	opinion->reaches_master = is_reached(reply, SILENCE_MS);
-	opinion->leads_failover = has_flag(reply, "failover_in_progress");
+	opinion->reaches_master =
+		has_promoted ? opinion->view.reaches_promoted : is_reached(reply, SILENCE_MS);
+	opinion->leads_failover = is_leader && !has_promoted;
 	opinion->silence_ms = read_number(reply, "last-ok-ping-reply");
 	snprintf(opinion->run_id, sizeof(opinion->run_id), "%s",
-		 opinion->leads_failover ? "" : topology_read_field(reply, "runid"));
+		 is_leader ? "" : topology_read_field(reply, "runid"));
 }
 
 void opinion_update(struct opinion *opinion, const struct opinion *answer)

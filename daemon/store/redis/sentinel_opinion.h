@@ -21,6 +21,7 @@ struct sentinel_view {
 	unsigned n_sentinels_alive; /* including itself */
 	unsigned n_replicas_shown;  /* a replica with "replica-announced no" is left out */
 	unsigned n_replicas_alive;  /* these answer, and follow their master */
+	bool reaches_promoted;	    /* the replica that it has chosen in a failover */
 };
 
 /* Unless the state is OPINION_GIVEN, the other members are from the last answer, or 0. */
@@ -34,8 +35,8 @@ struct opinion {
 	unsigned n_replicas;	     /* all that it knows, dead or alive */
 	bool is_alone; /* it knows too few sentinels for its quorum, as after losing its state */
 	bool reaches_master;
-	bool leads_failover;
-	int64_t silence_ms; /* since the master last answered it */
+	bool leads_failover; /* it is about to replace `master` */
+	int64_t silence_ms;  /* since the master last answered it */
 	struct sentinel_view view;
 };
 
@@ -44,6 +45,7 @@ void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply);
 void opinion_read_replicas(struct opinion *opinion, const redisReply *reply);
 /* GET-MASTER-ADDR-BY-NAME. Sets the state to OPINION_GIVEN or OPINION_MISSING. */
 void opinion_read_address(struct opinion *opinion, const redisReply *reply);
+/* To be called last. */
 void opinion_read_master(struct opinion *opinion, const redisReply *reply);
 
 /* Replaces an opinion with the next answer from the same address. */
