@@ -239,7 +239,7 @@ static void daemon_count(struct world *world, struct daemon *daemon)
 
 static void daemon_start(struct world *world, struct daemon *daemon)
 {
-	static const int64_t pauses_us[] = {0, 2 * SECOND_US, 40 * SECOND_US};
+	static const int64_t pauses_us[] = {0, 2 * SECOND_US, 40 * SECOND_US, 200 * SECOND_US};
 	const struct replica_counts counts = master_count(world);
 
 	trace(world, "daemon %td starts", daemon - world->daemons);
@@ -343,7 +343,8 @@ static void daemon_step(struct world *world, struct daemon *daemon)
 	else if (world->now_us >= daemon->next_lock_us)
 		daemon_write_lock(world, daemon);
 	else if (replica_rule_misses_replicas(&daemon->rule) &&
-		 world->now_us >= daemon->next_probe_us)
+		 world->now_us >= daemon->next_probe_us &&
+		 replica_rule_begin_probe(&daemon->rule, world->now_us))
 		daemon_count(world, daemon);
 }
 

@@ -12,6 +12,8 @@
 #define OPTIONAL_US (400 * MS_US)
 /* A replica may have come and gone between two counts that are further apart. */
 #define WATCHED_US (10 * SECOND_US)
+/* A daemon without locks for this long is idle. One with a job each minute is not. */
+#define IDLE_US (90 * SECOND_US)
 /* What the judges said longer ago does not count. */
 #define VERDICT_US (5 * SECOND_US)
 /* What they said this long before the connection to a new master counts. */
@@ -59,7 +61,7 @@ void replica_rule_init_fixed(struct replica_rule *rule, unsigned n_needed)
 void replica_rule_init(struct replica_rule *rule, enum replica_mode mode,
 		       const struct replica_counts *counts, unsigned n_known, int64_t now_us)
 {
-	*rule = (struct replica_rule){.mode = mode, .counted_us = now_us};
+	*rule = (struct replica_rule){.mode = mode, .counted_us = now_us, .used_us = now_us};
 	replica_rule_take_known(rule, n_known, now_us);
 	replica_rule_take_counts(rule, counts, now_us);
 	rule->joined_us = 0;
@@ -114,10 +116,19 @@ void replica_rule_take_counts(struct replica_rule *rule, const struct replica_co
 	rule->counted_us = now_us;
 }
 
+bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us)
+{
+	/* A slow replica stays left out, or the next lock would wait for REPLICA_PATIENCE_S. */
+	if (now_us - rule->used_us > IDLE_US && !rule->retry_us)
+		raise_to(rule, rule->n_known);
+	return replica_rule_misses_replicas(rule);
+}
+
 /* ------------------------------------------------------------------ WAIT */
 
 unsigned replica_rule_begin_wait(struct replica_rule *rule, int64_t now_us)
 {
+	rule->used_us = now_us;
 	if (!rule->retry_us || now_us < rule->retry_us)
 		return rule->n_needed;
 	rule->retry_us = now_us + RETRY_US;

@@ -52,6 +52,7 @@ struct replica_rule {
 	unsigned n_known; /* by the judges, dead or alive */
 	struct replica_counts counts;
 	int64_t counted_us;
+	int64_t used_us;   /* by a batch of locks */
 	int64_t joined_us; /* when a count last showed a further unexcused replica; 0: never */
 	int64_t asked_us;  /* a verdict must be younger than this; 0: none is awaited */
 	int64_t retry_us;  /* when to try a replica again that was too slow; 0: none was */
@@ -102,6 +103,13 @@ static inline bool replica_rule_misses_replicas(const struct replica_rule *rule)
 {
 	return rule->mode == REPLICAS_JUDGED && rule->n_needed < rule->n_known;
 }
+
+/*
+ * To be called when such a count is due. An idle daemon stops counting: N rises to all known
+ * replicas, so its next lock needs a verdict.
+ * Return: whether to count.
+ */
+bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us);
 
 /* Must each WAIT be followed by a count? An excused replica may begin to confirm at any time. */
 static inline bool replica_rule_doubts_waits(const struct replica_rule *rule)

@@ -54,6 +54,9 @@ static void replicas_probe_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_tick(replicas->setup.env);
+	if (!replicas->failed_link &&
+	    !replica_rule_begin_probe(&replicas->rule, replicas_now_us(replicas)))
+		return;
 	replicas_plan_probe(replicas);
 	replicas->setup.probe(replicas->setup.arg, replicas->failed_link);
 }
