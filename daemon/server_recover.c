@@ -3,12 +3,25 @@
 
 #include "server_recover.h"
 
+#include <unistd.h>
+
+#include "common/process.h"
 #include "core/drain.h"
 #include "core/resume.h"
 #include "journal/journal.h"
 #include "journal/journal_drain.h"
 #include "serve/holders/owner.h"
 #include "serve/state.h"
+
+/* True if the client's pid belongs to a later process, as after the restart of a container. */
+static bool is_pid_reused(const struct lock *lock)
+{
+	uint64_t born;
+
+	if (lock->credentials.pid <= 0 || !process_born(lock->credentials.pid, &born))
+		return false;
+	return (int64_t)born * (SECOND_US / sysconf(_SC_CLK_TCK)) > lock->granted_us;
+}
 
 /* Finds the holder of a lock of the previous daemon. Return: NULL if the holder has ended. */
 static struct holder *find_owner(void *arg, const struct journal_entry *entry)
@@ -24,6 +37,8 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 		const int64_t orphaned_us =
 			entry->unseen_us ? entry->unseen_us : server->report.stats.started_us;
 
+		if (is_pid_reused(&entry->lock))
+			return NULL;
 		return table_find_orphan(server->table, &entry->lock.credentials, orphaned_us);
 	}
 	if (entry->kind == HOLDER_PID) {

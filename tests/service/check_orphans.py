@@ -66,6 +66,17 @@ class Orphans(RestartCase):
         holder.process.kill()
         self.assert_freed("job")
 
+    def test_process_that_started_after_the_grant_is_not_the_holder(self) -> None:
+        """The stopped clock dates the grant before the start of its process, as if its pid had been reused."""
+        clock = self.control_clock()
+        clock.stop()
+        clock.advance(-0.02)  # start times are rounded down to 10 ms
+        self.start_holder(sys.executable, "-c", PLAIN_HOLDER)
+        self.host.kill()
+        self.host.before = []
+        self.host.start()
+        self.assertRegex(ask(self.other, "ACQUIRE job wait=30000"), "^OK")
+
     def test_lock_is_freed_if_only_a_relay_has_connected(self) -> None:
         with Connection(self.host.path, is_dead=True) as connection:
             connection.ok("ACQUIRE job")

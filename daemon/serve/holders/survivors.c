@@ -117,7 +117,7 @@ static enum liveness check_process(struct survivors *survivors, const struct hol
 	return id->pid_namespace == INITIAL_PID_NAMESPACE ? HOLDER_ALIVE : HOLDER_UNSEEN;
 }
 
-/* An orphan's start time is not known. If its pid is reused, its locks stay for their leases. */
+/* If an orphan's pid is reused between two checks, its locks stay for their leases. */
 static enum liveness check_orphan(const struct holder_id *id)
 {
 	if (id->pid <= 0)
