@@ -44,6 +44,9 @@ static bool awaits_a_holder(const struct server *server)
 		if (session->holder.n_owned > 0 && !will_resume)
 			return true;
 	}
+	/* At a logout or shutdown, the user daemon gets its SIGTERM together with its holders. */
+	if (server->env.is_single_user && table_has_long_absent_lock(server->table))
+		return true;
 	/* Otherwise the next daemon notices when a process ends. */
 	return table_has_no_successor(server->table) && any_process_owns_a_lock(server);
 }

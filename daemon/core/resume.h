@@ -54,6 +54,9 @@ void table_check_absent(struct table *table, const char *name, size_t len);
  */
 void table_check_all_absent(struct table *table);
 
+/* True if an absent holder's lock would keep other hosts out for long if no daemon followed. */
+bool table_has_long_absent_lock(const struct table *table);
+
 /* True if the session has a living proof, and can resume each lock that it owns. */
 bool table_can_part(struct table *table, const struct holder *session, uid_t uid);
 

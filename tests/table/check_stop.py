@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import select
 import signal
@@ -66,6 +67,19 @@ class Stop(StopCase):
             self.service.start()
         self.command("run", "-n", "a", "--", "true", status=1)
         holder.release()
+        self.assertFalse(self.is_held("a"))
+
+
+@for_clients(["c", "c_loop"])
+@not_with("url", "service", "sidecar", because="only the user daemon takes a stop for a restart")
+class Logout(StopCase):
+    def test_holder_that_ends_just_after_its_daemon_frees_a_long_lock(self) -> None:
+        holder = self.hold()
+        with self.paused(holder.process.pid):  # so that it starts no daemon
+            daemon = self.begin_stop()
+            world.until("the stop", lambda: not glob.glob("/tmp/redmutexd-*/*.sock"))
+            holder.process.kill()
+        world.until("the daemon's exit", lambda: own_machine.has_exited(daemon))
         self.assertFalse(self.is_held("a"))
 
 
