@@ -124,6 +124,8 @@ void rm_resume_settle(struct redmutex *rm)
 {
 	if (rm->resume.is_default)
 		rm->reconnect_ms = rm->resume.n_absent > 0 ? HOLDER_WAIT_MS : 0;
+	else if (rm->resume.n_absent > 0 && rm->resume.restart_wait_ms != 0)
+		rm->reconnect_ms = rm->resume.restart_wait_ms; /* even after a stop */
 	if (rm->resume.n_absent == 0)
 		close_old_proofs(&rm->resume);
 }
