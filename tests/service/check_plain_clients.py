@@ -2,6 +2,7 @@
 """Promise 8 for clients without a proof of life: their locks stay while they may be at work."""
 
 import os
+import shutil
 import signal
 import sys
 import unittest
@@ -210,6 +211,22 @@ class PlainClients(RestartCase):
             end()
             self.host.start()
             self.assert_kept(*clients)
+
+    def test_locks_of_the_last_release_stay_through_an_upgrade_and_a_crash(self) -> None:
+        program = f"{self.host.directory}/redmutexd"
+        shutil.copy(f"{releases.prefix(releases.last())}/sbin/redmutexd", program)
+        self.restart(program)
+        clients = {**self.take_each_kind(), "local-shared": self.take("local-shared mode=shared")}
+        os.unlink(program)
+        shutil.copy(world.DAEMON, program)
+        self.host.signal(signal.SIGUSR2)
+        self.host.until_it_logs("upgrade: from")
+        self.assert_kept(*clients)
+        self.host.kill()
+        self.host.start()
+        for name, client in clients.items():
+            self.assertEqual(ask(self.host, f"RELEASE {name} {client.token}"), "OK", name)
+        self.assert_freed(*clients)
 
     def test_last_release_keeps_the_locks_too(self) -> None:
         clients = self.take_each_kind()

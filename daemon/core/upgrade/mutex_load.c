@@ -392,7 +392,8 @@ static bool load_lock(struct table_loader *load)
 		return loader_refuse(load, "lock record has no lease");
 	if (loader_flag(load, "ended"))
 		nest_restore_ended(lock, loader_number(load, "keep_until_us", TIME_MAX));
-	if (!has_cells(load))
+	/* 1.0.8 gives no entry to the shared lock of a connection without a proof. */
+	if (!has_cells(load) || (lock->shared && !lock->journal_cell))
 		lock_journal(lock);
 	lock_rearm_timer(lock);
 	return !load->is_from_backlog || mutex_load_unlink_lock(load);
