@@ -35,6 +35,9 @@ static const struct {
 	 "replica 10.0.0.1:1 lags by 0s and 10 bytes"},
 	{A "state=online,offset=0,lag=4", 500, 1, 0, 0, 0,
 	 "replica 10.0.0.1:1 lags by 4s and 500 bytes"},
+	/* A tool that only reads the stream. */
+	{A WELL "\r\nslave1:ip=::2,port=0,state=online,offset=0,lag=9", 510, 2, 1, 1, 0,
+	 "replica 10.0.0.1:1 lags by 0s and 10 bytes"},
 	/* The master has not written anything yet. */
 	{A "state=online,offset=0,lag=0", 0, 1, 1, 0, 1, NULL},
 	{"slave_expires_tracked_keys:0", 500, 0, 0, 0, 0, NULL},

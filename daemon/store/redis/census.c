@@ -33,6 +33,7 @@ static void census_add(struct census *census, const char *line)
 {
 	const char *host = line_value(line, "ip=");
 	const int host_len = (int)strcspn(host, ",");
+	const long long port = line_number(line, ",port=");
 	struct census_replica replica = {
 		.lag_s = line_number(line, ",lag="),
 		.offset = line_number(line, ",offset="),
@@ -40,13 +41,14 @@ static void census_add(struct census *census, const char *line)
 	bool is_loading;
 
 	snprintf(replica.address, sizeof(replica.address),
-		 memchr(host, ':', host_len) ? "[%.*s]:%lld" : "%.*s:%lld", host_len, host,
-		 (long long)line_number(line, ",port="));
+		 memchr(host, ':', host_len) ? "[%.*s]:%lld" : "%.*s:%lld", host_len, host, port);
 	/*
 	 * While it loads the data, a replica is online with the offset 0, and sends signs of life.
-	 * If those stop, it may have all data, and only its first report is missing.
+	 * If those stop, it may have all data, and only its first report is missing. But a tool
+	 * such as `redis-cli --replica` never reports. It has no port, and cannot be promoted.
 	 */
-	is_loading = replica.offset == 0 && census->offset > 0 && replica.lag_s <= REPLICA_LAG_S;
+	is_loading = replica.offset == 0 && census->offset > 0 &&
+		     (replica.lag_s <= REPLICA_LAG_S || port == 0);
 	replica.is_copying = is_loading || !strstr(line, ",state=online");
 	census->counts.n_listed++;
 	if (replica_is_excused(&replica)) {
