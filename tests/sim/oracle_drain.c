@@ -35,6 +35,7 @@ static void begin(struct daemon *daemon)
 
 	TRACE(daemon->world, "d%d: is drained", daemon->index);
 	daemon->drain.until_us = local_now(daemon) + 3600 * SECOND;
+	daemon->drain.began_us = local_now(daemon);
 	note_change(daemon);
 	table_drain(daemon->table, daemon->drain.until_us);
 	TAILQ_FOREACH (request, &daemon->requests, entry) {

@@ -66,7 +66,7 @@ static void check_reservation(const struct sim_request *request)
 	if (oracle_n_slots(world, request->mutex) > 1 && ends_early)
 		return;
 	if (request->was_reserved && request->request.outcome == OUTCOME_ALREADY_LOCKED &&
-	    world->traits.faultless)
+	    world->traits.faultless && !request->met_drain)
 		world_fail(world, "d%d: %s was reserved for user %d, who was refused",
 			   request->daemon->index, mutex_word(request->mutex),
 			   (int)uid_of(request));
@@ -193,6 +193,10 @@ void oracle_check_exceptions(const struct sim_request *request)
 		    other->request.arrived_us >= request->request.lock->granted_us)
 			continue;
 		if (oracle_is_held_back(other))
+			continue;
+		/* When a drain begins, its exempt waiters are found one after the other. */
+		if (other->met_drain &&
+		    request->request.lock->granted_us == request->daemon->drain.began_us)
 			continue;
 		why = why_first(other, request);
 		if (why)
