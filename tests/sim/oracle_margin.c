@@ -25,6 +25,16 @@ void oracle_note_margin(struct sim_lock *held)
 	held->margin_us = is_owed ? least_margin_us(min_i64(held->ttl_us, held->claim_ttl_us)) : 0;
 }
 
+void oracle_margin_note_extend(struct sim_lock *held, int64_t ttl_ms)
+{
+	const int64_t ttl_us = ttl_ms * MS;
+
+	if (ttl_us == 0 || ttl_us >= held->claim_ttl_us)
+		return;
+	held->claim_ttl_us = ttl_us;
+	held->margin_us = min_i64(held->margin_us, least_margin_us(ttl_us));
+}
+
 static struct sim_stopping stopping_from(const struct sim_lock *held, int64_t from_us)
 {
 	struct sim_stopping stopping = {
