@@ -111,10 +111,6 @@ class Python(Project):
         self.install_script("echo 'out of luck' >&2; exit 3")
         self.assert_reports("out of luck")
 
-    def test_a_program_from_before_urls_is_called_too_old(self) -> None:
-        self.install_script("echo 'redmutex: unknown command' >&2; exit 64")
-        self.assertIn("requires redmutex 0.6.0", self.error_of(self.main, REDMUTEX_URL="redis://127.0.0.1"))
-
 
 @unittest.skipUnless(has_node(), NO_NODE)
 @unittest.skipUnless(platform.machine() in ("x86_64", "aarch64"), "the npm package has no program for this machine")

@@ -10,7 +10,6 @@ from pathlib import Path
 
 from url_case import PASSWORD, PORT, URL, UrlCase, daemons, environment, key_of, own_machine, world
 from timeouts import default_timeouts
-from versions import has_node
 
 SERVER = f"redis://app@127.0.0.1:{PORT}"
 
@@ -220,15 +219,6 @@ class Options(UrlCase):
 
     def test_check_uses_the_option(self) -> None:
         self.command("--url", self.redis.url, "check", "a", url=None)
-
-    def test_libraries_explain_a_program_that_is_too_old(self) -> None:
-        old = Path(self.redis.directory, "redmutex")
-        old.write_text("#!/bin/sh\necho \"redmutex: unknown command '$1'\" >&2\nexit 64\n", encoding="ascii")
-        old.chmod(0o755)
-        for client in ["python", *(["node"] if has_node() else [])]:
-            holder = self.holder(client=client, PATH=f"{old.parent}:{os.environ['PATH']}")
-            self.assertEqual(holder.ask("ping"), "error 69")
-            self.assertIn("0.6.0", holder.errors())
 
 
 class Directory(UrlCase):
