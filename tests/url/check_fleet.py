@@ -13,7 +13,7 @@ from pathlib import Path
 from url_case import OTHER_HOST, PASSWORD, PORT, URL, Peer, UrlCase, environment, key_of, world
 
 from certificates import TlsRedis, make_certificate
-from mocks import Mock, Proxy
+from mocks import Proxy
 import releases
 from timeouts import default_timeouts
 from versions import has_node
@@ -186,18 +186,6 @@ class SlowServer(UrlCase):
         self.delay_s = 0.2
         self.command("ping", "--wait", "30", url=self.url)
         self.assertEqual(statistic(self.redis, "cmdstat_multi:calls="), 1)
-
-    def test_waiter_gives_up_on_a_port_that_only_hangs_up_late(self) -> None:
-        listener = socket.create_server(("127.0.0.1", 0))
-
-        def hang_up() -> None:
-            with listener.accept()[0]:
-                time.sleep(0.2)
-
-        Mock(listener, hang_up)
-        url = f"rediss://127.0.0.1:{listener.getsockname()[1]}?connect_timeout_ms=50"
-        holder = self.holder(url, client="c")
-        self.assertRegex(holder.ask("lock a 3600000"), "^error")
 
     def test_crowded_server_gets_more_time_after_a_timeout(self) -> None:
         crowd(self)

@@ -8,12 +8,14 @@ import os
 import pty
 import re
 import signal
+import socket
 import termios
+import time
 from typing import Any
 
 from url_case import HOLDERS, PASSWORD, PORT, TOOLS, URL, WAIT_MS, Holder, UrlCase, daemons, environment, world
 
-from mocks import NameServer, Proxy, configure_resolver
+from mocks import Mock, NameServer, Proxy, configure_resolver
 from shared_clock import SharedClock
 from timeouts import default_timeouts
 from versions import has_node
@@ -115,3 +117,20 @@ class LateRedis(UrlCase):
             holder.process.wait(world.WAIT_S)
             self.assertGreater(holder.errors().count("refused"), 1, holder.errors())
         self.assertEqual([holder.process.poll() for holder in loading], [None] * len(loading))
+
+    def test_unlimited_wait_ends_after_five_minutes_at_a_port_that_only_hangs_up_late(self) -> None:
+        """A proxy without a backend does that, and must not pass for a slow server."""
+        listener = socket.create_server(("127.0.0.1", 0))
+
+        def hang_up() -> None:
+            with listener.accept()[0]:
+                time.sleep(0.2)
+
+        Mock(listener, hang_up)
+        clock = SharedClock(self.redis.directory)
+        url = f"rediss://127.0.0.1:{listener.getsockname()[1]}?connect_timeout_ms=50"
+        holder = self.start(UNLIMITED[0], environment(url, **clock.variables), preexec_fn=self.terminal())
+        world.until("the warning", lambda: WARNING in holder.errors())
+        self.jump(clock, 300)
+        self.assertEqual(holder.process.wait(world.WAIT_S), os.EX_UNAVAILABLE)
+        self.assertIn("TLS connection", holder.errors().splitlines()[1])
