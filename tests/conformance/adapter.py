@@ -5,21 +5,19 @@
 import contextlib
 import os
 import sys
-import threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "..", "client", "python"))
 
 import redmutex  # noqa: E402
 
-printing = threading.Lock()
 locks = {}
 client = redmutex.Client(reconnect=0)
 
 
 def say(text):
-    with printing:
-        print(text, flush=True)
+    # on_lost runs in a daemon thread. Python would abort if that held the lock of sys.stdout at the exit.
+    os.write(sys.stdout.fileno(), f"{text}\n".encode())
 
 
 def on_lost(lock):
