@@ -13,7 +13,7 @@
 #include "proto/reply.h"
 #include "proto/request.h"
 
-static char protocol_md[64 * 1024], manual[64 * 1024];
+static char protocol_md[1 << 17], manual[64 * 1024];
 
 /* Reads a file of the source tree. */
 static void read_source(const char *path, char *out, size_t size)
