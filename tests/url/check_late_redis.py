@@ -91,6 +91,11 @@ class LateRedis(UrlCase):
         """A call without a wait fails only after the daemon has sent each starter many notices."""
         self.command("ping", url=LATE_URL, status=69)
 
+    def new_clock(self) -> SharedClock:
+        if os.path.samefile(f"{world.BUILD}/client/redmutex", world.DAEMON):  # the static file
+            self.skipTest("the command is not on the test clock")
+        return SharedClock(self.redis.directory)
+
     def jump(self, clock: SharedClock, seconds: int) -> None:
         """Unless a notice is waiting for it, a starter would take the jump for a daemon that hangs."""
         for holder in self.holders:
@@ -101,7 +106,7 @@ class LateRedis(UrlCase):
             os.killpg(holder.process.pid, signal.SIGCONT)
 
     def test_unlimited_wait_ends_after_five_minutes_unless_the_server_is_loading(self) -> None:
-        clock = SharedClock(self.redis.directory)
+        clock = self.new_clock()
         proxy = Proxy(self.redis, "LOADING Redis is loading the dataset in memory")
         absent, loading = (
             [self.start(argv, environment(url, **clock.variables), preexec_fn=self.terminal()) for argv in UNLIMITED]
@@ -127,7 +132,7 @@ class LateRedis(UrlCase):
                 time.sleep(0.2)
 
         Mock(listener, hang_up)
-        clock = SharedClock(self.redis.directory)
+        clock = self.new_clock()
         url = f"rediss://127.0.0.1:{listener.getsockname()[1]}?connect_timeout_ms=50"
         holder = self.start(UNLIMITED[0], environment(url, **clock.variables), preexec_fn=self.terminal())
         world.until("the warning", lambda: WARNING in holder.errors())
