@@ -88,7 +88,11 @@ class Lock(HoldingCase):
         world.signal_all(own_machine.daemons(), signal.SIGSTOP)
         os.killpg(holder.process.pid, signal.SIGKILL)
         self.restart(CRASH)
-        self.command("wait", "a")
+        if (self.client, self.daemon_kind) == ("node", "sidecar"):  # no proof, and the daemon cannot see the process
+            self.command("run", "-n", "a", "--", "true", status=1)
+            self.assertIn(self.left_ms("a"), range(1, 3_605_001), "the lease, and its margin")
+        else:
+            self.command("wait", "a")
 
     @not_with("url", because="it is never upgraded")
     def test_lock_outlasts_an_upgrade(self) -> None:
