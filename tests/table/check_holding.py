@@ -11,7 +11,6 @@ from url_case import URL, WAIT_MS, Holder, UrlCase, for_clients, key_of, not_wit
 from table_daemons import Service
 
 LONG_LEASE = f"{URL}?host_timeout_seconds=3600"  # so that no lock of a test expires
-SHORT_LEASE = f"{URL}?host_timeout_seconds=3"
 RESTART = signal.SIGUSR1
 CRASH = signal.SIGKILL
 
@@ -20,8 +19,8 @@ needs_lasting_daemon = not_with("sidecar", because="it ends with its pod, so doc
 
 
 class HoldingCase(UrlCase):
-    def hold(self, url: str = LONG_LEASE) -> Holder:
-        holder = self.holder(url)
+    def hold(self) -> Holder:
+        holder = self.holder(LONG_LEASE)
         holder.lock("a")
         return holder
 
@@ -85,9 +84,7 @@ class Lock(HoldingCase):
 
     @needs_state_file
     def test_lock_of_a_holder_that_dies_with_the_daemon_is_freed(self) -> None:
-        # Node.js has no proof of life, and a sidecar cannot see its process. So only the lease ends that lock.
-        is_unseen = (self.client, self.daemon_kind) == ("node", "sidecar")
-        holder = self.hold(SHORT_LEASE if is_unseen else LONG_LEASE)
+        holder = self.hold()
         world.signal_all(own_machine.daemons(), signal.SIGSTOP)
         os.killpg(holder.process.pid, signal.SIGKILL)
         self.restart(CRASH)
