@@ -33,7 +33,7 @@ def flag(text):
 
 
 def features():
-    return "ok proof once"
+    return "ok proof once no-resume"
 
 
 def reconnect():

@@ -11,7 +11,7 @@ const time = (text) => (text === "forever" ? Infinity : text && Number(text));
 const flag = (text) => text && text === "yes";
 
 const commands = {
-    features: () => "ok once",
+    features: () => "ok once no-resume",
     reconnect() {
         client = new Client(undefined, { reconnect: 60_000 });
     },
