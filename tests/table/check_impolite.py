@@ -262,7 +262,7 @@ class Faults(ImpoliteCase):
         self.replace_daemon(RESTART)
         if self.client == "python":  # it resumes its lock in a background thread, which runs during a step
             self.idle = list(self.programs.values())
-        self.assert_kept()
+        self.assert_kept_by_next_daemon()
 
     @can_stop
     def test_stop_ends_only_a_job(self) -> None:
@@ -270,7 +270,10 @@ class Faults(ImpoliteCase):
         if self.client == "command":
             self.assert_lost()
         else:
-            self.assert_kept()
+            self.assert_kept_by_next_daemon()
+
+    def assert_kept_by_next_daemon(self) -> None:
+        self.assert_kept()
 
 
 @for_clients(list(IMPOLITE))
@@ -280,6 +283,19 @@ class Busy(Faults):
         alone = self.launch("alone", "busy", "none")
         self.impolite("queued", "busy", "none")
         self.await_work(alone, queues=False)
+
+    def assert_kept_by_next_daemon(self) -> None:
+        if (self.client, self.daemon_kind) != ("node", "sidecar"):
+            self.assert_kept()
+            return
+        # It has no proof of life, and cannot resume while its event loop is blocked. So it gets one more lease.
+        self.pass_time(STEP_S)
+        self.assert_rivals_get(False)
+        self.pass_time(STEP_S)
+        for name, holder in self.programs.items():
+            world.until("the end of the lease", lambda: not self.is_held(name))
+            world.until("the answer to RESUME", lambda: holder.ask("check") == "lost")  # it takes several turns
+        self.assert_lost()
 
 
 @for_clients(list(IMPOLITE))
