@@ -327,6 +327,12 @@ class Job(Faults):
     def assert_checks(self, expected: str) -> None:
         pass
 
+    def assert_kept_by_next_daemon(self) -> None:
+        """The steps take no real time, so its lease could end during the job's pause between two attempts."""
+        job_and_ours = "redmutexd_clients 2\n"
+        world.until("the job's reconnect", lambda: job_and_ours in self.command("stats").stdout)
+        self.assert_kept()
+
 
 @for_clients(list(IMPOLITE))
 @service_only
