@@ -15,7 +15,8 @@ void rm_span_copy(struct span span, char *out, size_t size)
 
 	while (len > 0 && len < span.len && (span.at[len] & 0xc0) == 0x80)
 		len--;
-	memcpy(out, span.at, len);
+	if (len > 0) /* a missing member has no address */
+		memcpy(out, span.at, len);
 	out[len] = '\0';
 }
 
