@@ -156,7 +156,10 @@ class Stock:
             held = [(name, lock) for name in portion for lock in self.mutexes[name] if self.is_held(lock)]
             ask([(lock.acquirer or other, f"RELEASE {name} {lock.string}") for name, lock in held], "OK")
         for portion in portions:
-            ask([(other, f"ACQUIRE {name} wait=15000") for name in portion], "OK")
+            replies = ask([(other, f"ACQUIRE {name} wait=15000") for name in portion], "OK")
+            # The next fault may kill the daemon before it notices a close, and this process lives on.
+            granted = [(name, reply.split()[1]) for name, reply in zip(portion, replies) if reply.startswith("OK")]
+            ask([(other, f"RELEASE {name} {token}") for name, token in granted], "OK")
         other.close()
 
     def close(self) -> None:
