@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import os
 import re
 import subprocess
@@ -19,6 +20,7 @@ import world
 from holders import REDMUTEX
 from resp import ServerError
 from sentinel_case import Host, Relay, SentinelCase, empty, restart, url_of
+from shared_clock import SharedClock
 
 PATIENCE_S = 25  # after which a replica that the sentinels reach no longer counts
 SOON_S = 18  # tells a gap of a few seconds from that patience, even on a busy machine
@@ -148,6 +150,53 @@ class Failovers(ReplicaCase):
             sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", 4000)
         self.promote_replica(self.sentinels)
         self.assertRegex(self.host().ask(f"ACQUIRE job wait=10000 {request}"), "^ERR already_done")
+
+
+class WithoutLog(ReplicaCase):
+    def host_on(self, clock: SharedClock) -> Host:
+        machine = copy.copy(self.network.new_machine())
+        machine.before = [*machine.before, "env", *(f"{name}={value}" for name, value in clock.variables.items())]
+        return self.working_host("", "connect_timeout_ms = 60000\ncommand_timeout_ms = 60000", machine)
+
+    def test_grants_are_3_s_late_after_a_failover(self) -> None:
+        if os.path.samefile(REDMUTEX, world.DAEMON):  # the static file
+            self.skipTest("the daemon is not on the test clock")
+        for server in self.store.servers:
+            self.assertEqual(server.ask("CONFIG", "SET", "appendonly", "no"), b"OK")
+        clock = SharedClock(self.sentinels[0].directory)
+        host = self.host_on(clock)
+        # With a log, the counter of this lock would spare it the delay.
+        host.client.ok(f"RELEASE a {host.lock('a')}")
+        world.until_replicated(self.master, self.replica)
+        host.client.skips_events = False
+
+        def step_until_it_logs(text: str) -> None:
+            def has_logged() -> bool:
+                clock.advance(0.01)
+                host.client.ok("PING")
+                return text in host.log_text()
+
+            world.until(text, has_logged)
+
+        clock.stop()
+        self.master.kill()
+        step_until_it_logs("mymaster: Connection refused")
+        with world.paused(host.process.pid):  # until a replica can confirm locks again
+            self.promote_replica(self.sentinels)
+            restart(self.master)
+            self.store.gather(self.replica, [self.master])
+            self.master, self.replica = self.replica, self.master
+            self.until_in_step()
+        step_until_it_logs("mymaster: connection restored")
+        host.client.say("@a ACQUIRE a wait=forever")
+        warning = host.client.hear().replace("%20", " ")
+        self.assertRegex(warning, "^EVENT WARNING .*waiting 3s so that an earlier holder can stop")
+        clock.advance(2.9)
+        self.assertEqual(host.ask("@ping PING"), "@ping OK")
+        self.assertRegex(host.ask("@info INFO a"), "^@info OK .*waiters=1")
+        clock.advance(0.1)
+        host.client.say("@ping PING")
+        self.assertEqual(sorted(host.client.hear().split()[:2] for _ in range(2)), [["@a", "OK"], ["@ping", "OK"]])
 
 
 class TwoReplicas(ReplicaCase):
