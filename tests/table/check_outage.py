@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Nobody waits through an outage in silence."""
+"""Nobody waits through an outage in silence, and a lock survives one that ends within its lease."""
 
 from __future__ import annotations
 
+import re
 import signal
 
 from url_case import (
@@ -19,8 +20,10 @@ from url_case import (
     world,
 )
 
+import releases
 from connection import Connection
-from daemon_clock import DaemonClock
+from daemon_clock import CLIENT_VARIABLES, DaemonClock
+from table_daemons import Service
 from terminal import Terminal
 from timeouts import default_timeouts, patient_url
 from versions import has_node
@@ -163,6 +166,39 @@ class Rule(OutageCase):
             self.file_daemon.server.signal(signal.SIGUSR2)
             self.file_daemon.server.until_it_logs("took over")
             self.assertEqual(self.count_warnings(client, 45), 1)
+
+
+class Survival(OutageCase):
+    """The margin in which a holder can stop is added to the key, and not taken from the lease of 60 s."""
+
+    def assert_lock_survives_57_s(self, program: str) -> None:
+        on_test_clock = ["env", *(f"{name}={value}" for name, value in CLIENT_VARIABLES.items())]
+        client = Connection(Service(URL, on_test_clock, program).server.path, skips_events=True)
+        self.addCleanup(client.close)
+
+        def pass_tenths(n_tenths: int) -> None:
+            for _ in range(n_tenths):
+                self.clock.advance(0.1)
+                client.ok("PING")
+
+        def is_renewed() -> bool:
+            return any(int(ttl_ms) > 50_000 for ttl_ms in re.findall(r"holder=here.* ttl=(\d+)", client.ask("INFO a")))
+
+        client.ok(f"RELEASE other {client.ok('ACQUIRE other wait=forever').split()[1]}")  # it has connected
+        self.clock.stop()
+        token = client.ok("ACQUIRE a renew=yes").split()[1]
+        with self.outage():
+            pass_tenths(570)
+        pass_tenths(20)  # the longest pause before the daemon reconnects
+        world.until("the renewal", is_renewed)
+        pass_tenths(100)
+        client.ok(f"RELEASE a {token}")
+
+    def test_lock_survives_an_outage_of_almost_its_lease(self) -> None:
+        self.assert_lock_survives_57_s(world.DAEMON)
+
+    def test_lock_of_1_0_8_survives_the_same_outage(self) -> None:
+        self.assert_lock_survives_57_s(f"{releases.prefix('1.0.8')}/sbin/redmutexd")
 
 
 @default_timeouts
