@@ -67,8 +67,11 @@ int64_t margin_end_after_crash_us(const struct mutex *mutex, const struct lock *
 				  const struct lease *claim_lease)
 {
 	const int64_t end_us = min_i64(lock->lease.end_us, claim_lease->end_us);
+	const int64_t margin_us = lease_notice_us(&lock->lease);
+	/* A library counts from its request, so it may have given up shortly before end_us. */
+	const bool may_have_given_up = mutex_now_us(mutex) >= end_us - margin_us;
 
-	if (!lock_needs_margin(lock, mutex->key_set->store) || mutex_now_us(mutex) < end_us)
+	if (!lock_needs_margin(lock, mutex->key_set->store) || !may_have_given_up)
 		return 0;
-	return end_us + lease_notice_us(&lock->lease);
+	return end_us + margin_us;
 }
