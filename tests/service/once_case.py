@@ -68,7 +68,11 @@ class OnceCase(UrlCase):
         return job
 
     def await_waiting_hosts(self, count: int) -> None:
-        world.until("the queue", lambda: self.redis.ask("ZCARD", f"{{{key_of('a')}}}:host-queue") >= count)
+        def hosts() -> set[bytes]:
+            entries = self.redis.ask("ZRANGE", f"{{{key_of('a')}}}:host-queue", 0, -1) or []
+            return set(entries) - {b"*"}  # that is a gap for programs that poll
+
+        world.until("the queue", lambda: len(hosts()) >= count)
 
     def assert_exits(self, job: Holder, status: int) -> None:
         self.assertEqual(job.process.wait(world.WAIT_S), status, job.errors())
