@@ -241,7 +241,13 @@ class Restart(GraceCase):
             server.kill()
         for server in servers:
             server.start()
-        self.ask_in_grace(host, "ACQUIRE a wait=forever")
+        host.say("@a ACQUIRE a wait=forever")
+        # A server that returns later than the others prolongs the grace period, with another warning.
+        warnings = []
+        while (line := host.hear()).startswith("EVENT WARNING"):
+            warnings.append(line)
+        self.assertRegex(line, "^@a OK")
+        self.assertEqual({NOTICE in warning.replace("%20", " ") for warning in warnings}, {True})
 
     def test_promoted_replica_behind_a_plain_url(self) -> None:
         """The new master has a log with the counter, but the lock may not have reached it."""
