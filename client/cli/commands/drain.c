@@ -129,7 +129,7 @@ static void print_locks(const struct drain_answer *snapshot)
 		add_row(&table, &snapshot->locks[i]);
 	table_flush(&table);
 	if (n_more > 0)
-		printf("and %jd more\n", n_more);
+		printf("and %jd more\n", (intmax_t)n_more);
 	fflush(stdout);
 }
 
