@@ -70,7 +70,9 @@ void census_read(struct census *census, const char *info)
 		.is_known = at != NULL,
 		.offset = line_number(info, "\nmaster_repl_offset:"),
 	};
-	while (at && (at = strstr(at, "\nslave"))) {
+	if (!at)
+		return;
+	while ((at = strstr(at, "\nslave"))) {
 		char line[512];
 
 		at++;
