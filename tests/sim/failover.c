@@ -34,6 +34,8 @@ enum { REPLICAS_MAX = 3, N_DAEMONS = 3 };
 #define BURST_MAX_US (20 * SECOND_US)	 /* less than REPLICA_PATIENCE_S */
 #define SETTLED_US (8 * SECOND_US)	 /* after this much calm, locks must work */
 #define REPL_TIMEOUT_US (60 * SECOND_US) /* the master then drops a silent replica */
+/* No judge misses a silent replica sooner: a cluster's masters need 1 s, and a sentinel 5 s. */
+#define NOTICE_MIN_US SECOND_US
 
 struct replica {
 	bool is_alive;
@@ -147,7 +149,7 @@ static void replica_step(struct world *world, struct replica *replica)
 		replica->is_listed = false;
 	}
 	if (replica->is_alive && !(world->is_split && replica->is_with_master))
-		replica->judged_until_us = now_us + world->notice_us;
+		replica->judged_until_us = now_us + max_i64(world->notice_us, NOTICE_MIN_US);
 }
 
 static struct replica_counts master_count(struct world *world)
