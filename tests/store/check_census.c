@@ -12,6 +12,7 @@
 
 #define A "slave0:ip=10.0.0.1,port=1,"
 #define B "\r\nslave1:ip=::2,port=2,"
+#define A_AGAIN "\r\nslave1:ip=10.0.0.1,port=1,"
 #define WELL "state=online,offset=500,lag=0"
 
 static const struct {
@@ -36,8 +37,15 @@ static const struct {
 	{A "state=online,offset=0,lag=4", 500, 1, 0, 0, 0,
 	 "replica 10.0.0.1:1 lags by 4s and 500 bytes"},
 	/* A tool that only reads the stream. */
-	{A WELL "\r\nslave1:ip=::2,port=0,state=online,offset=0,lag=9", 510, 2, 1, 1, 0,
+	{A WELL "\r\nslave1:ip=::2,port=0,state=online,offset=0,lag=9", 510, 1, 1, 0, 0,
 	 "replica 10.0.0.1:1 lags by 0s and 10 bytes"},
+	/* The replica has reconnected, and the master still lists its old connection. */
+	{A "state=online,offset=400,lag=4" A_AGAIN WELL, 500, 1, 1, 0, 1, NULL},
+	{A "state=online,offset=400,lag=25" A_AGAIN WELL, 500, 1, 1, 0, 1, NULL},
+	{A "state=send_bulk,offset=0,lag=0" A_AGAIN "state=wait_bgsave,offset=0,lag=0", 500, 1, 0,
+	 1, 0, "replica 10.0.0.1:1 is still copying the data"},
+	/* Two replicas behind one NAT. */
+	{A WELL A_AGAIN WELL, 500, 2, 2, 0, 2, NULL},
 	/* The master has not written anything yet. */
 	{A "state=online,offset=0,lag=0", 0, 1, 1, 0, 1, NULL},
 	{"slave_expires_tracked_keys:0", 500, 0, 0, 0, 0, NULL},
@@ -71,6 +79,20 @@ START_TEST(another_replica_is_noticed_although_the_numbers_are_the_same)
 	ck_assert_uint_ne(before.counts.unexcused_hash, after.counts.unexcused_hash);
 	ck_assert_pstr_eq(census_find_departed(&before, &after), "10.0.0.1:1");
 	ck_assert_ptr_null(census_find_departed(&before, &before));
+}
+END_TEST
+
+/* The judges reach two replicas, but the master has lost one of them. */
+START_TEST(old_connection_of_a_replica_does_not_excuse_another_one)
+{
+	struct replica_rule rule;
+	struct census census;
+
+	census_read(&census,
+		    "connected_slaves:2\r\n" A "state=online,offset=1,lag=30" A_AGAIN WELL);
+	replica_rule_init(&rule, REPLICAS_JUDGED, &census.counts, 2, 100 * SECOND_US);
+	replica_rule_take_verdict(&rule, 2, 100 * SECOND_US);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 2);
 }
 END_TEST
 
@@ -195,6 +217,7 @@ int main(void)
 	tcase_add_loop_test(tcase, census_counts_the_replicas_and_names_the_last, 0,
 			    ARRAY_SIZE(censuses));
 	tcase_add_test(tcase, another_replica_is_noticed_although_the_numbers_are_the_same);
+	tcase_add_test(tcase, old_connection_of_a_replica_does_not_excuse_another_one);
 	tcase_add_loop_test(tcase, view_vouches_only_for_a_master_that_answers_and_has_slots, 0,
 			    ARRAY_SIZE(views));
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);

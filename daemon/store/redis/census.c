@@ -28,6 +28,42 @@ static bool replica_is_excused(const struct census_replica *replica)
 	return replica->is_copying || replica->lag_s >= REPLICA_PATIENCE_S;
 }
 
+static bool replica_is_in_step(const struct census_replica *replica)
+{
+	return !replica->is_copying && replica->lag_s <= REPLICA_LAG_S;
+}
+
+/* @n: 1 adds the replica to the counts, and -1 takes it out again */
+static void counts_change(struct replica_counts *counts, const struct census_replica *replica,
+			  int n)
+{
+	counts->n_listed += n;
+	if (replica_is_in_step(replica))
+		counts->n_in_step += n;
+	if (replica_is_excused(replica))
+		counts->n_excused += n;
+	else
+		counts->unexcused_hash +=
+			n * keyed_hash(replica->address, strlen(replica->address));
+}
+
+/*
+ * If a replica reconnects, the master may list its old connection until that times out, ahead of
+ * the new one. A connection that is in step stays, since replicas behind a NAT share an address.
+ */
+static void census_drop_old_connection(struct census *census, const char *address)
+{
+	for (unsigned i = 0; i < census->n_named; i++) {
+		struct census_replica *old = &census->named[i];
+
+		if (!replica_is_in_step(old) && strcmp(old->address, address) == 0) {
+			counts_change(&census->counts, old, -1);
+			*old = census->named[--census->n_named];
+			return;
+		}
+	}
+}
+
 /* @line: as "slave0:ip=10.0.0.2,port=6379,state=online,offset=123,lag=0" */
 static void census_add(struct census *census, const char *line)
 {
@@ -40,24 +76,19 @@ static void census_add(struct census *census, const char *line)
 	};
 	bool is_loading;
 
+	/* A tool such as `redis-cli --replica` confirms nothing, and cannot be promoted. */
+	if (port == 0 && replica.offset == 0)
+		return;
 	snprintf(replica.address, sizeof(replica.address),
 		 memchr(host, ':', host_len) ? "[%.*s]:%lld" : "%.*s:%lld", host_len, host, port);
 	/*
 	 * While it loads the data, a replica is online with the offset 0, and sends signs of life.
-	 * If those stop, it may have all data, and only its first report is missing. But a tool
-	 * such as `redis-cli --replica` never reports. It has no port, and cannot be promoted.
+	 * If those stop, it may have all data, and only its first report is missing.
 	 */
-	is_loading = replica.offset == 0 && census->offset > 0 &&
-		     (replica.lag_s <= REPLICA_LAG_S || port == 0);
+	is_loading = replica.offset == 0 && census->offset > 0 && replica.lag_s <= REPLICA_LAG_S;
 	replica.is_copying = is_loading || !strstr(line, ",state=online");
-	census->counts.n_listed++;
-	if (replica_is_excused(&replica)) {
-		census->counts.n_excused++;
-	} else {
-		census->counts.n_in_step += replica.lag_s <= REPLICA_LAG_S;
-		census->counts.unexcused_hash +=
-			keyed_hash(replica.address, strlen(replica.address));
-	}
+	census_drop_old_connection(census, replica.address);
+	counts_change(&census->counts, &replica, 1);
 	if (census->n_named < CENSUS_NAMED_MAX)
 		census->named[census->n_named++] = replica;
 }
