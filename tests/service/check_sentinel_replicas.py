@@ -280,6 +280,18 @@ class Outages(ReplicaCase):
         self.next_lock(host)
         self.assertRegex(host.ask(f"EXTEND job {token}"), "^OK")
 
+    def test_replica_that_the_sentinels_know_by_two_addresses_counts_once(self) -> None:
+        relay = Relay(self.replica)
+        self.replica.ask("CONFIG", "SET", "replica-announce-ip", relay.host)
+        self.replica.ask("CONFIG", "SET", "replica-announce-port", relay.port)
+        self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+        for sentinel in self.sentinels:
+            world.until(
+                "both", lambda: sum(b"ok" in one for one in sentinel.ask("SENTINEL", "REPLICAS", "mymaster")) == 2
+            )
+        self.until_in_step()
+        self.assert_grants_soon(self.host())
+
     def test_distant_replica_confirms_whatever_its_priority(self) -> None:
         self.store.forbid_failovers()
         self.move_replica_away(0.25)

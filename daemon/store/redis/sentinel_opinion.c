@@ -15,6 +15,7 @@ enum {
 	SILENCE_MS = 2000,	   /* a sentinel sends a PING every second */
 	REPLICA_SILENCE_MS = 5000, /* after this, a sentinel does not promote the replica */
 	SAME_AGE_MS = 20,	   /* less than any pause between a reply and the next PING */
+	COMPARED_MAX = 64, /* the most replicas among which a second address is looked for */
 };
 
 /* Return: the value of a field, from 0 to INT32_MAX. */
@@ -64,6 +65,28 @@ void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 	}
 }
 
+static bool replica_is_alive(const redisReply *replica)
+{
+	return !has_flag(replica, "promoted") && is_reached(replica, REPLICA_SILENCE_MS) &&
+	       strcmp(topology_read_field(replica, "master-link-status"), "ok") == 0;
+}
+
+/* A sentinel keeps each address that a replica has had, such as its host name and its IP. */
+static bool is_second_address(const redisReply *replicas, size_t i)
+{
+	const char *id = topology_read_field(replicas->element[i], "runid");
+
+	if (!*id || i >= COMPARED_MAX)
+		return false;
+	for (size_t k = 0; k < i; k++) {
+		const redisReply *other = replicas->element[k];
+
+		if (strcmp(topology_read_field(other, "runid"), id) == 0 && replica_is_alive(other))
+			return true;
+	}
+	return false;
+}
+
 void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 {
 	struct sentinel_view *view = &opinion->view;
@@ -74,12 +97,11 @@ void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 	}
 	for (size_t i = 0; i < reply->elements; i++) {
 		const redisReply *replica = reply->element[i];
-		const char *link = topology_read_field(replica, "master-link-status");
 
 		view->n_replicas_shown++;
 		if (has_flag(replica, "promoted"))
 			view->reaches_promoted = is_reached(replica, SILENCE_MS);
-		else if (is_reached(replica, REPLICA_SILENCE_MS) && strcmp(link, "ok") == 0)
+		else if (replica_is_alive(replica) && !is_second_address(reply, i))
 			view->n_replicas_alive++;
 	}
 }
