@@ -94,6 +94,9 @@ static void replicas_consult(struct replicas *replicas)
 	store_log(replicas->setup.store, LOG_LEVEL_INFO,
 		  "a replica is down or too slow, so locks wait for %u instead of %u",
 		  rule->n_needed, n_before);
+	/* Only a reply to WAIT or INFO ends an outage, and the next lock may need no WAIT. */
+	if (replicas->failed_link)
+		replicas->census_due_us = 0;
 	replicas_plan_probe(replicas);
 }
 
