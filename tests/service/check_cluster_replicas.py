@@ -189,6 +189,8 @@ class Outages(ClusterCase):
         self.assert_confirmed_lock(host)
         self.replica.kill()
         self.assert_grants_nothing(host)
+        reason = "too few other masters vouch"
+        world.until("the reason in an error", lambda: reason in host.ask(f"ACQUIRE {next(self.names)} wait=0"))
 
     def test_missing_rule_is_named_and_a_lag_stays_safe(self) -> None:
         for server in self.store.servers:

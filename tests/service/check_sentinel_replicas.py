@@ -322,6 +322,7 @@ class Outages(ReplicaCase):
         warning = "only 1 of 3 sentinels vouch"
         host.until_it_logs(warning)
         self.assertIn(warning, host.status())
+        world.until("the reason in an error", lambda: warning in host.ask(f"ACQUIRE {next(self.names)} wait=0"))
         restart(self.sentinels[1])
         self.assert_grants_soon(host)
         self.assertNotIn(warning, host.status())

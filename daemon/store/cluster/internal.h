@@ -51,7 +51,8 @@ struct node {
 	int64_t idle_since_us;
 	char id[SERVER_ID_SIZE]; /* empty: not known */
 	unsigned n_replicas;	 /* in the last map */
-	struct judge *judge;	 /* owned; NULL: the node was never asked about another one */
+	bool lacks_votes;    /* too few masters have vouched for it, when that was last needed */
+	struct judge *judge; /* owned; NULL: the node was never asked about another one */
 };
 
 /* The state of a hash slot while it moves to another node, or has an unsettled command. */

@@ -256,19 +256,21 @@ static bool node_is_worth_asking(const struct node *other, const struct node *no
 	       cluster_now_us(node->cluster) - judge->asked_us >= JUDGE_PAUSE_MS * MS_US;
 }
 
-/* Asks up to @n further masters about @node. */
-static void cluster_ask_about(struct node *node, int64_t since_us, int64_t n)
+/* Asks up to @n further masters about @node. Return: how many were asked. */
+static unsigned cluster_ask_about(struct node *node, int64_t since_us, int64_t n)
 {
 	struct node *other;
+	unsigned n_asked = 0;
 
 	LIST_FOREACH (other, &node->cluster->nodes, entry) {
-		if (n <= 0)
-			return;
+		if (n_asked >= n)
+			break;
 		if (node_can_judge(other, node) && node_is_worth_asking(other, node, since_us)) {
 			node_ask(other);
-			n--;
+			n_asked++;
 		}
 	}
+	return n_asked;
 }
 
 /*
@@ -319,15 +321,24 @@ static bool cluster_vouch(void *arg, int64_t since_us, unsigned n_listed, unsign
 		/* One more is asked, in case one does not vouch. */
 		const int64_t n_wanted = n_needed + n_outliers(n_needed) + 1;
 
-		cluster_ask_about(node, since_us, n_wanted - n_for - n_awaited);
+		n_awaited += cluster_ask_about(node, since_us, n_wanted - n_for - n_awaited);
+		node->lacks_votes |= n_for + n_awaited < n_needed;
 		return false;
 	}
+	node->lacks_votes = false;
 	if (n_awaited > 0 && n_for < n_needed + n_outliers(n_needed))
 		return false;
 	*n_alive = cluster_settle_count(counts, n_for, n_needed);
 	if (node->cluster->refuses_views)
 		*n_alive = (unsigned)max_i64(*n_alive, n_listed);
 	return true;
+}
+
+static const char *node_objection(void *arg)
+{
+	const struct node *node = arg;
+
+	return node->lacks_votes ? "too few other masters vouch for the master" : NULL;
 }
 
 static unsigned node_n_replicas(void *arg)
@@ -339,5 +350,10 @@ static unsigned node_n_replicas(void *arg)
 
 struct judges node_judges(struct node *node)
 {
-	return (struct judges){.n_known = node_n_replicas, .vouch = cluster_vouch, .arg = node};
+	return (struct judges){
+		.n_known = node_n_replicas,
+		.vouch = cluster_vouch,
+		.objection = node_objection,
+		.arg = node,
+	};
 }

@@ -685,6 +685,11 @@ static bool redis_vouch(void *arg, int64_t since_us, unsigned n_listed, unsigned
 	return sentinel_vouch(arg, since_us, n_listed, n_alive);
 }
 
+static const char *redis_objection(void *arg)
+{
+	return sentinel_objection(arg);
+}
+
 /* The servers of a quorum protect each other's locks, so "auto" ignores their replicas. */
 static void redis_init_replicas(struct redis *redis)
 {
@@ -704,8 +709,12 @@ static void redis_init_replicas(struct redis *redis)
 	};
 
 	if (redis->sentinel)
-		setup.judges =
-			(struct judges){redis_n_known_replicas, redis_vouch, redis->sentinel};
+		setup.judges = (struct judges){
+			.n_known = redis_n_known_replicas,
+			.vouch = redis_vouch,
+			.objection = redis_objection,
+			.arg = redis->sentinel,
+		};
 	replicas_init(&redis->replicas, &setup);
 }
 

@@ -95,6 +95,12 @@ static inline unsigned replica_rule_n_required(const struct replica_rule *rule)
 	return rule->mode == REPLICAS_OPTIONAL ? 0 : rule->n_needed;
 }
 
+/* Has a verdict been wanted since N last changed or was met? */
+static inline bool replica_rule_awaits_verdict(const struct replica_rule *rule)
+{
+	return rule->mode == REPLICAS_JUDGED && rule->asked_us != 0;
+}
+
 /*
  * Must the replicas be counted even while no locks are taken? A missing replica may return, and the
  * daemon has to notice that before a split hides the replica again.

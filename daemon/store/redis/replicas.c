@@ -203,10 +203,20 @@ void replicas_give_up(struct replicas *replicas)
 
 /* ------------------------------------------------------------------ reports */
 
+/* Return: why the judges have not let N fall, or NULL. */
+static const char *replicas_objection(const struct replicas *replicas)
+{
+	const struct judges *judges = &replicas->setup.judges;
+
+	return replica_rule_awaits_verdict(&replicas->rule) ? judges->objection(judges->arg) : NULL;
+}
+
 void replicas_describe_shortfall(const struct replicas *replicas, unsigned n_confirmed,
 				 unsigned n_required, char text[REPLICAS_TEXT_SIZE])
 {
-	const char *hint = "check that replica, and its link to the master";
+	const char *objection = replicas_objection(replicas);
+	const char *hint = objection ? "check the others, and that replica"
+				     : "check that replica, and its link to the master";
 	char cause[2 * CENSUS_ADDRESS_SIZE + 16];
 
 	if (!replicas->census.is_known) {
@@ -219,8 +229,9 @@ void replicas_describe_shortfall(const struct replicas *replicas, unsigned n_con
 			 *replicas->departed ? "replica " : "a replica", replicas->departed);
 	error_reply_mask(cause, replicas->setup.login);
 	message_format(text, REPLICAS_TEXT_SIZE,
-		       "only %u of %u replicas confirmed the lock: %s" PROTO_TEXT_HINT "%s",
-		       n_confirmed, n_required, cause, hint);
+		       "only %u of %u replicas confirmed the lock: %s%s%s" PROTO_TEXT_HINT "%s",
+		       n_confirmed, n_required, cause, objection ? ", and " : "",
+		       objection ? objection : "", hint);
 }
 
 void replicas_note_outcome(struct replicas *replicas, struct link *link,

@@ -31,6 +31,8 @@ struct judges {
 	 * @n_alive: out; the most replicas that one of them still reaches
 	 */
 	bool (*vouch)(void *arg, int64_t since_us, unsigned n_listed, unsigned *n_alive);
+	/* Return: how few of them have vouched, for people; NULL: it was not too few. Borrowed. */
+	const char *(*objection)(void *arg);
 	void *arg; /* NULL: there are no judges */
 };
 

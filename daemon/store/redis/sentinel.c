@@ -29,6 +29,10 @@
 	"unnoticed; hint: add +sentinel|replicas +sentinel|sentinels to their ACL rule, see "      \
 	"redmutexd(8)"
 
+#define WARNING_TOO_FEW                                                                            \
+	"%s, so locks cannot do without a missing replica; hint: check the other sentinels; see "  \
+	"troubleshooting.md"
+
 enum {
 	PEERS_MAX = 2 * URL_HOSTS_MAX,
 	/* Once views are needed, all questions include them for this long: until the next probe. */
@@ -43,7 +47,7 @@ enum {
 struct too_few {
 	int64_t since_us, until_us;
 	bool is_told;
-	char text[WHY_SIZE];
+	char text[64];
 };
 
 struct sentinel {
@@ -166,12 +170,10 @@ static void sentinel_note_too_few(struct sentinel *sentinel, const struct sentin
 		*too_few = (struct too_few){.since_us = now_us};
 	too_few->until_us = now_us + TOO_FEW_KEPT_MS * MS_US;
 	snprintf(too_few->text, sizeof(too_few->text),
-		 "only %u of %u sentinels vouch for the master, so locks cannot do without a "
-		 "missing replica; hint: check the other sentinels; see troubleshooting.md",
-		 verdict->n_for, verdict->n_all);
+		 "only %u of %u sentinels vouch for the master", verdict->n_for, verdict->n_all);
 	if (!too_few->is_told && now_us - too_few->since_us >= TOO_FEW_TOLD_MS * MS_US) {
 		too_few->is_told = true;
-		log_warning("%s: %s", sentinel->setup.url->name, too_few->text);
+		log_warning("%s: " WARNING_TOO_FEW, sentinel->setup.url->name, too_few->text);
 	}
 }
 
@@ -193,6 +195,13 @@ bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_list
 	return false;
 }
 
+const char *sentinel_objection(const struct sentinel *sentinel)
+{
+	const struct too_few *too_few = &sentinel->too_few;
+
+	return sentinel_now_us(sentinel) < too_few->until_us ? too_few->text : NULL;
+}
+
 static bool sentinel_is_denied(const struct sentinel *sentinel)
 {
 	for (unsigned i = 0; i < sentinel->n_peers; i++)
@@ -204,10 +213,10 @@ static bool sentinel_is_denied(const struct sentinel *sentinel)
 void sentinel_warnings(struct sentinel *sentinel, const struct store *store, store_warning_fn *fn,
 		       void *arg)
 {
-	const struct too_few *too_few = &sentinel->too_few;
+	const char *objection = sentinel_objection(sentinel);
 
-	if (too_few->is_told && sentinel_now_us(sentinel) < too_few->until_us)
-		warning_report(store, fn, arg, STORE_WARNING_OTHER, "%s", too_few->text);
+	if (objection && sentinel->too_few.is_told)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_TOO_FEW, objection);
 	if (sentinel_is_denied(sentinel)) {
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_NO_VIEW);
 		sentinel_ask_views(sentinel); /* so that the warning does not outlast its cause */

@@ -61,6 +61,9 @@ unsigned sentinel_n_replicas(const struct sentinel *sentinel);
 bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_listed,
 		    unsigned *n_alive);
 
+/* Return: a borrowed text if too few sentinels have vouched lately; otherwise NULL. */
+const char *sentinel_objection(const struct sentinel *sentinel);
+
 /* For store_warnings() of @store: reports what keeps the sentinels from vouching. */
 void sentinel_warnings(struct sentinel *sentinel, const struct store *store, store_warning_fn *fn,
 		       void *arg);
