@@ -227,6 +227,8 @@ static void daemon_consult(struct world *world, struct daemon *daemon)
 	if (daemon->rule.n_needed != n_before)
 		trace(world, "daemon %td: N falls to %u", daemon - world->daemons,
 		      daemon->rule.n_needed);
+	else if (replica_rule_wants_verdict(&daemon->rule, world->now_us, &since_us))
+		daemon->is_asking = true;
 }
 
 static void daemon_count(struct world *world, struct daemon *daemon)

@@ -182,6 +182,26 @@ START_TEST(idle_daemon_stops_counting_and_needs_a_new_verdict)
 }
 END_TEST
 
+START_TEST(first_verdicts_that_keep_a_lost_replica_get_no_pause)
+{
+	const struct replica_counts none = {0};
+	struct replica_rule rule;
+	int64_t now_us = 100 * SECOND_US, since_us;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &none, 1, now_us);
+	for (int i = 0; i < 3; i++) {
+		now_us += 100 * MS_US;
+		replica_rule_take_verdict(&rule, 1, now_us);
+		ck_assert(replica_rule_wants_verdict(&rule, now_us, &since_us));
+		ck_assert_int_eq(since_us, now_us);
+	}
+	replica_rule_take_verdict(&rule, 1, now_us);
+	ck_assert(!replica_rule_wants_verdict(&rule, now_us, &since_us));
+	ck_assert(replica_rule_wants_verdict(&rule, now_us + SECOND_US, &since_us));
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
+}
+END_TEST
+
 START_TEST(replica_that_stays_slow_is_left_out_until_it_is_quick)
 {
 	const struct replica_counts counts = {.n_listed = 1, .n_in_step = 1, .unexcused_hash = 1};
@@ -223,6 +243,7 @@ int main(void)
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);
 	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);
 	tcase_add_test(tcase, idle_daemon_stops_counting_and_needs_a_new_verdict);
+	tcase_add_test(tcase, first_verdicts_that_keep_a_lost_replica_get_no_pause);
 	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);

@@ -22,6 +22,8 @@
 #define JOINING_US (12 * SECOND_US)
 /* The pause after a verdict that has changed nothing. Hundreds of daemons may be asking. */
 #define VERDICT_PAUSE_US SECOND_US
+/* The first such verdicts get no pause, since a cluster may show a dead replica as connected. */
+#define UNPAUSED_VERDICTS 3
 /* The pause between the tries of a replica that was too slow. */
 #define RETRY_US (10 * SECOND_US)
 /* The most time that counts between two shortfalls, since nobody knows what happened in between. */
@@ -38,6 +40,7 @@ static void set_needed(struct replica_rule *rule, unsigned n)
 {
 	rule->n_needed = n;
 	rule->asked_us = 0;
+	rule->n_unpaused = 0;
 }
 
 /* ------------------------------------------------------------------ N rises */
@@ -180,6 +183,7 @@ static void note_success(struct replica_rule *rule, unsigned n_confirmed, int64_
 {
 	rule->is_short = false;
 	rule->asked_us = 0;
+	rule->n_unpaused = 0;
 	rule->took_us = took_us;
 	if (took_us < SLICE_US && !rule->retry_us)
 		rule->short_us = 0; /* the replicas are well again */
@@ -250,6 +254,9 @@ void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int6
 		set_needed(rule, rule->n_confirmed);
 		rule->retry_us = now_us + RETRY_US;
 		rule->is_short = false;
+	} else if (rule->counts.n_listed < rule->n_needed && rule->n_unpaused < UNPAUSED_VERDICTS) {
+		rule->n_unpaused++;
+		rule->asked_us = now_us;
 	} else {
 		rule->asked_us = now_us + VERDICT_PAUSE_US;
 	}

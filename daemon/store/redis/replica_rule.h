@@ -52,11 +52,12 @@ struct replica_rule {
 	unsigned n_known; /* by the judges, dead or alive */
 	struct replica_counts counts;
 	int64_t counted_us;
-	int64_t used_us;   /* by a batch of locks */
-	int64_t joined_us; /* when a count last showed a further unexcused replica; 0: never */
-	int64_t asked_us;  /* a verdict must be younger than this; 0: none is awaited */
-	int64_t retry_us;  /* when to try a replica again that was too slow; 0: none was */
-	int64_t took_us;   /* by the last WAIT, if it has succeeded; otherwise 0 */
+	int64_t used_us;     /* by a batch of locks */
+	int64_t joined_us;   /* when a count last showed a further unexcused replica; 0: never */
+	int64_t asked_us;    /* a verdict must be younger than this; 0: none is awaited */
+	int64_t retry_us;    /* when to try a replica again that was too slow; 0: none was */
+	int64_t took_us;     /* by the last WAIT, if it has succeeded; otherwise 0 */
+	unsigned n_unpaused; /* verdicts in a row that have changed nothing, and got no pause */
 
 	/* A shortfall is a WAIT that fewer than N replicas have confirmed. */
 	bool is_short;	       /* the last WAIT was one */
@@ -84,7 +85,10 @@ void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int
  * @since_us: out; only what the judges have said since then counts
  */
 bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64_t *since_us);
-/* The judges have vouched for the master. @n_alive: the most replicas that one of them reaches */
+/*
+ * The judges have vouched for the master. If N stays, the next verdict may be wanted at once.
+ * @n_alive: the most replicas that one of them reaches
+ */
 void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_us);
 
 /* ---- what the caller has to do ---- */

@@ -75,22 +75,31 @@ void replicas_deinit(struct replicas *replicas)
 
 /* ------------------------------------------------------------------ the rule's events */
 
+/* If the rule wants a verdict, asks the judges. Return: whether they have vouched. */
+static bool replicas_ask_judges(struct replicas *replicas, int64_t now_us, unsigned *n_alive)
+{
+	const struct judges *judges = &replicas->setup.judges;
+	int64_t since_us;
+
+	return replica_rule_wants_verdict(&replicas->rule, now_us, &since_us) &&
+	       judges->vouch(judges->arg, since_us, replicas->rule.counts.n_listed, n_alive);
+}
+
 /* Lets the judges lower the number, if the rule wants that. */
 static void replicas_consult(struct replicas *replicas)
 {
-	const struct judges *judges = &replicas->setup.judges;
 	struct replica_rule *rule = &replicas->rule;
 	const unsigned n_before = rule->n_needed;
 	const int64_t now_us = replicas_now_us(replicas);
-	int64_t since_us;
 	unsigned n_alive;
 
-	if (!replica_rule_wants_verdict(rule, now_us, &since_us) ||
-	    !judges->vouch(judges->arg, since_us, rule->counts.n_listed, &n_alive))
+	if (!replicas_ask_judges(replicas, now_us, &n_alive))
 		return;
 	replica_rule_take_verdict(rule, n_alive, now_us);
-	if (rule->n_needed == n_before)
+	if (rule->n_needed == n_before) {
+		replicas_ask_judges(replicas, now_us, &n_alive); /* for the next call */
 		return;
+	}
 	store_log(replicas->setup.store, LOG_LEVEL_INFO,
 		  "a replica is down or too slow, so locks wait for %u instead of %u",
 		  rule->n_needed, n_before);
