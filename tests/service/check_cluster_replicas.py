@@ -19,6 +19,7 @@ from sentinel_case import IS_APART, Host, restart
 from timeouts import default_timeouts
 
 TAG = stores.CONTEST_TAG  # all locks of a test are on one master
+KEY_OF_EACH_MASTER = ("a", "b", "c")
 NOT_CONFIRMED = "^ERR unavailable .*replicas"
 JOB = "ttl=60000 renew=yes"
 # A try then has 5 s for the other masters' word, even on a busy machine.
@@ -55,16 +56,17 @@ class ClusterCase(NetworkCase):
         self.master, (self.replica,) = self.store.shard(TAG)
         self.other_masters = [server for server in self.store.masters() if server is not self.master]
         self.store.forbid_failovers()
-        self.master.ask("SET", f"{TAG}application", "data")
         self.until_in_step()
 
     def until_in_step(self) -> None:
-        world.until("the replica", lambda: re.search(rb"state=online,offset=[1-9]", self.master.replication()))
-        world.until("the map", lambda: all(self.n_in_map(server) == 1 for server in self.store.masters()))
-
-    def n_in_map(self, server: stores.Server) -> int:
-        ranges = server.ask("CLUSTER", "SLOTS")
-        return next(len(one) - 3 for one in ranges if one[2][2].decode() == self.store.ids[self.master])
+        """This waits for the replicas of all masters, since `status` shows the lowest number."""
+        masters = [self.master, *self.other_masters]
+        for key in KEY_OF_EACH_MASTER:
+            self.assertEqual(self.store.shard(key)[0].ask("SET", key, "data"), b"OK")
+        for master in masters:
+            world.until("the replica", lambda: re.search(rb"state=online,offset=[1-9]", master.replication()))
+        for master in masters:
+            world.until("the map", lambda: all(len(one) == 4 for one in master.ask("CLUSTER", "SLOTS")))
 
     def host(self, settings: str = "") -> Host:
         url = "redis-cluster://" + ",".join(server.address for server in (self.master, *self.other_masters))
