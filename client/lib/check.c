@@ -24,6 +24,8 @@
 
 /* Without a daemon, nothing reports a loss. So a check then trusts a lease for only this long. */
 #define UNCONFIRMED_US INT64_C(60000000)
+/* That time may be over when the end of the daemon is noticed. A restart still gets this long. */
+#define RESTART_US INT64_C(5000000)
 
 /*
  * Return: the rest of a lease in ms, or 0 if the lock is not held any more, or this is not known.
@@ -40,7 +42,7 @@ static bool needs_answer(const struct redmutex *rm, const struct rm_lease *lease
 {
 	if (lease == NULL || lease->releasing || left_of(lease) > 0)
 		return false;
-	return !rm->silent || lease->confirm_by_us != 0;
+	return !rm->silent || redmutex_now_us() < lease->restart_by_us || lease->confirm_by_us != 0;
 }
 
 /*
@@ -64,7 +66,7 @@ static bool ask_at_last(struct redmutex *rm, const char *token)
 		if (call == NULL)
 			break;
 		until_us = min_i64(until_us, call->sent_us + RM_CHECK_WAIT_MS * 1000);
-		until_us = max_i64(until_us, lease->confirm_by_us);
+		until_us = max_i64(until_us, rm_lease_answer_by_us(lease));
 		if (rm_await(rm, call, &wait, until_us) < 0 || info.ttl_ms <= 0)
 			return !wait.gone;
 	}
@@ -111,6 +113,7 @@ static bool await_renewal(struct redmutex *rm, const char *token)
 static void limit_unconfirmed(struct redmutex *rm, const char *token, bool was_alone)
 {
 	struct rm_lease *lease = rm_lease_find_held(rm, token);
+	int64_t since_us;
 
 	/* A job's checks only watch its lease, and a stop of the daemon is reported to it. */
 	if (lease == NULL || lease->releasing || lease->is_job)
@@ -123,9 +126,8 @@ static void limit_unconfirmed(struct redmutex *rm, const char *token, bool was_a
 		return;
 	}
 	/* The daemon may have ended at any time since the last check. */
-	if (!was_alone)
-		lease->alone_us = lease->seen_us;
-	rm_lease_end_by(rm, lease, lease->alone_us + UNCONFIRMED_US);
+	since_us = was_alone ? lease->alone_us : lease->seen_us;
+	rm_lease_end_by(rm, lease, since_us + UNCONFIRMED_US, lease->alone_us + RESTART_US);
 }
 
 static int note_loss(const struct redmutex *rm, struct span reason)

@@ -40,8 +40,15 @@ const char *rm_lease_loss_text(const struct rm_lease *lease, char text[RM_TEXT_S
 /* Notes the loss as the error of the current call. Return: REDMUTEX_EUNLOCK_FAIL. */
 int rm_lease_loss_error(const struct redmutex *rm, const struct rm_lease *lease);
 
-/* Takes the lease to be over at @end_us at the latest, unless a daemon confirms it again. */
-void rm_lease_end_by(struct redmutex *rm, struct rm_lease *lease, int64_t end_us);
+/*
+ * Takes the lease to be over at @end_us at the latest, unless a daemon confirms it again. A daemon
+ * gets until @restart_by_us for that, if the real lease lasts that long.
+ */
+void rm_lease_end_by(struct redmutex *rm, struct rm_lease *lease, int64_t end_us,
+		     int64_t restart_by_us);
+
+/* A lease that seems to be over is not given up before this time. 0: there is no such time. */
+int64_t rm_lease_answer_by_us(const struct rm_lease *lease);
 
 /* True if no loss is known, and the lease has certainly not ended. */
 bool rm_lease_is_running(struct redmutex *rm, const char *token);

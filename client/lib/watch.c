@@ -78,8 +78,8 @@ void rm_leases_due(struct redmutex *rm)
 		    (lease->step == LEASE_END && rm_lease_open_query(rm, lease) == NULL &&
 		     now_us > lease->due_us + RM_LATE_US)) {
 			ask_for_renewal(rm, lease, now_us);
-		} else if (lease->step == LEASE_END && now_us < lease->confirm_by_us) {
-			rm_lease_schedule(rm, lease, LEASE_END, lease->confirm_by_us);
+		} else if (lease->step == LEASE_END && now_us < rm_lease_answer_by_us(lease)) {
+			rm_lease_schedule(rm, lease, LEASE_END, rm_lease_answer_by_us(lease));
 		} else if (lease->step == LEASE_END) {
 			rm_lease_expire(rm, lease);
 		} else {

@@ -157,6 +157,21 @@ class WithoutDaemon(StopCase):
         clock.advance(61)
         self.assert_check_fails(holder)
 
+    def test_check_after_a_long_step_waits_for_a_slow_restart(self) -> None:
+        holder, clock = self.hold_on_test_clock()
+        clock.stop()
+        clock.advance(61)
+        self.service.kill()
+        self.service.start()
+        with world.paused(self.service.process.pid):
+            holder.send("check")
+            for _ in range(3):
+                holder.has_output(1.1)  # it reads the clock at least once a second
+                clock.advance(1.1)
+        world.until("the reply", lambda: clock.advance(0.001) or holder.has_output(0.02))
+        holder.expect("ok")
+        self.assertNotIn("lost", holder.errors())
+
     def test_next_daemon_confirms_the_whole_lease(self) -> None:
         holder, clock = self.hold_on_test_clock()
         self.service.kill()
