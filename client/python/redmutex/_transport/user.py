@@ -73,7 +73,8 @@ def find(searches: bool) -> tuple[Optional[socket.socket], Mapping[str, str]]:
         own = kernel_uid()
         for address in addresses(outer_uid(own), searches):
             with contextlib.suppress(OSError), contextlib.ExitStack() as on_failure:
-                sock = on_failure.enter_context(new_socket())
+                sock = new_socket()
+                on_failure.callback(sock.close)  # enter_context() would import `inspect` in Python 3.15
                 sock.settimeout(HELLO_TIMEOUT)
                 sock.connect(address)
                 if peer(sock)[1] == own and (hello := greet(sock)) is not None:
