@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "journal/journal.h"
+#include "journal/journal_drain.h"
 #include "journal/journal_space.h"
 #include "serve/holders/proof.h"
 #include "tests/support/suite.h"
@@ -52,27 +53,33 @@ static void print_entry(FILE *out, const struct journal_entry *entry)
 	fputc('\n', out);
 }
 
-/* @copy: a path for a copy of the state file, since opening it changes it */
+/* @env: its path is that of a copy, since opening a state file changes it */
+static struct journal_file *open_copy(const char *directory, const struct journal_env *env)
+{
+	char *install = xasprintf("install -m 600 '%s/state' %s", directory, env->path);
+	struct journal_file *file;
+
+	ck_assert_int_eq(system(install), 0);
+	ck_assert_int_eq(journal_open(env, &file), 0);
+	free(install);
+	return file;
+}
+
 static void compare_entries(const char *directory, const char *copy)
 {
 	struct clock clock = {.now_us = fixed_us};
 	const struct journal_env env = {.path = copy, .now = {.clock = &clock, .boot = {1}}};
-	char *install = xasprintf("install -m 600 '%s/state' %s", directory, copy);
+	struct journal_file *file = open_copy(directory, &env);
 	char *diff = xasprintf("diff '%s/entries.txt' -", directory);
+	FILE *out = popen(diff, "w");
 	struct journal_entry entry;
-	struct journal_file *file;
-	FILE *out;
 
-	ck_assert_int_eq(system(install), 0);
-	ck_assert_int_eq(journal_open(&env, &file), 0);
-	out = popen(diff, "w");
 	ck_assert_ptr_nonnull(out);
 	for (uint32_t cell = 1; cell <= space_n_cells(&file->space); cell++)
 		if (space_read(&file->space, cell, &file->now, &entry))
 			print_entry(out, &entry);
 	ck_assert_msg(pclose(out) == 0, "%s: the entries differ", directory);
 	journal_close(file);
-	free(install);
 	free(diff);
 }
 
@@ -92,6 +99,30 @@ START_TEST(state_files_of_releases_are_read_whole)
 	ck_assert_int_eq(remove(work), 0);
 	globfree(&found);
 	free(pattern);
+}
+END_TEST
+
+START_TEST(drain_of_1_1_0_is_read_in_its_own_boot)
+{
+	const char *srcdir = getenv("srcdir");
+	char *directory = xasprintf("%s/tests/data/state-1.1.0", srcdir ? srcdir : ".");
+	char work[] = "/tmp/redmutexd-state-XXXXXX", copy[64];
+	struct clock clock = {.now_us = fixed_us};
+	const struct journal_env env = {
+		.path = copy,
+		.now = {.clock = &clock, .boot = {0x7e, 0xaf, 0x53, 0xe6, 0x42, 0x31, 0x4a, 0x56}},
+	};
+	struct journal_file *file;
+
+	ck_assert_ptr_nonnull(mkdtemp(work));
+	snprintf(copy, sizeof(copy), "%s/state", work);
+	file = open_copy(directory, &env);
+	file->is_copy = false; /* as on the machine that wrote it */
+	ck_assert_int_eq(journal_drain_until_us(file), INT64_C(5383488920));
+	journal_close(file);
+	remove(copy);
+	ck_assert_int_eq(remove(work), 0);
+	free(directory);
 }
 END_TEST
 
@@ -135,6 +166,7 @@ int main(void)
 		exit(77);
 	}
 	tcase_add_test(tcase, state_files_of_releases_are_read_whole);
+	tcase_add_test(tcase, drain_of_1_1_0_is_read_in_its_own_boot);
 	tcase_add_test(tcase, proof_with_an_inode_number_tells_life_and_death);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
