@@ -48,6 +48,7 @@ EXTRA_DIST += \
 	bench/fleet \
 	bench/forgetting \
 	bench/host-fairness \
+	bench/last-release \
 	bench/lock-cost \
 	bench/marks \
 	bench/other-services \

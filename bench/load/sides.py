@@ -2,6 +2,7 @@
 """Runs application.py or application.js as one side of a comparison."""
 
 import json
+import os
 import re
 import subprocess
 import time
@@ -11,6 +12,7 @@ from typing import NamedTuple
 
 import certificates
 import world
+from load import results
 
 
 class Row(NamedTuple):
@@ -21,28 +23,53 @@ class Row(NamedTuple):
     processes: int = 1
 
 
+class Tree(NamedTuple):
+    """The source and the build of one version."""
+
+    source: str
+    build: str
+
+
+THIS_TREE = Tree(world.SRCDIR, world.BUILD)
+
+
+def start(stack: ExitStack, *argv: str, **variables: str) -> subprocess.Popen[str]:
+    process = subprocess.Popen(
+        argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={**os.environ, **variables}
+    )
+    stack.enter_context(process)
+    stack.callback(process.kill)
+    return process
+
+
+def start_relay(stack: ExitStack, port: int, round_trip_us: int) -> int:
+    """Return the port on which the server is that far away."""
+    if round_trip_us == 0:
+        return port
+    return int(start(stack, "bench/bench_relay", str(port), str(round_trip_us)).stdout.readline())
+
+
 class Side:
     """The processes of one library, with their relay and their server."""
 
-    def __init__(self, stack: ExitStack, library: str, row: Row, ca: Path, round_trip_us: int) -> None:
-        self.stack = stack
+    def __init__(
+        self, stack: ExitStack, library: str, row: Row, ca: Path, round_trip_us: int, tree: Tree = THIS_TREE
+    ) -> None:
         self.n_locks = 0
         self.redis = stack.enter_context(certificates.TlsRedis(certificates.make_signed(ca, "server")))
-        relay = self.start("bench/bench_relay", self.redis.address.split(":")[1], str(round_trip_us))
-        address = f"127.0.0.1:{int(relay.stdout.readline())}"
+        port = start_relay(stack, int(self.redis.address.split(":")[1]), round_trip_us)
         interpreter = world.python_with("redis") if row.language == "py" else "node"
-        program = f"{world.SRCDIR}/bench/load/application.{row.language}"
-        argv = [interpreter, program, library, row.work, str(row.callers), address, str(ca)]
-        self.workers = [self.start(*argv) for _ in range(row.processes)]
+        program = f"{tree.source}/bench/load/application.{row.language}"
+        argv = [interpreter, program, library, row.work, str(row.callers), f"127.0.0.1:{port}", str(ca)]
+        variables = {
+            "PATH": f"{tree.build}/client:{os.environ['PATH']}",
+            "PYTHONPATH": ":".join(filter(None, [f"{tree.source}/client/python", os.environ.get("PYTHONPATH")])),
+            "NODE_PATH": str(results.NODE_MODULES),
+        }
+        self.workers = [start(stack, *argv, **variables) for _ in range(row.processes)]
         self.warm_up()
         self.redis.ask("CONFIG", "RESETSTAT")
         self.n_locks = 0
-
-    def start(self, *argv: str) -> subprocess.Popen[str]:
-        process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.stack.enter_context(process)
-        self.stack.callback(process.kill)
-        return process
 
     def work(self, seconds: float) -> list[float]:
         for worker in self.workers:
