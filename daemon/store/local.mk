@@ -24,6 +24,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/link.c \
 	daemon/store/redis/link_error.c \
 	daemon/store/redis/link_fence.c \
+	daemon/store/redis/link_pipeline.c \
 	daemon/store/redis/link_pubsub.c \
 	daemon/store/redis/link_queue.c \
 	daemon/store/redis/link_reply.c \

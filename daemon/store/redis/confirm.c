@@ -9,6 +9,9 @@
 #include "proto/basics.h"
 #include "store/redis/server_error.h"
 
+/* The timeout of a WAIT behind another one. They add up if a replica fails. */
+#define FURTHER_WAIT_US (50 * MS_US)
+
 /* ------------------------------------------------------------------ commands */
 
 static void expect(struct confirmation *confirmation, enum confirm_command command)
@@ -46,12 +49,14 @@ static void ask_replicas(struct confirmation *confirmation, int64_t now_us, int6
 {
 	struct replica_rule *rule = &confirmation->replicas->rule;
 	const unsigned n = replica_rule_begin_wait(rule, now_us);
+	int64_t wait_us = replica_rule_wait_us(rule, timeout_us(confirmation), left_us, is_repeat);
 
-	confirmation->blocked_us = now_us;
+	if (confirmation->n_passed > 0)
+		wait_us = min_i64(wait_us, FURTHER_WAIT_US);
+	else
+		confirmation->blocked_us = now_us;
 	if (n > 0)
-		write_wait(
-			confirmation, n,
-			replica_rule_wait_us(rule, timeout_us(confirmation), left_us, is_repeat));
+		write_wait(confirmation, n, wait_us);
 }
 
 static void reset(struct confirmation *confirmation, bool is_probe)
@@ -130,10 +135,15 @@ static bool wait_is_telling(const struct confirmation *confirmation, bool has_lo
 	return has_locks || rule->mode == REPLICAS_OPTIONAL;
 }
 
-static void take_wait(struct confirmation *confirmation, long long n_confirmed,
+static unsigned count_of(const redisReply *reply)
+{
+	return (unsigned)min_i64(max_i64(reply->integer, 0), INT32_MAX);
+}
+
+static void take_wait(struct confirmation *confirmation, const redisReply *reply,
 		      const struct confirm_facts *facts)
 {
-	confirmation->n_confirmed = (unsigned)min_i64(max_i64(n_confirmed, 0), INT32_MAX);
+	confirmation->n_confirmed = count_of(reply);
 	if (facts->is_current && wait_is_telling(confirmation, facts->has_locks))
 		replicas_take_wait(confirmation->replicas, confirmation->n_confirmed,
 				   facts->now_us - confirmation->blocked_us);
@@ -168,7 +178,7 @@ bool confirmation_take(struct confirmation *confirmation, const redisReply *repl
 	confirmation->next = confirmation->after_next;
 	confirmation->after_next = CONFIRM_NOTHING;
 	if (answered == CONFIRM_WAIT && reply->type == REDIS_REPLY_INTEGER)
-		take_wait(confirmation, reply->integer, facts);
+		take_wait(confirmation, reply, facts);
 	else if (answered == CONFIRM_WAIT)
 		take_wait_error(confirmation, reply, error, facts->is_current);
 	else if (facts->is_current)
@@ -201,4 +211,40 @@ bool confirmation_abandon(struct confirmation *confirmation, bool is_current)
 		replicas_take_wait(replicas, 0, 0);
 	confirmation->next = confirmation->after_next = CONFIRM_NOTHING;
 	return confirmation->n_confirmed >= confirmation->n_required;
+}
+
+/* ------------------------------------------------------------------ passed WAITs */
+
+bool confirmation_is_one_wait(const struct confirmation *confirmation)
+{
+	return confirmation->next == CONFIRM_WAIT && confirmation->after_next == CONFIRM_NOTHING &&
+	       !confirmation->is_probe;
+}
+
+void confirmation_pass(struct confirmation *confirmation)
+{
+	confirmation->next = CONFIRM_NOTHING;
+	confirmation->n_passed++;
+}
+
+bool confirmation_take_passed(struct confirmation *confirmation, const redisReply *reply,
+			      const struct confirm_facts *facts)
+{
+	struct replicas *replicas = confirmation->replicas;
+
+	confirmation->n_passed--;
+	if (reply->type != REDIS_REPLY_INTEGER)
+		return false; /* a later WAIT gets the same error */
+	if (facts->is_current && facts->has_locks)
+		replicas_take_wait(replicas, count_of(reply),
+				   facts->now_us - confirmation->blocked_us);
+	if (facts->is_current)
+		confirmation->n_required = replica_rule_n_required(&replicas->rule);
+	return count_of(reply) >= confirmation->n_required;
+}
+
+void confirmation_resume(struct confirmation *confirmation)
+{
+	confirmation->n_asked = 0; /* so that a WAIT follows, if one is still needed */
+	write_info(confirmation);
 }

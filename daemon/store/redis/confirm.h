@@ -9,7 +9,7 @@
  *
  * Each INFO may change the number of replicas that are needed, and the last one names the replica
  * that is to blame. WAIT blocks all later commands of its connection, so the link writes its next
- * batch only afterwards.
+ * batch only afterwards, unless the replicas are quick; see link_pipeline.c.
  */
 #include <hiredis/hiredis.h>
 
@@ -18,13 +18,14 @@
 
 enum confirm_command { CONFIRM_NOTHING, CONFIRM_INFO, CONFIRM_WAIT };
 
-/* The state of one link's batch, or of its probe. */
+/* The state of one link's last batch, or of its probe. */
 struct confirmation {
 	struct replicas *replicas;
 	struct resp *out;
 	struct store_stats *stats;
 
 	enum confirm_command next, after_next; /* the commands whose replies are outstanding */
+	unsigned n_passed; /* unanswered WAITs of earlier batches, which later ops have followed */
 	bool is_probe;
 	unsigned n_asked;     /* by the last WAIT */
 	unsigned n_confirmed; /* by its reply */
@@ -57,6 +58,15 @@ bool confirmation_begin_probe(struct confirmation *confirmation, bool is_in_outa
  */
 bool confirmation_take(struct confirmation *confirmation, const redisReply *reply,
 		       const char *error, const struct confirm_facts *facts);
+/* Is the batch's first WAIT its only outstanding command? */
+bool confirmation_is_one_wait(const struct confirmation *confirmation);
+/* Further ops follow that WAIT. Its reply goes to confirmation_take_passed(). */
+void confirmation_pass(struct confirmation *confirmation);
+/* Return: whether the replicas have confirmed all locks before that WAIT. */
+bool confirmation_take_passed(struct confirmation *confirmation, const redisReply *reply,
+			      const struct confirm_facts *facts);
+/* Writes the next command after a passed WAIT that has fallen short, and was the last one. */
+void confirmation_resume(struct confirmation *confirmation);
 /* No further reply will come. Return: whether the batch's locks may be granted all the same. */
 bool confirmation_abandon(struct confirmation *confirmation, bool is_current);
 

@@ -40,6 +40,7 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *	probes_publish	the first of the n_ahead replies is to a PUBLISH, see link_pubsub.c
  *	probes_loss	the next of them is to the probe of the loss channel
  *	waits		a success is answered only when the replicas have confirmed the batch
+ *	follows_wait	before all of the op's replies comes one to a WAIT, see link_pipeline.c
  */
 
 /* How to write an op that a node of a cluster has redirected. */
@@ -200,6 +201,7 @@ struct link {
 	int64_t opened_us;     /* when the handshake, or its last PING, was sent */
 	unsigned n_pings;      /* PINGs after the handshake */
 	int64_t round_trip_us; /* the time until its first reply; 0: none yet */
+	int64_t quickest_us;   /* the least time from an op's submission to its reply, in a batch */
 };
 
 /* @delay_ms: the delay before the first attempt to connect */

@@ -10,6 +10,7 @@
  *	link_reply.c	reading their replies
  *	link_error.c	replies that are errors
  *	link_fence.c	when a bare INCR may give a fence
+ *	link_pipeline.c	writing a batch behind the WAIT of an earlier one
  *	link_pubsub.c	the probes of Pub/Sub
  */
 #include <string.h>
@@ -24,6 +25,12 @@ static inline int64_t link_now_us(const struct link *link)
 static inline bool link_nothing_in_flight(const struct link *link)
 {
 	return TAILQ_EMPTY(&link->sent) && link->phase == PHASE_COMMAND;
+}
+
+/* Is the reply to a WAIT or an INFO outstanding? */
+static inline bool link_is_confirming(const struct link *link)
+{
+	return link->phase == PHASE_CONFIRM || link->confirmation.n_passed > 0;
 }
 
 /* Do any ops wait to be resent with their script's text? Such ops are first in the queue. */
@@ -125,6 +132,16 @@ void link_leave_replica(struct link *link, const struct error_reply *error);
 void link_prepare_fence(struct link *link, struct store_op *op, enum script_form form);
 /* Sets fence.origin in the answer: the token that lets the next op use a bare INCR. */
 void link_note_fence_origin(const struct link *link, struct store_op *op);
+
+/* ------------------------------------------------------------------ link_pipeline.c */
+/* If the link is confirming: may the waiting ops be written all the same? */
+bool link_may_pass_wait(const struct link *link);
+/* To be called before @op is written behind the WAIT of PHASE_CONFIRM. Ends that phase. */
+void link_pass_wait(struct link *link, struct store_op *op);
+/* To be called for each op's reply while the link is confirming. */
+void link_time_batch_reply(struct link *link, const struct store_op *op);
+/* Handles the reply to a WAIT that an op has followed. */
+void link_passed_wait_reply(struct link *link, const redisReply *reply);
 
 /* ------------------------------------------------------------------ link_pubsub.c */
 /* Writes the probes that are due before the op, and counts them in op->link.n_ahead. */

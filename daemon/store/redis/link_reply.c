@@ -148,8 +148,8 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 					  link_now_us(link));
 	}
 	TAILQ_REMOVE(&link->sent, op, entry);
-	if (link->phase == PHASE_CONFIRM)
-		link->confirmation.blocked_us = link_now_us(link);
+	if (link_is_confirming(link))
+		link_time_batch_reply(link, op);
 	/* A success is answered after the replicas have confirmed it, other answers at once. */
 	waits = op->link.waits && is_read && op->status == STORE_OK;
 	if (!waits)
@@ -202,9 +202,11 @@ void link_command_reply(struct link *link, const redisReply *reply)
 	if (link->phase == PHASE_PROBE) {
 		link->phase = PHASE_COMMAND;
 		link_probe_reply(link, reply);
-	} else if (!TAILQ_EMPTY(&link->sent)) {
-		link_op_reply(link, reply);
-	} else {
+	} else if (TAILQ_EMPTY(&link->sent)) {
 		link_confirmation_reply(link, reply);
+	} else if (TAILQ_FIRST(&link->sent)->link.follows_wait) {
+		link_passed_wait_reply(link, reply);
+	} else {
+		link_op_reply(link, reply);
 	}
 }

@@ -110,12 +110,37 @@ static void link_write_first(struct link *link)
 	link->setup->stats->commands++;
 }
 
-/* Would the op's answer overtake that of an op of its mutex which waits for the replicas? */
-static bool link_would_overtake(const struct link *link, const struct store_op *op)
+/* A bit for each mutex with an op that waits for the replicas. It saves most searches. */
+struct batch_filter {
+	uint8_t bits[BATCH_FILTER_BITS / 8];
+};
+
+static size_t filter_bit(const struct store_op *op)
+{
+	return keyed_hash(op->key->stem, strlen(op->key->stem)) % BATCH_FILTER_BITS;
+}
+
+static void filter_add(struct batch_filter *filter, size_t bit)
+{
+	filter->bits[bit / 8] |= 1u << bit % 8;
+}
+
+static void filter_add_all(struct batch_filter *filter, const struct link_ops *ops)
+{
+	const struct store_op *op;
+
+	TAILQ_FOREACH (op, ops, entry) {
+		if (op->link.waits)
+			filter_add(filter, filter_bit(op));
+	}
+}
+
+/* Would the op's answer overtake that of one of @ops, which waits for the replicas? */
+static bool op_would_overtake(const struct store_op *op, const struct link_ops *ops)
 {
 	const struct store_op *other;
 
-	TAILQ_FOREACH (other, &link->sent, entry) {
+	TAILQ_FOREACH (other, ops, entry) {
 		if (other->link.waits && ops_share_mutex(other, op))
 			return true;
 	}
@@ -126,23 +151,28 @@ static bool link_would_overtake(const struct link *link, const struct store_op *
 static void link_write_batch(struct link *link)
 {
 	const int64_t now_us = link_now_us(link);
-	uint8_t filter[BATCH_FILTER_BITS / 8] = {
-		0}; /* a bit for each mutex with an op that waits */
+	struct batch_filter filter = {0};
 	struct store_op *op;
 	unsigned n = 0;
 
+	if (link_is_confirming(link)) {
+		filter_add_all(&filter, &link->unconfirmed);
+		filter_add_all(&filter, &link->sent);
+	}
 	while ((op = TAILQ_FIRST(&link->waiting)) && n < BATCH_MAX) {
-		const size_t bit =
-			keyed_hash(op->key->stem, strlen(op->key->stem)) % BATCH_FILTER_BITS;
-		const uint8_t mask = 1u << bit % 8;
+		const size_t bit = filter_bit(op);
 
-		if ((filter[bit / 8] & mask) && link_would_overtake(link, op))
+		if ((filter.bits[bit / 8] & 1u << bit % 8) &&
+		    (op_would_overtake(op, &link->sent) ||
+		     op_would_overtake(op, &link->unconfirmed)))
 			break;
 		op->link.waits = script_needs_replicas(op) || op->verb == STORE_COOLDOWN;
 		if (op->link.waits) {
-			filter[bit / 8] |= mask;
+			filter_add(&filter, bit);
 			n++;
 		}
+		if (link->phase == PHASE_CONFIRM)
+			link_pass_wait(link, op);
 		link_write_first(link);
 		if (link->hung)
 			break;
@@ -155,7 +185,7 @@ static void link_write_batch(struct link *link)
 
 static void link_write(struct link *link)
 {
-	if (link->phase == PHASE_CONFIRM)
+	if (link_is_confirming(link) && !link_may_pass_wait(link))
 		return;
 	/*
 	 * After a timeout, the server may hang: each lock that it grants late has to be removed
@@ -167,7 +197,7 @@ static void link_write(struct link *link)
 	if ((link->hung || link_has_again(link)) && !link_nothing_in_flight(link))
 		return;
 	if (replicas_prepare(link->setup->replicas, link_now_us(link))) {
-		if (link->phase == PHASE_COMMAND)
+		if (link->phase != PHASE_PROBE)
 			link_write_batch(link);
 		return;
 	}

@@ -160,6 +160,16 @@ int64_t replica_rule_wait_us(const struct replica_rule *rule, int64_t timeout_us
 	return min_i64(left_us / 2, max_i64(usual_us, SLICE_US));
 }
 
+int64_t replica_rule_usual_wait_us(const struct replica_rule *rule)
+{
+	const struct replica_counts *counts = &rule->counts;
+	const bool is_well = rule->mode == REPLICAS_JUDGED && !rule->retry_us &&
+			     rule->n_needed > 0 && counts->n_in_step >= rule->n_needed &&
+			     counts->n_excused == 0;
+
+	return is_well ? rule->took_us : 0;
+}
+
 bool replica_rule_fits_timeout(int64_t timeout_us)
 {
 	return timeout_us >= 4 * SLICE_US;
@@ -184,7 +194,7 @@ static void note_success(struct replica_rule *rule, unsigned n_confirmed, int64_
 	rule->is_short = false;
 	rule->asked_us = 0;
 	rule->n_unpaused = 0;
-	rule->took_us = took_us;
+	rule->took_us = max_i64(took_us, 1);
 	if (took_us < SLICE_US && !rule->retry_us)
 		rule->short_us = 0; /* the replicas are well again */
 	if (rule->retry_us && n_confirmed > rule->n_needed) {

@@ -142,6 +142,8 @@ unsigned replica_rule_begin_wait(struct replica_rule *rule, int64_t now_us);
  */
 int64_t replica_rule_wait_us(const struct replica_rule *rule, int64_t timeout_us, int64_t left_us,
 			     bool is_repeat);
+/* Return: how long the next WAIT will take, if there are judges and all is well; otherwise 0. */
+int64_t replica_rule_usual_wait_us(const struct replica_rule *rule);
 /* Does that command timeout leave time for REPLICAS_OPTIONAL to wait without failing a lock? */
 bool replica_rule_fits_timeout(int64_t timeout_us);
 
