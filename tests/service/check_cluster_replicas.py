@@ -15,7 +15,7 @@ from typing import Any
 import machines
 import stores
 import world
-from sentinel_case import IS_APART, Host, restart
+from sentinel_case import IS_APART, Host, restart, restart_slowly
 from timeouts import default_timeouts
 
 TAG = stores.CONTEST_TAG  # all locks of a test are on one master
@@ -166,6 +166,12 @@ class Outages(ClusterCase):
         world.until("the copy", lambda: b"state=wait_bgsave" in self.master.replication())
         for one in (host, self.host(PATIENT)):
             self.assert_try_succeeds(one)
+
+    def test_replica_that_restarts_slowly_gives_a_short_gap(self) -> None:
+        host = self.working_host()
+        restart_slowly(self.replica, self.master, TAG)
+        for one in (host, self.host()):
+            self.assertRegex(one.ask(f"ACQUIRE {next(self.names)} wait=20000"), "^OK")  # before the patience ends
 
     def test_silent_replica_gives_a_short_gap_and_counts_again_when_it_returns(self) -> None:
         host = self.working_host()

@@ -19,7 +19,7 @@ import stores
 import world
 from holders import REDMUTEX
 from resp import ServerError
-from sentinel_case import Host, Relay, SentinelCase, empty, restart, url_of
+from sentinel_case import Host, Relay, SentinelCase, empty, restart, restart_slowly, url_of
 from shared_clock import SharedClock
 
 PATIENCE_S = 25  # after which a replica that the sentinels reach no longer counts
@@ -152,6 +152,33 @@ class Failovers(ReplicaCase):
         self.assertRegex(self.host().ask(f"ACQUIRE job wait=10000 {request}"), "^ERR already_done")
 
 
+class DistantMaster(ReplicaCase):
+    """The replica is much nearer to the master than the daemon is, so locks are written behind an unanswered WAIT."""
+
+    def test_each_lock_in_flight_needs_the_replica(self) -> None:
+        relay = Relay(self.master, delay_s=0.05)
+        for sentinel in self.sentinels:
+            empty(sentinel, relay)
+            sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", stores.NEVER_MS)
+        for sentinel in self.sentinels:
+            world.until(
+                "the replica", lambda: any(b"ok" in one for one in sentinel.ask("SENTINEL", "REPLICAS", "mymaster"))
+            )
+        host = self.working_host("", "command_timeout_ms = 10000")
+        early, late = ([next(self.names) for _ in range(n)] for n in (10, 3))
+        for name in early:
+            host.client.say(f"@{name} ACQUIRE {name}")
+            world.until("the key", lambda: self.master.ask("EXISTS", name) == 1)
+        world.until("the keys", lambda: self.replica.ask("EXISTS", *early) == len(early))
+        self.stall_replica()
+        for name in late:
+            host.client.say(f"@{name} ACQUIRE {name}")
+        replies = dict(host.client.hear()[1:].split(" ", 1) for _ in early + late)
+        self.assertRegex(replies[early[0]], "^OK")
+        for name in late:
+            self.assertRegex(replies[name], NOT_CONFIRMED)
+
+
 class WithoutLog(ReplicaCase):
     def host_on(self, clock: SharedClock) -> Host:
         machine = copy.copy(self.network.new_machine())
@@ -258,6 +285,12 @@ class Outages(ReplicaCase):
         world.until("the copy", lambda: b"rdb_bgsave_in_progress:1" in self.master.ask("INFO"))
         self.assertRegex(host.ask("ACQUIRE second wait=0"), "^OK")
         self.assertRegex(self.host("", "command_timeout_ms = 10000").ask("ACQUIRE third wait=0"), "^OK")
+
+    def test_replica_that_restarts_slowly_gives_a_short_gap(self) -> None:
+        host = self.working_host()
+        self.replica.arguments += ("--replicaof", self.master.host, str(self.master.port))
+        restart_slowly(self.replica, self.master)
+        self.assert_grants_soon(host, self.host())
 
     def test_silent_replica_gives_a_short_gap_and_counts_again_when_it_returns(self) -> None:
         host = self.working_host()

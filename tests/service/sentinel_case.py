@@ -19,6 +19,7 @@ import unittest
 from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any, Optional
+from unittest import mock
 
 import machines
 import own_machine
@@ -139,6 +140,18 @@ def restart(server: Any) -> None:
         server.kill()
     os.unlink(server.path)
     server.start()
+
+
+def restart_slowly(replica: stores.Server, master: stores.Server, tag: str = "") -> None:
+    """The replica then loads its data for minutes. tag: a hash tag of the master"""
+    master.ask("MSET", *(word for n in range(3000) for word in (f"{tag}ballast-{n}", os.urandom(600).hex())))
+    world.until("the ballast", lambda: replica.ask("DBSIZE") == master.ask("DBSIZE"))
+    world.until("a snapshot", lambda: replica.ask("SAVE") == b"OK")
+    replica.arguments += ("--appendonly", "no", "--key-load-delay", "100000")
+    replica.arguments += ("--loading-process-events-interval-bytes", "1024")
+    with mock.patch.object(replica, "until_ready"):
+        restart(replica)
+    replica.until_ready("the loading", lambda: b"loading:1" in (replica.ask("INFO", "persistence") or b""))
 
 
 def empty(sentinel: stores.Sentinel, master: stores.Server) -> None:
