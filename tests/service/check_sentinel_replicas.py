@@ -165,18 +165,19 @@ class DistantMaster(ReplicaCase):
                 "the replica", lambda: any(b"ok" in one for one in sentinel.ask("SENTINEL", "REPLICAS", "mymaster"))
             )
         host = self.working_host("", "command_timeout_ms = 10000")
-        early, late = ([next(self.names) for _ in range(n)] for n in (10, 3))
-        for name in early:
-            host.client.say(f"@{name} ACQUIRE {name}")
-            world.until("the key", lambda: self.master.ask("EXISTS", name) == 1)
-        world.until("the keys", lambda: self.replica.ask("EXISTS", *early) == len(early))
+
+        def ask_in_one_round_trip() -> list[str]:
+            first, second = next(self.names), next(self.names)
+            host.client.say(f"@first ACQUIRE {first}")
+            world.until("the first key", lambda: self.master.ask("EXISTS", first) == 1)
+            host.client.say(f"@second ACQUIRE {second}")
+            return [host.client.hear().split(" ", 1)[1] for _ in range(2)]
+
+        for reply in ask_in_one_round_trip():
+            self.assertRegex(reply, "^OK")
         self.stall_replica()
-        for name in late:
-            host.client.say(f"@{name} ACQUIRE {name}")
-        replies = dict(host.client.hear()[1:].split(" ", 1) for _ in early + late)
-        self.assertRegex(replies[early[0]], "^OK")
-        for name in late:
-            self.assertRegex(replies[name], NOT_CONFIRMED)
+        for reply in ask_in_one_round_trip():
+            self.assertRegex(reply, NOT_CONFIRMED)
 
 
 class WithoutLog(ReplicaCase):
