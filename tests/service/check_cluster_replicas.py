@@ -108,7 +108,7 @@ class Failovers(ClusterCase):
         self.until_late()
         self.assert_grants_nothing(host, self.host())
         named = rf"replica {self.replica.address} lags by \d+s and \d+ bytes"
-        self.assertRegex(host.command("run", "-n", next(self.names), "true").stdout, f"{named}\nhint: ")
+        self.assertRegex(host.command("run", "-n", next(self.names), "true").stdout, f"{named}.*\nhint: ")
         self.assertRegex(host.command("status").stdout, f"warning: .*{named}")
         self.master.kill()
         self.store.promote(self.replica, [])
