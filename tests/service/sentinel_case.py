@@ -144,11 +144,13 @@ def restart(server: Any) -> None:
 
 def restart_slowly(replica: stores.Server, master: stores.Server, tag: str = "") -> None:
     """The replica then loads its data for minutes. tag: a hash tag of the master"""
+    interval = "loading-process-events-interval-bytes"
+    if not replica.ask("CONFIG", "GET", interval):
+        raise unittest.SkipTest("the server cannot be made to answer while it loads slowly")
     master.ask("MSET", *(word for n in range(3000) for word in (f"{tag}ballast-{n}", os.urandom(600).hex())))
     world.until("the ballast", lambda: replica.ask("DBSIZE") == master.ask("DBSIZE"))
     world.until("a snapshot", lambda: replica.ask("SAVE") == b"OK")
-    replica.arguments += ("--appendonly", "no", "--key-load-delay", "100000")
-    replica.arguments += ("--loading-process-events-interval-bytes", "1024")
+    replica.arguments += ("--appendonly", "no", "--key-load-delay", "100000", f"--{interval}", "1024")
     with mock.patch.object(replica, "until_ready"):
         restart(replica)
     replica.until_ready("the loading", lambda: b"loading:1" in (replica.ask("INFO", "persistence") or b""))
