@@ -241,6 +241,10 @@ START_TEST(a_failover_is_followed_when_the_master_dies)
 	await_replication();
 	ck_assert_int_eq(acquire('a'), STORE_OK);
 	ck_assert_int_eq(fixture_do(&fixture, STORE_RELEASE, &key, 'a')->op.status, STORE_OK);
+	/* A release is not confirmed. If the replica missed it, the lock would stay for its lease.
+	 */
+	redis_server_ask(&master, "SET released yes");
+	await_word(&replica, "GET released", "yes");
 	master_dies();
 	ck_assert_int_le(service_resumes_in_ms(), 3000);
 	ck_assert_uint_ge(fixture.n_changed, 1);
