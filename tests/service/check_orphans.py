@@ -93,6 +93,20 @@ class Orphans(RestartCase):
         clock.advance(30)
         self.assert_freed("local-job")
 
+    def test_lease_that_ends_without_a_daemon_keeps_its_margin(self) -> None:
+        clock = self.control_clock()
+        clock.stop()
+        for name, mode in (("writer", "exclusive"), ("readers", "shared")):
+            self.take(f"{name} mode={mode} renew=yes ttl=100000")
+        self.host.kill()
+        clock.advance(99)  # a hundredth is taken off for drift
+        self.host.start()
+        clock.advance(MARGIN_S - 1)
+        self.assert_kept("writer", "readers")
+        clock.advance(2)
+        self.assertEqual(ask(self.host, "PING"), "OK")
+        self.assert_freed("writer", "readers")
+
     def test_daemon_that_cannot_see_the_process_keeps_its_lock_for_a_lease(self) -> None:
         sandbox = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"]
         world.need_sandbox(sandbox)
