@@ -6,6 +6,7 @@
 
 #include "core/drain.h"
 #include "core/state.h"
+#include "core/task.h"
 #include "oracle.h"
 
 static bool is_drained(const struct daemon *daemon)
@@ -175,6 +176,19 @@ static bool has_owned_claim(struct daemon *daemon)
 	return false;
 }
 
+/* The value of a lock whose lease has ended is removed only after the holder's time to stop. */
+static bool has_planned_removal(struct daemon *daemon)
+{
+	const struct mutex *mutex;
+	const struct task *task;
+
+	TAILQ_FOREACH (mutex, &daemon->table->mutexes, entry)
+		TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
+			if (task->kind == TASK_CLEANUP && !task->answered)
+				return true;
+	return false;
+}
+
 static bool has_open_acquire(const struct daemon *daemon)
 {
 	for (int key = 0; key < N_KEYS; key++)
@@ -197,7 +211,7 @@ void oracle_check_drain(struct daemon *daemon)
 		world_fail(daemon->world, "d%d: the drain is said to be done, and is not",
 			   daemon->index);
 	if (!is_done && !is_left && daemon->world->traits.faultless && daemon_idle(daemon) &&
-	    !daemon->world->traits.n_nodes)
+	    !daemon->world->traits.n_nodes && !has_planned_removal(daemon))
 		world_fail(daemon->world, "d%d: the drain is done, and is not said to be",
 			   daemon->index);
 }
