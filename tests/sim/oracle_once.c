@@ -163,9 +163,13 @@ void oracle_check_once_waiters(struct daemon *daemon)
 	TAILQ_FOREACH (request, &daemon->requests, entry) {
 		const struct sim_key *key = &world->server.keys[request->key];
 		const int64_t since_us = max_i64(request->arrived_us, key->mark.written_us);
-		/* During another host's turn, a quorum's advisor does not report the mark. A
-		 * drained daemon looks for it once a second. */
-		const bool is_late = key->last_deferred_us >= since_us || request->met_drain;
+		/*
+		 * During another host's turn, a quorum's advisor does not report the mark. A
+		 * drained daemon looks for it once a second, and one that leaves a gap only
+		 * afterwards.
+		 */
+		const bool is_late = key->last_deferred_us >= since_us || request->met_drain ||
+				     daemon->yielded_us[request->mutex] >= since_us;
 		const int64_t bound_us = is_late ? 1500 * MS : 100 * MS;
 
 		if (world->traits.faultless && is_done_for(request) &&
