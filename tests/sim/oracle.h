@@ -97,6 +97,8 @@ bool oracle_may_be_in_grace(struct daemon *daemon, int key, const char *value);
 void oracle_check_outage(const struct sim_request *request);
 /* Since when the slot lingers for linger_ms, by its daemon's clock; CLOCK_NEVER: it does not. */
 int64_t oracle_lingering_since_us(struct daemon *daemon, const struct slot *slot);
+/* True while the daemon keeps its claim, and all clients out, for a holder that may be stopping. */
+bool oracle_protects_former_holder(const struct sim_request *request);
 void oracle_check_waiters(struct daemon *daemon);
 void oracle_check_budget(struct daemon *daemon);
 /* The next daemon must find the present leases of an exclusive lock and its claim. */
