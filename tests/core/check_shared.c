@@ -111,6 +111,33 @@ START_TEST(a_longer_shared_request_extends_the_claim_first)
 }
 END_TEST
 
+START_TEST(a_lost_shorter_extension_causes_no_busy_loop)
+{
+	struct store_op *op;
+
+	world_begin();
+	join(&acquire_a, &a, 10000);
+	world_extend(&extend, acquire_a.token, 20000);
+	world_reply(STORE_EXTEND, STORE_UNKNOWN);
+	world_share(&acquire_b, &b, 5000, 60000);
+	for (int i = 0; i < 3; i++) {
+		world_pass_ms(100);
+		op = world_expect(STORE_EXTEND);
+		op->settled = false;
+		world_answer(op, STORE_OK);
+		world_pass_ms(0);
+		ck_assert_uint_eq(world_n_open(), 0);
+	}
+	ck_assert(!acquire_b.done);
+	world_pass_ms(100);
+	op = world_expect(STORE_EXTEND);
+	op->settled = true;
+	world_answer(op, STORE_OK);
+	OUTCOME(acquire_b, OUTCOME_OK);
+	world_forget();
+}
+END_TEST
+
 /* The store says yes to all that is asked meanwhile. */
 static void pass_answered_ms(int ms)
 {
@@ -1175,6 +1202,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, shared_try_during_another_hosts_turn_finds_it_locked);
 	tcase_add_test(tc, try_blocked_until_its_deadline_finds_it_locked);
 	tcase_add_test(tc, try_after_the_last_release_finds_a_hung_store_unavailable);
+	tcase_add_test(tc, a_lost_shorter_extension_causes_no_busy_loop);
 	tcase_add_test(tc, late_extension_does_not_shorten_a_newer_shared_lease);
 	tcase_add_test(tc, marker_of_a_broken_shared_lock_spares_the_next_one);
 	return suite;
