@@ -75,3 +75,11 @@ int64_t margin_end_after_crash_us(const struct mutex *mutex, const struct lock *
 		return 0;
 	return end_us + margin_us;
 }
+
+void margin_keep_value(struct mutex *mutex, const char *value, int64_t until_us)
+{
+	struct slot *slot = mutex_find_slot(mutex, value);
+
+	if (slot && slot->n_locks > 0 && until_us > mutex_now_us(mutex))
+		slot->blocked_us = max_i64(slot->blocked_us, until_us);
+}

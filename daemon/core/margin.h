@@ -25,5 +25,7 @@ void margin_start(struct lock *lock);
  */
 int64_t margin_end_after_crash_us(const struct mutex *mutex, const struct lock *lock,
 				  const struct lease *claim_lease);
+/* Keeps an adopted shared value until that time, even if its other holders end sooner. */
+void margin_keep_value(struct mutex *mutex, const char *value, int64_t until_us);
 
 #endif

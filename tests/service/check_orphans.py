@@ -107,6 +107,20 @@ class Orphans(RestartCase):
         self.assertEqual(ask(self.host, "PING"), "OK")
         self.assert_freed("writer", "readers")
 
+    def test_margin_of_a_shared_lock_outlasts_its_other_holder(self) -> None:
+        clock = self.control_clock()
+        clock.stop()
+        self.take("readers mode=shared renew=yes ttl=100000")
+        token = self.take("readers mode=shared ttl=600000").token
+        self.host.kill()
+        clock.advance(99)
+        self.host.start()
+        self.assertEqual(ask(self.host, f"RELEASE readers {token}"), "OK")
+        self.assertRegex(ask(self.other, "ACQUIRE readers"), "^ERR already_locked")
+        clock.advance(MARGIN_S + 1)
+        self.assertEqual(ask(self.host, "PING"), "OK")
+        self.assert_freed("readers")
+
     def test_daemon_that_cannot_see_the_process_keeps_its_lock_for_a_lease(self) -> None:
         sandbox = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"]
         world.need_sandbox(sandbox)
