@@ -184,7 +184,7 @@ static void foreigner(struct world *world, struct event *event)
 		server_remove(&world->server, index, REMOVED_RELEASED, world->now_us);
 	} else if (key->stands && traits->rude && chance(world, 300)) {
 		if (*key->announce && !key_is_shared(key))
-			oracle_forgetting(world, index);
+			oracle_deleting(world, index);
 		server_remove(&world->server, index, REMOVED_VANISHED, world->now_us);
 	} else if (!key->stands) {
 		token_make(&world->daemons[0].entropy, value);
