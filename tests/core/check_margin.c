@@ -111,6 +111,26 @@ START_TEST(internal_claim_passes_on_only_after_the_margin)
 }
 END_TEST
 
+START_TEST(shared_claim_is_not_shortened_below_the_margin_of_a_former_holder)
+{
+	struct store_op *op;
+
+	acquire(&acquire_a, &a,
+		(struct lock_options){.ttl_ms = 60000, .renew = true, .shared = true});
+	world_answer_ok(STORE_ACQUIRE, 7);
+	acquire(&acquire_b, &b,
+		(struct lock_options){.ttl_ms = 300, .renew = true, .shared = true});
+	OUTCOME(acquire_b, OUTCOME_OK);
+	release.request = (struct lock_request){.is_lost = true};
+	strcpy(release.request.token, acquire_a.token);
+	world_request(&release, REQUEST_RELEASE);
+	world_pass_ms(100);
+	op = world_expect(STORE_EXTEND);
+	ck_assert_int_ge(op->ttl_ms + op->margin_ms, 4900);
+	world_forget();
+}
+END_TEST
+
 START_TEST(exiting_holder_has_no_margin)
 {
 	acquire(&acquire_a, &a, renewed);
@@ -134,6 +154,7 @@ int main(void)
 	tcase_add_test(tc, holder_that_reports_a_loss_leaves_a_cooldown_for_its_margin);
 	tcase_add_test(tc, late_release_of_a_lost_lock_leaves_the_key);
 	tcase_add_test(tc, internal_claim_passes_on_only_after_the_margin);
+	tcase_add_test(tc, shared_claim_is_not_shortened_below_the_margin_of_a_former_holder);
 	tcase_add_test(tc, exiting_holder_has_no_margin);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
