@@ -89,7 +89,8 @@ static void pass_ms(int64_t ms)
 {
 	for (; ms > 0; ms -= 25) {
 		world_pass_ms(25);
-		while (world_first() && world_first()->verb != STORE_RELEASE)
+		while (world_first() && world_first()->verb != STORE_RELEASE &&
+		       world_first()->verb != STORE_COOLDOWN)
 			world_answer(world_expect(world_first()->verb), STORE_OK);
 	}
 }
@@ -148,7 +149,9 @@ START_TEST(unseen_holder_gets_one_lease_from_its_last_sighting)
 	pass_ms(5000);
 	ck_assert_ptr_nonnull(held());
 	pass_ms(2000);
-	expect_release();
+	ck_assert_ptr_null(held());
+	ck_assert_int_ge(world_expect(STORE_COOLDOWN)->ttl_ms, 5000 / 3);
+	world_reply(STORE_COOLDOWN, STORE_OK);
 }
 END_TEST
 
