@@ -168,7 +168,6 @@ class WithoutDaemon(StopCase):
             for _ in range(3):
                 holder.has_output(1.1)  # it reads the clock at least once a second
                 clock.advance(1.1)
-        world.until("the reply", lambda: clock.advance(0.001) or holder.has_output(0.02))
         holder.expect("ok")
         self.assertNotIn("lost", holder.errors())
 
