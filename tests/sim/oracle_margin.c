@@ -15,6 +15,21 @@ static int64_t least_margin_us(int64_t ttl_us)
 	return min_i64(ttl_us / 3, 5 * SECOND) * 95 / 100 - 2 * MS;
 }
 
+/* An EXTEND for an earlier holder without a margin may arrive late, and undo that of this one. */
+static bool has_lost_margin(const struct sim_lock *held)
+{
+	struct daemon *daemon = held->daemon;
+	struct world *world = daemon->world;
+	const struct sim_key *key = &world->server.keys[held->at_key];
+	const int64_t until_us = daemon_true_us(daemon, held->end_us) + held->margin_us;
+
+	if (world->traits.n_nodes || !lock_claim(held->lock)->internal ||
+	    oracle_is_clear(daemon, SECOND))
+		return false;
+	return key_is(key, held->value) &&
+	       key_expire_ms(key, held->value) * MS < server_us(&world->server, until_us);
+}
+
 void oracle_note_margin(struct sim_lock *held)
 {
 	const struct claim *claim = lock_claim(held->lock);
@@ -23,6 +38,8 @@ void oracle_note_margin(struct sim_lock *held)
 	held->claim_ttl_us = held->claim_ttl_us ? min_i64(held->claim_ttl_us, claim->lease.ttl_us)
 						: claim->lease.ttl_us;
 	held->margin_us = is_owed ? least_margin_us(min_i64(held->ttl_us, held->claim_ttl_us)) : 0;
+	if (has_lost_margin(held))
+		held->margin_us = 0;
 }
 
 void oracle_margin_note_extend(struct sim_lock *held, int64_t ttl_ms)
