@@ -131,6 +131,23 @@ START_TEST(shared_claim_is_not_shortened_below_the_margin_of_a_former_holder)
 }
 END_TEST
 
+START_TEST(internal_claim_exists_during_the_margin)
+{
+	world_settings.handoff = HANDOFF_LOCAL;
+	world_reload("key");
+	acquire(&acquire_a, &a, renewed);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	release.request = (struct lock_request){.is_lost = true};
+	strcpy(release.request.token, acquire_a.token);
+	world_request(&release, REQUEST_RELEASE);
+	world_request(&exists, REQUEST_EXISTS);
+	world_reply(STORE_LOOK, STORE_HELD);
+	OUTCOME(exists, OUTCOME_OK);
+	ck_assert(exists.request.locked);
+	world_forget();
+}
+END_TEST
+
 START_TEST(exiting_holder_has_no_margin)
 {
 	acquire(&acquire_a, &a, renewed);
@@ -155,6 +172,7 @@ int main(void)
 	tcase_add_test(tc, late_release_of_a_lost_lock_leaves_the_key);
 	tcase_add_test(tc, internal_claim_passes_on_only_after_the_margin);
 	tcase_add_test(tc, shared_claim_is_not_shortened_below_the_margin_of_a_former_holder);
+	tcase_add_test(tc, internal_claim_exists_during_the_margin);
 	tcase_add_test(tc, exiting_holder_has_no_margin);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
