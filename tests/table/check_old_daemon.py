@@ -18,7 +18,8 @@ def setUpModule() -> None:
     version = subprocess.check_output([DAEMON, "--version"]).split()[1]
     program = Path(DAEMON).read_bytes()
     with open(DAEMON, "r+b") as file:
-        file.write(program.replace(version, OLD.encode().ljust(len(version), b"\0")))
+        # A library such as libhiredis.so.1.1.0 may have the same number.
+        file.write(re.sub(rb"(?<!\.so\.)" + re.escape(version), OLD.encode().ljust(len(version), b"\0"), program))
 
 
 def assert_refuses(holder: Holder, client: str) -> None:
