@@ -260,8 +260,6 @@ class Faults(ImpoliteCase):
     @can_restart
     def test_lock_outlasts_a_restart(self) -> None:
         self.replace_daemon(RESTART)
-        if self.client == "python":  # it resumes its lock in a background thread, which runs during a step
-            self.idle = list(self.programs.values())
         self.assert_kept_by_next_daemon()
 
     @can_stop
@@ -273,6 +271,8 @@ class Faults(ImpoliteCase):
             self.assert_kept_by_next_daemon()
 
     def assert_kept_by_next_daemon(self) -> None:
+        if self.client == "python":  # it resumes its lock in a background thread, which runs during a step
+            self.idle = list(self.programs.values())
         self.assert_kept()
 
 
@@ -286,7 +286,7 @@ class Busy(Faults):
 
     def assert_kept_by_next_daemon(self) -> None:
         if (self.client, self.daemon_kind) != ("node", "sidecar"):
-            self.assert_kept()
+            super().assert_kept_by_next_daemon()
             return
         # It has no proof of life, and cannot resume while its event loop is blocked. So it gets one more lease.
         self.pass_time(STEP_S)
