@@ -327,6 +327,14 @@ class Job(Faults):
     def assert_checks(self, expected: str) -> None:
         pass
 
+    def pass_step(self) -> None:
+        """The clock must not jump while the job waits for an answer about its lease, since it waits only briefly."""
+        family = world.family_of(self.programs["a"].process.pid)
+        for _ in range(2):
+            world.until("the job's sleep", lambda: all(world.state_of(pid) != "R" for pid in family))
+            self.ask("PING")
+        super().pass_step()
+
     def assert_kept_by_next_daemon(self) -> None:
         """The steps take no real time, so its lease could end during the job's pause between two attempts."""
         job_and_ours = "redmutexd_clients 2\n"
