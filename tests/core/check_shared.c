@@ -134,7 +134,9 @@ START_TEST(a_lost_shorter_extension_causes_no_busy_loop)
 	op->settled = true;
 	world_answer(op, STORE_OK);
 	OUTCOME(acquire_b, OUTCOME_OK);
-	world_forget();
+	let_go_beside_others(acquire_a.token);
+	leave(acquire_b.token);
+	world_end();
 }
 END_TEST
 
