@@ -275,6 +275,24 @@ class Splits(ReplicaCase):
         self.assert_grants_nothing(*hosts, *new_hosts, wait_s=5)
 
 
+class NewReplicas(ReplicaCase):
+    """The replica has just copied the master's data."""
+
+    def begin_copy(self) -> None:
+        self.replica.destroy()
+        self.replica.start()
+        self.replica.ask("REPLICAOF", self.master.host, self.master.port)
+
+    def test_new_daemon_waits_for_a_replica_that_has_yet_to_report(self) -> None:
+        self.master.ask("CONFIG", "SET", "repl-diskless-sync", "no")  # then the first report takes up to a second
+        self.master.ask("CONFIG", "RESETSTAT")
+        self.begin_copy()
+        world.until("the copy", lambda: b"sync_full:1" in self.master.ask("INFO", "stats"))
+        world.until("its end", lambda: b"state=online" in self.master.replication())
+        self.next_lock(self.host())
+        self.assertIn(b"cmdstat_wait:", self.master.ask("INFO", "commandstats"))
+
+
 class Outages(ReplicaCase):
     def test_try_succeeds_while_the_replica_is_dead_or_copies(self) -> None:
         host = self.working_host("", "command_timeout_ms = 10000")  # for a busy machine

@@ -11,7 +11,8 @@
  *
  * The faults stay within what safety.md calls safe. No lag lasts for REPLICA_PATIENCE_S, and the
  * promoted replica has been connected to the master for some seconds before the burst. In that
- * burst, no replica starts that the judges have never seen.
+ * burst, no replica starts that the judges have never seen. In some runs, the promoted replica has
+ * only just copied the data, and the network then splits silently.
  */
 #include "config.h"
 
@@ -34,6 +35,7 @@ enum { REPLICAS_MAX = 3, N_DAEMONS = 3 };
 #define BURST_MAX_US (20 * SECOND_US)	 /* less than REPLICA_PATIENCE_S */
 #define SETTLED_US (8 * SECOND_US)	 /* after this much calm, locks must work */
 #define REPL_TIMEOUT_US (60 * SECOND_US) /* the master then drops a silent replica */
+#define LOADING_US SECOND_US		 /* the last part of a copy */
 /* No judge misses a silent replica sooner: a cluster's masters need 1 s, and a sentinel 5 s. */
 #define NOTICE_MIN_US SECOND_US
 
@@ -42,6 +44,7 @@ struct replica {
 	bool is_known;		 /* to the judges */
 	bool is_listed;		 /* by the master */
 	bool is_with_master;	 /* in a split */
+	bool has_reported;	 /* that it has the data */
 	int64_t lag_us;		 /* CLOCK_NEVER: nothing gets through */
 	int64_t copied_us;	 /* when it has or will have all data */
 	int64_t has_until_us;	 /* it has the master's writes up to this time */
@@ -134,6 +137,16 @@ static bool replica_is_reached(const struct world *world, const struct replica *
 	       (!world->is_split || replica->is_with_master);
 }
 
+/* A replica reports once a second, and when a WAIT asks for that. */
+static bool is_report_due(const struct world *world)
+{
+	for (unsigned i = 0; i < N_DAEMONS; i++) {
+		if (world->daemons[i].written_us && world->daemons[i].n_asked > 0)
+			return true;
+	}
+	return world->now_us % SECOND_US == 0;
+}
+
 static void replica_step(struct world *world, struct replica *replica)
 {
 	const int64_t now_us = world->now_us;
@@ -143,6 +156,7 @@ static void replica_step(struct world *world, struct replica *replica)
 		if (now_us >= replica->copied_us)
 			replica->has_until_us =
 				max_i64(replica->has_until_us, now_us - TICK_US - replica->lag_us);
+		replica->has_reported |= replica->has_until_us && is_report_due(world);
 		if (!world->are_judges_down && !world->is_split && now_us % (5 * SECOND_US) == 0)
 			replica->is_known = true;
 	} else if (now_us - replica->reported_us > REPL_TIMEOUT_US) {
@@ -163,8 +177,12 @@ static struct replica_counts master_count(struct world *world)
 		if (!replica->is_listed)
 			continue;
 		counts.n_listed++;
-		if (!replica->has_until_us || lag_s >= REPLICA_PATIENCE_S) {
+		if (replica->copied_us - LOADING_US > replica->reported_us ||
+		    lag_s >= REPLICA_PATIENCE_S) {
 			counts.n_excused++;
+		} else if (!replica->has_reported && lag_s <= REPLICA_LAG_S) {
+			counts.n_excused++;
+			counts.n_unreported++;
 		} else {
 			counts.n_in_step += lag_s <= REPLICA_LAG_S;
 			counts.unexcused_hash += 1u << (replica - world->replicas);
@@ -178,7 +196,7 @@ static unsigned master_n_confirmed(struct world *world, int64_t written_us)
 	unsigned n = 0;
 
 	EACH_REPLICA(replica, world)
-	n += replica->is_listed && replica->has_until_us >= written_us;
+	n += replica->is_listed && replica->has_reported && replica->has_until_us >= written_us;
 	return n;
 }
 
@@ -391,10 +409,8 @@ static void replica_stop(struct world *world, struct replica *replica, bool is_s
 	trace(world, "replica %td %s", replica - world->replicas, is_silent ? "is silent" : "dies");
 }
 
-static void split(struct world *world, const struct replica *successor)
+static void split(struct world *world, const struct replica *successor, bool resets)
 {
-	const bool resets = one_in(world, 2);
-
 	trace(world, "the network splits%s", resets ? ", and resets connections" : "");
 	world->is_split = true;
 	EACH_REPLICA(replica, world)
@@ -480,7 +496,7 @@ static struct replica *choose_successor(struct world *world)
 	return NULL;
 }
 
-static void run_failover(struct world *world, struct replica *successor)
+static void end_master(struct world *world, const struct replica *successor)
 {
 	run_faults(world, BURST_MAX_US, successor);
 	switch (up_to(world, 3)) {
@@ -492,9 +508,32 @@ static void run_failover(struct world *world, struct replica *successor)
 		trace(world, "a failover is forced");
 		break;
 	default:
-		split(world, successor);
+		split(world, successor, one_in(world, 2));
 		run_faults(world, 2 * BURST_MAX_US, successor);
 	}
+}
+
+/* The split comes just after the first locks of new daemons. */
+static void split_after_copy(struct world *world, struct replica *successor)
+{
+	trace(world, "replica %td copies the data again", successor - world->replicas);
+	world->calm_since_us = CLOCK_NEVER;
+	replica_start(world, successor);
+	while (!successor->has_until_us)
+		run_for(world, TICK_US);
+	for (unsigned i = 0; i < N_DAEMONS; i++)
+		daemon_start(world, &world->daemons[i]);
+	run_for(world, 4 * TICK_US);
+	split(world, successor, false);
+	run_for(world, SETTLED_US);
+}
+
+static void run_failover(struct world *world, struct replica *successor)
+{
+	if (one_in(world, 8))
+		split_after_copy(world, successor);
+	else
+		end_master(world, successor);
 	trace(world, "replica %td is promoted", successor - world->replicas);
 	world->is_failing_over = true;
 	world->promoted = successor;
@@ -526,7 +565,7 @@ static bool run(uint64_t seed, bool traces)
 	run_calm(&world);
 	for (int64_t n_bursts = up_to(&world, 3); n_bursts > 0; n_bursts--) {
 		if (one_in(&world, 4))
-			split(&world, NULL);
+			split(&world, NULL, one_in(&world, 2));
 		run_faults(&world, BURST_MAX_US, NULL);
 		run_calm(&world);
 	}

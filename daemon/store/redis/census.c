@@ -40,6 +40,8 @@ static void counts_change(struct replica_counts *counts, const struct census_rep
 	counts->n_listed += n;
 	if (replica_is_in_step(replica))
 		counts->n_in_step += n;
+	if (replica->is_unreported)
+		counts->n_unreported += n;
 	if (replica_is_excused(replica))
 		counts->n_excused += n;
 	else
@@ -74,7 +76,7 @@ static void census_add(struct census *census, const char *line)
 		.lag_s = line_number(line, ",lag="),
 		.offset = line_number(line, ",offset="),
 	};
-	bool is_loading;
+	const bool is_online = strstr(line, ",state=online") != NULL;
 
 	/* A tool such as `redis-cli --replica` confirms nothing, and cannot be promoted. */
 	if (port == 0 && replica.offset == 0)
@@ -85,8 +87,9 @@ static void census_add(struct census *census, const char *line)
 	 * While it loads the data, a replica is online with the offset 0, and sends signs of life.
 	 * If those stop, it may have all data, and only its first report is missing.
 	 */
-	is_loading = replica.offset == 0 && census->offset > 0 && replica.lag_s <= REPLICA_LAG_S;
-	replica.is_copying = is_loading || !strstr(line, ",state=online");
+	replica.is_unreported = is_online && replica.offset == 0 && census->offset > 0 &&
+				replica.lag_s <= REPLICA_LAG_S;
+	replica.is_copying = replica.is_unreported || !is_online;
 	census_drop_old_connection(census, replica.address);
 	counts_change(&census->counts, &replica, 1);
 	if (census->n_named < CENSUS_NAMED_MAX)

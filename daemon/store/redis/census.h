@@ -13,7 +13,8 @@ enum { CENSUS_NAMED_MAX = 8, CENSUS_ADDRESS_SIZE = 64 };
 struct census_replica {
 	char address[CENSUS_ADDRESS_SIZE];
 	bool is_copying;
-	int64_t lag_s; /* since its last report */
+	bool is_unreported; /* the master has sent it all data, so the copy may be complete */
+	int64_t lag_s;	    /* since its last report */
 	int64_t offset;
 };
 

@@ -36,6 +36,15 @@ static unsigned n_unexcused(const struct replica_counts *counts)
 	return counts->n_listed - counts->n_excused;
 }
 
+/*
+ * Until its first report, a replica that has the data looks like one that is still loading it. Only
+ * a WAIT tells them apart, since it makes the former report at once.
+ */
+static unsigned n_seeming_in_step(const struct replica_rule *rule)
+{
+	return rule->counts.n_in_step + (rule->is_short ? 0 : rule->counts.n_unreported);
+}
+
 static void set_needed(struct replica_rule *rule, unsigned n)
 {
 	rule->n_needed = n;
@@ -68,7 +77,7 @@ void replica_rule_init(struct replica_rule *rule, enum replica_mode mode,
 	replica_rule_take_known(rule, n_known, now_us);
 	replica_rule_take_counts(rule, counts, now_us);
 	rule->joined_us = 0;
-	if (rule->n_needed > counts->n_in_step)
+	if (rule->n_needed > n_seeming_in_step(rule))
 		rule->asked_us = now_us - FIRST_VERDICT_US;
 }
 
@@ -231,7 +240,7 @@ bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64
 {
 	if (rule->mode != REPLICAS_JUDGED)
 		return false;
-	if (rule->counts.n_in_step >= rule->n_needed && !has_lost_patience(rule, now_us))
+	if (n_seeming_in_step(rule) >= rule->n_needed && !has_lost_patience(rule, now_us))
 		return false;
 	if (!rule->asked_us || now_us - rule->asked_us > VERDICT_US)
 		rule->asked_us = now_us;
@@ -249,7 +258,7 @@ static unsigned n_candidates(const struct replica_rule *rule, unsigned n_alive, 
 	const int64_t n_listed = min_i64(n_alive + has_newcomer, n_unexcused(counts));
 	const int64_t n_reached = max_i64((int64_t)n_alive - counts->n_excused, n_listed);
 
-	return (unsigned)max_i64(counts->n_in_step, n_reached);
+	return (unsigned)max_i64(n_seeming_in_step(rule), n_reached);
 }
 
 void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_us)

@@ -14,7 +14,7 @@
  *    the replicas have not been counted for a while.
  * 2. N falls only after a *verdict*: the judges, asked afresh, vouch that they still reach the
  *    master, and are not replacing it. So a master that is cut off keeps its N, and grants nothing.
- * 3. After a verdict, N covers the replicas that are in step, and those that the judges reach and
+ * 3. After a verdict, N covers the replicas that seem in step, and those that the judges reach and
  *    that are not excused. If locks have lacked confirmations for REPLICA_PATIENCE_S, N is the
  *    number that does confirm, and one more replica is tried from time to time.
  *
@@ -37,6 +37,7 @@ struct replica_counts {
 	unsigned n_in_step;	 /* have the data, and have reported in the last REPLICA_LAG_S */
 	unsigned n_excused;	 /* are still copying the data, or silent for REPLICA_PATIENCE_S */
 	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
+	unsigned n_unreported;	 /* of the excused: were sent the data, and have yet to report */
 };
 
 enum replica_mode {
