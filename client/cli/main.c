@@ -38,15 +38,14 @@ static const struct {
 	{&cancel_subcommand, NULL},
 	{&break_subcommand, NULL},
 
-	{&ping_subcommand, "Check and manage the daemon"},
+	{&ping_subcommand, "Check and manage this host"},
 	{&check_subcommand, NULL},
 	{&stats_subcommand, NULL},
 	{&drain_subcommand, NULL},
 	{&start_subcommand, NULL},
 	{&status_subcommand, NULL},
 	{&stop_subcommand, NULL},
-
-	{&completion_subcommand, "Set up your shell"},
+	{&completion_subcommand, NULL},
 	/* clang-format on */
 };
 
