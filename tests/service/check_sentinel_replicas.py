@@ -292,6 +292,18 @@ class NewReplicas(ReplicaCase):
         self.next_lock(self.host())
         self.assertIn(b"cmdstat_wait:", self.master.ask("INFO", "commandstats"))
 
+    def test_no_lock_is_granted_without_a_replica_that_has_just_reported(self) -> None:
+        host = self.working_host()
+        self.master.ask("CONFIG", "SET", "repl-diskless-sync", "yes")
+        self.master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 600)
+        self.begin_copy()
+        world.until("the request for a copy", lambda: b"state=wait_bgsave" in self.master.replication())
+        self.next_lock(host)
+        self.master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        world.until("the report", lambda: self.next_lock(host) and self.has_reported())
+        self.split([self.sentinels[0], host])
+        self.assert_grants_nothing(host)
+
 
 class Outages(ReplicaCase):
     def test_try_succeeds_while_the_replica_is_dead_or_copies(self) -> None:

@@ -184,7 +184,10 @@ class SentinelCase(unittest.TestCase):
     def until_in_step(self) -> None:
         """Until its first report, a replica looks as if it were still loading the data."""
         world.until_replicated(self.master, self.replica)
-        world.until("the replica's report", lambda: re.search(rb"online,offset=[1-9]", self.master.replication()))
+        world.until("the replica's report", self.has_reported)
+
+    def has_reported(self) -> bool:
+        return bool(re.search(rb"online,offset=[1-9]", self.master.replication()))
 
     def host(self, url: str = "", settings: str = "", machine: Optional[machines.Machine] = None) -> Host:
         return Host(machine or self.network.new_machine(), url or self.store.url, settings)

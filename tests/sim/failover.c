@@ -298,7 +298,7 @@ static void daemon_write_lock(struct world *world, struct daemon *daemon)
 	if (!is_census_due)
 		daemon_consult(world, daemon);
 	daemon_wait(world, daemon, false);
-	daemon->counts_after_wait = is_census_due || replica_rule_doubts_waits(&daemon->rule);
+	daemon->counts_after_wait = is_census_due || replica_rule_doubts_counts(&daemon->rule);
 }
 
 /* Beside a replica that has just joined, a silent one counts until it is excused. */
@@ -513,7 +513,7 @@ static void end_master(struct world *world, const struct replica *successor)
 	}
 }
 
-/* The split comes just after the first locks of new daemons. */
+/* The split comes just after the replica's first report, or the first locks of new daemons. */
 static void split_after_copy(struct world *world, struct replica *successor)
 {
 	trace(world, "replica %td copies the data again", successor - world->replicas);
@@ -521,9 +521,14 @@ static void split_after_copy(struct world *world, struct replica *successor)
 	replica_start(world, successor);
 	while (!successor->has_until_us)
 		run_for(world, TICK_US);
-	for (unsigned i = 0; i < N_DAEMONS; i++)
-		daemon_start(world, &world->daemons[i]);
-	run_for(world, 4 * TICK_US);
+	if (one_in(world, 2)) {
+		while (!successor->has_reported)
+			run_for(world, TICK_US);
+	} else {
+		for (unsigned i = 0; i < N_DAEMONS; i++)
+			daemon_start(world, &world->daemons[i]);
+		run_for(world, 4 * TICK_US);
+	}
 	split(world, successor, false);
 	run_for(world, SETTLED_US);
 }

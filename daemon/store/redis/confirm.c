@@ -74,7 +74,7 @@ void confirmation_begin(struct confirmation *confirmation, int64_t now_us, int64
 
 	reset(confirmation, false);
 	ask_replicas(confirmation, now_us, left_us, false);
-	if (now_us >= replicas->census_due_us || replica_rule_doubts_waits(&replicas->rule))
+	if (replicas_want_census(replicas, now_us))
 		write_info(confirmation);
 }
 

@@ -128,6 +128,11 @@ void replica_rule_take_counts(struct replica_rule *rule, const struct replica_co
 	rule->counted_us = now_us;
 }
 
+bool replica_rule_doubts_counts(const struct replica_rule *rule)
+{
+	return rule->mode == REPLICAS_JUDGED && rule->counts.n_excused > 0;
+}
+
 bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us)
 {
 	/* A slow replica stays left out, or the next lock would wait for REPLICA_PATIENCE_S. */

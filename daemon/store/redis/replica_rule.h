@@ -122,11 +122,8 @@ static inline bool replica_rule_misses_replicas(const struct replica_rule *rule)
  */
 bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us);
 
-/* Must each WAIT be followed by a count? An excused replica may begin to confirm at any time. */
-static inline bool replica_rule_doubts_waits(const struct replica_rule *rule)
-{
-	return rule->mode == REPLICAS_JUDGED && rule->n_needed > 0 && rule->counts.n_excused > 0;
-}
+/* Must a count follow each batch of locks? An excused replica may catch up at any time. */
+bool replica_rule_doubts_counts(const struct replica_rule *rule);
 
 /* Must a WAIT follow the next batch of locks? */
 static inline bool replica_rule_wants_wait(const struct replica_rule *rule, int64_t now_us)

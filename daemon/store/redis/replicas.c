@@ -171,6 +171,11 @@ void replicas_meet(struct replicas *replicas, const struct census *census, bool 
 	replicas_after_census(replicas);
 }
 
+bool replicas_want_census(const struct replicas *replicas, int64_t now_us)
+{
+	return now_us >= replicas->census_due_us || replica_rule_doubts_counts(&replicas->rule);
+}
+
 bool replicas_prepare(struct replicas *replicas, int64_t now_us)
 {
 	if (replicas->rule.mode == REPLICAS_JUDGED) {
@@ -179,7 +184,7 @@ bool replicas_prepare(struct replicas *replicas, int64_t now_us)
 		if (now_us < replicas->census_due_us)
 			replicas_consult(replicas);
 	}
-	return now_us >= replicas->census_due_us ||
+	return replicas_want_census(replicas, now_us) ||
 	       replica_rule_wants_wait(&replicas->rule, now_us);
 }
 

@@ -76,6 +76,8 @@ void replicas_deinit(struct replicas *replicas);
 
 /* A link has come up. @is_new: it leads to another server than before, or to other data */
 void replicas_meet(struct replicas *replicas, const struct census *census, bool is_new);
+/* Must an INFO follow the next batch of locks? */
+bool replicas_want_census(const struct replicas *replicas, int64_t now_us);
 /* To be called before commands are written. Return: must INFO or WAIT follow their locks? */
 bool replicas_prepare(struct replicas *replicas, int64_t now_us);
 /* @info: the reply to INFO; NULL: the server has refused it */
