@@ -96,24 +96,24 @@ START_TEST(old_connection_of_a_replica_does_not_excuse_another_one)
 }
 END_TEST
 
-START_TEST(unreported_replica_counts_until_it_has_missed_a_wait)
+START_TEST(unreported_replica_is_asked_once_and_not_required)
 {
 	const int64_t now_us = 100 * SECOND_US;
 	struct replica_rule rule;
 	struct census census;
-	int64_t since_us;
 
 	census_read(&census, "connected_slaves:2\r\n" A "state=online,offset=0,lag=0" B
 			     "state=send_bulk,offset=0,lag=0\r\nmaster_repl_offset:9");
 	replica_rule_init(&rule, REPLICAS_JUDGED, &census.counts, 2, now_us);
 	replica_rule_take_verdict(&rule, 1, now_us);
-	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
-	ck_assert(!replica_rule_wants_verdict(&rule, now_us, &since_us));
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 0);
+	ck_assert(replica_rule_wants_wait(&rule, now_us));
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us), 1);
 
 	replica_rule_take_wait(&rule, 0, 100 * MS_US, now_us);
-	ck_assert(replica_rule_wants_verdict(&rule, now_us, &since_us));
-	replica_rule_take_verdict(&rule, 1, now_us);
+	replica_rule_take_counts(&rule, &census.counts, now_us);
 	ck_assert_uint_eq(replica_rule_n_required(&rule), 0);
+	ck_assert(!replica_rule_wants_wait(&rule, now_us));
 }
 END_TEST
 
@@ -259,7 +259,7 @@ int main(void)
 			    ARRAY_SIZE(censuses));
 	tcase_add_test(tcase, another_replica_is_noticed_although_the_numbers_are_the_same);
 	tcase_add_test(tcase, old_connection_of_a_replica_does_not_excuse_another_one);
-	tcase_add_test(tcase, unreported_replica_counts_until_it_has_missed_a_wait);
+	tcase_add_test(tcase, unreported_replica_is_asked_once_and_not_required);
 	tcase_add_loop_test(tcase, view_vouches_only_for_a_master_that_answers_and_has_slots, 0,
 			    ARRAY_SIZE(views));
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);

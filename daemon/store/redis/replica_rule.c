@@ -36,15 +36,6 @@ static unsigned n_unexcused(const struct replica_counts *counts)
 	return counts->n_listed - counts->n_excused;
 }
 
-/*
- * Until its first report, a replica that has the data looks like one that is still loading it. Only
- * a WAIT tells them apart, since it makes the former report at once.
- */
-static unsigned n_seeming_in_step(const struct replica_rule *rule)
-{
-	return rule->counts.n_in_step + (rule->is_short ? 0 : rule->counts.n_unreported);
-}
-
 static void set_needed(struct replica_rule *rule, unsigned n)
 {
 	rule->n_needed = n;
@@ -77,7 +68,7 @@ void replica_rule_init(struct replica_rule *rule, enum replica_mode mode,
 	replica_rule_take_known(rule, n_known, now_us);
 	replica_rule_take_counts(rule, counts, now_us);
 	rule->joined_us = 0;
-	if (rule->n_needed > n_seeming_in_step(rule))
+	if (rule->n_needed > counts->n_in_step)
 		rule->asked_us = now_us - FIRST_VERDICT_US;
 }
 
@@ -103,6 +94,8 @@ static void judged_take_counts(struct replica_rule *rule, const struct replica_c
 		rule->joined_us = now_us;
 		rule->short_us = 0; /* the newcomer gets the full patience */
 	}
+	if (counts->n_unreported != rule->counts.n_unreported)
+		rule->wants_report = counts->n_unreported > 0;
 	if (!rule->retry_us)
 		raise_to(rule, counts->n_in_step);
 	else if (counts->n_in_step <= rule->n_needed)
@@ -145,7 +138,13 @@ bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us)
 
 unsigned replica_rule_begin_wait(struct replica_rule *rule, int64_t now_us)
 {
+	const struct replica_counts *counts = &rule->counts;
+
 	rule->used_us = now_us;
+	if (rule->wants_report) {
+		rule->wants_report = false;
+		return (unsigned)max_i64(rule->n_needed, counts->n_in_step + counts->n_unreported);
+	}
 	if (!rule->retry_us || now_us < rule->retry_us)
 		return rule->n_needed;
 	rule->retry_us = now_us + RETRY_US;
@@ -245,7 +244,7 @@ bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64
 {
 	if (rule->mode != REPLICAS_JUDGED)
 		return false;
-	if (n_seeming_in_step(rule) >= rule->n_needed && !has_lost_patience(rule, now_us))
+	if (rule->counts.n_in_step >= rule->n_needed && !has_lost_patience(rule, now_us))
 		return false;
 	if (!rule->asked_us || now_us - rule->asked_us > VERDICT_US)
 		rule->asked_us = now_us;
@@ -263,7 +262,7 @@ static unsigned n_candidates(const struct replica_rule *rule, unsigned n_alive, 
 	const int64_t n_listed = min_i64(n_alive + has_newcomer, n_unexcused(counts));
 	const int64_t n_reached = max_i64((int64_t)n_alive - counts->n_excused, n_listed);
 
-	return (unsigned)max_i64(n_seeming_in_step(rule), n_reached);
+	return (unsigned)max_i64(counts->n_in_step, n_reached);
 }
 
 void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_us)

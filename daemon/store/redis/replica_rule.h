@@ -14,9 +14,12 @@
  *    the replicas have not been counted for a while.
  * 2. N falls only after a *verdict*: the judges, asked afresh, vouch that they still reach the
  *    master, and are not replacing it. So a master that is cut off keeps its N, and grants nothing.
- * 3. After a verdict, N covers the replicas that seem in step, and those that the judges reach and
+ * 3. After a verdict, N covers the replicas that are in step, and those that the judges reach and
  *    that are not excused. If locks have lacked confirmations for REPLICA_PATIENCE_S, N is the
  *    number that does confirm, and one more replica is tried from time to time.
+ *
+ * Until its first report, a replica that has the data looks like one that is still loading it. A
+ * WAIT makes the former report at once. So one WAIT includes it, even though N does not.
  *
  * Without judges, no N makes a split safe. A lock then waits for one replica, but is granted
  * without it too. After a slow confirmation, locks stop waiting, except for those tries.
@@ -59,6 +62,7 @@ struct replica_rule {
 	int64_t retry_us;    /* when to try a replica again that was too slow; 0: none was */
 	int64_t took_us;     /* by the last WAIT, if it has succeeded; otherwise 0 */
 	unsigned n_unpaused; /* verdicts in a row that have changed nothing, and got no pause */
+	bool wants_report;   /* no WAIT has included the unreported replicas yet */
 
 	/* A shortfall is a WAIT that fewer than N replicas have confirmed. */
 	bool is_short;	       /* the last WAIT was one */
@@ -128,7 +132,8 @@ bool replica_rule_doubts_counts(const struct replica_rule *rule);
 /* Must a WAIT follow the next batch of locks? */
 static inline bool replica_rule_wants_wait(const struct replica_rule *rule, int64_t now_us)
 {
-	return rule->n_needed > 0 || (rule->retry_us && now_us >= rule->retry_us);
+	return rule->n_needed > 0 || rule->wants_report ||
+	       (rule->retry_us && now_us >= rule->retry_us);
 }
 
 /* Return: the number of replicas for the WAIT that is being written; 0: write none. */
