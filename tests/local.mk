@@ -51,9 +51,11 @@ check-fast: $(BUILT_SOURCES)
 LOG_DRIVER = $(top_srcdir)/tests/support/driver
 # The tests that need the whole machine, and run alone. check_situations.py has a pool that fills all processors. Some
 # released programs have short timeouts, and the last two measure a client's latency under a load of their own.
+# check_state_loss.py limits the descriptors in transit, which Linux counts for all processes of a user together.
 exclusive_tests = \
 	tests/client/check_large_tree.py \
 	tests/client/check_situations.py \
+	tests/client/check_state_loss.py \
 	tests/compat/check_programs.py \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits
