@@ -64,7 +64,7 @@ class ClusterCase(NetworkCase):
         for key in KEY_OF_EACH_MASTER:
             self.assertEqual(self.store.shard(key)[0].ask("SET", key, "data"), b"OK")
         for master in masters:
-            world.until("the replica", lambda: re.search(rb"state=online,offset=[1-9]", master.replication()))
+            world.until("the replica", master.has_replica_report)
         for master in masters:
             world.until("the map", lambda: all(len(one) == 4 for one in master.ask("CLUSTER", "SLOTS")))
 

@@ -300,7 +300,7 @@ class NewReplicas(ReplicaCase):
         world.until("the request for a copy", lambda: b"state=wait_bgsave" in self.master.replication())
         self.next_lock(host)
         self.master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
-        world.until("the report", lambda: self.next_lock(host) and self.has_reported())
+        world.until("the report", lambda: self.next_lock(host) and self.master.has_replica_report())
         self.split([self.sentinels[0], host])
         self.assert_grants_nothing(host)
 

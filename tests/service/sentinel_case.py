@@ -10,7 +10,6 @@ import contextlib
 import itertools
 import os
 import queue
-import re
 import socket
 import subprocess
 import threading
@@ -184,10 +183,7 @@ class SentinelCase(unittest.TestCase):
     def until_in_step(self) -> None:
         """Until its first report, a replica looks as if it were still loading the data."""
         world.until_replicated(self.master, self.replica)
-        world.until("the replica's report", self.has_reported)
-
-    def has_reported(self) -> bool:
-        return bool(re.search(rb"online,offset=[1-9]", self.master.replication()))
+        world.until("the replica's report", self.master.has_replica_report)
 
     def host(self, url: str = "", settings: str = "", machine: Optional[machines.Machine] = None) -> Host:
         return Host(machine or self.network.new_machine(), url or self.store.url, settings)

@@ -108,6 +108,10 @@ class Server(world.Redis):
     def replication(self) -> bytes:
         return self.ask("INFO", "replication") or b""
 
+    def has_replica_report(self) -> bool:
+        """Has a replica reported to this master that it has the data?"""
+        return bool(re.search(rb"state=online,offset=[1-9]", self.replication()))
+
     def is_master(self) -> bool:
         return b"role:master" in self.replication()
 
