@@ -155,6 +155,8 @@ class Splits(ClusterCase):
 class Outages(ClusterCase):
     def test_try_succeeds_while_the_replica_is_dead_or_copies(self) -> None:
         host = self.working_host(PATIENT)
+        for key in KEY_OF_EACH_MASTER:  # `status` shows the lowest number, so connect to all masters
+            host.lock(f"{{{key}}}first")
         self.assertIn("waits for 1 replica\n", host.command("status").stdout)
         self.replica.kill()
         for one in (host, self.host(PATIENT)):
