@@ -180,7 +180,7 @@ class Stops(RestartCase):
                 self.host.signal(number)
         world.until("the stop", lambda: not os.path.exists(self.host.path))
 
-    def end_grace(self) -> None:
+    def end_finishing(self) -> None:
         self.clock.advance(5)
         self.assertEqual(self.host.wait(), 0)
 
@@ -221,7 +221,7 @@ class Stops(RestartCase):
             self.take(request)
         self.begin_stop(signal.SIGPWR, signal.SIGTERM)  # as systemd sends them
         self.assertRegex(library.read_line(), "^EVENT LOST library .* shutdown$")
-        self.end_grace()
+        self.end_finishing()
         keys = dict.fromkeys(("lock:library", "lock:plain", "lock:parent", "lock:shared"), SHUTDOWN_LEASE_S)
         for key, lease_s in {**keys, "handoff:handoff-one": SHUTDOWN_LEASE_S, "lock:short": 60}.items():
             self.assertIn(self.redis.ask("TTL", key), range(lease_s - 30, lease_s + MARGIN_S + 1), key)
@@ -233,6 +233,6 @@ class Stops(RestartCase):
         self.addCleanup(successor.communicate)
         self.addCleanup(successor.kill)
         next(line for line in successor.stderr if "waiting for the previous daemon" in line)
-        self.end_grace()
+        self.end_finishing()
         world.until("the new daemon", lambda: world.accepts(self.host.path))
         self.assert_kept("job")
