@@ -10,7 +10,7 @@ const { clearTimeout, setImmediate, setTimeout } = require("./builtins.js").time
 const TICK_MS = 1000; // timers stop while the machine sleeps, so alarms check the clock this often
 const LATE_MS = 100; // a timer that is this late was held up by a blocked event loop, or by sleep
 
-/** @type {Table<number, { time: number, callback: () => void, grace: number }>} */
+/** @type {Table<number, { time: number, callback: () => void, postponeMs: number }>} */
 const alarms = new Table();
 let lastAlarmId = 0;
 /** @type {NodeJS.Timeout | undefined} It is left running when an alarm is cancelled, so the next alarm can use it. */
@@ -36,9 +36,9 @@ function ring() {
     const time = now();
     let next = Infinity;
     for (const [id, entry] of alarms) {
-        if (entry.grace > 0 && time > entry.time + LATE_MS) {
-            entry.time = time + entry.grace;
-            entry.grace = 0;
+        if (entry.postponeMs > 0 && time > entry.time + LATE_MS) {
+            entry.time = time + entry.postponeMs;
+            entry.postponeMs = 0;
         }
         if (time < entry.time) {
             next = Math.min(next, entry.time);
@@ -56,11 +56,11 @@ function ring() {
  * Calls back at a time of now(), after pending input has been read. Returns a function that cancels the alarm.
  * @param {number} time
  * @param {() => void} callback
- * @param {number} grace If the alarm is late, postpone it once by this much: the daemon had no chance to answer.
+ * @param {number} postponeMs If the alarm is late, postpone it once by this much: the daemon had no chance to answer.
  */
-function alarm(time, callback, grace = 0) {
+function alarm(time, callback, postponeMs = 0) {
     const id = ++lastAlarmId;
-    alarms.set(id, { time, callback, grace });
+    alarms.set(id, { time, callback, postponeMs });
     startTimer(time);
     return () => void alarms.delete(id);
 }
