@@ -89,7 +89,7 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 {
 	struct lock *lock = mutex_lock_of(mutex, request->token);
 
-	if (!lock || lock->dead || lock->ended || lock_left_us(lock) == 0)
+	if (!lock || lock->shutdown_sent || lock->ended || lock_left_us(lock) == 0)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	else
 		extend_start(lock, request, requested_ttl_ms(lock, request));

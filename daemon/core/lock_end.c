@@ -167,7 +167,7 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 		/* Don't ask the store, where the token may still be the value of the key. */
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	} else if (lock) {
-		if (lock_left_us(lock) == 0 && !lock->dead) {
+		if (lock_left_us(lock) == 0 && !lock->shutdown_sent) {
 			lock_run_due(lock);
 			request_answer(request, OUTCOME_UNLOCK_FAIL);
 		} else {
