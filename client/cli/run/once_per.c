@@ -172,8 +172,8 @@ void once_per_init(struct run *run, const struct invocation *inv)
 		options->deadline_us = options->period_end_us;
 		acquire->wait_ms = acquire->once_ms;
 	}
-	run->implies_close = run->background == BACKGROUND_HOLD;
-	if (run->implies_close)
+	run->holds_after_failure = run->background == BACKGROUND_HOLD;
+	if (run->holds_after_failure)
 		run->background = BACKGROUND_IGNORE;
 	run->conn->period_end_us = options->period_end_us;
 }

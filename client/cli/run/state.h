@@ -59,9 +59,11 @@ struct run {
 	/* With --once-per. */
 	struct schedule schedule;
 	struct period period;
-	struct text period_text;       /* `the day that began at 03:00 CET` */
-	struct text period_end_text;   /* `Jan 06 03:00 CET` */
-	bool implies_close;	       /* BACKGROUND_IGNORE applies only after a success */
+	struct text period_text;     /* `the day that began at 03:00 CET` */
+	struct text period_end_text; /* `Jan 06 03:00 CET` */
+	/* No option names a background policy, so BACKGROUND_IGNORE applies only after a success.
+	 */
+	bool holds_after_failure;
 	bool mark_seen, mark_reported; /* see once_per_check_mark() */
 	int64_t pong_us;	       /* when the daemon has last answered a PING */
 
