@@ -30,7 +30,10 @@ enum mutex_state {
 	/* A REPLACE is open: the lock goes from one local client to the next. */
 	MUTEX_HANDING_ON,
 	MUTEX_RELEASING, /* a RELEASE is open, or will be sent again */
-	/* No client holds the claim; the next local client gets it without a command. */
+	/*
+	 * No client holds the claim. Either the next local client gets it without a command
+	 * (slot_lingers_freely()), or it waits for its last holder to stop (slot_is_blocked()).
+	 */
 	MUTEX_LINGERING,
 	MUTEX_ELSEWHERE, /* clients wait; another host holds it, or the store does not answer */
 	MUTEX_YIELDING,	 /* clients wait, but other daemons have the first chance */
