@@ -5,7 +5,6 @@
  * Values that people type on a command line or in the configuration. This header includes nothing
  * from proto/, whose identifiers would collide with those of client/cli/.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_COMMON_OLD_DAEMON_H
 #define REDMUTEX_COMMON_OLD_DAEMON_H
 /* Recognizes a daemon that is too old for the library and the command. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_COMMON_PROCESS_H
 #define REDMUTEX_COMMON_PROCESS_H
 /* Facts about processes, and about the boot within which their pids are valid, from /proc. */
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* The name of the guard of `run` in ps(1). `pkill -9 redmutex` must not kill it with its front. */

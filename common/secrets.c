@@ -3,7 +3,6 @@
 
 #include "common/secrets.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -13,7 +13,6 @@
  * directories that everybody can write to then have planted names. A link of the user or of root
  * names its target if it stands for the file, or for the file's directory.
  */
-#include <stdbool.h>
 #include <sys/types.h>
 
 enum { TRUSTED_WHY_SIZE = 400 };

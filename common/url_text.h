@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_COMMON_URL_TEXT_H
 #define REDMUTEX_COMMON_URL_TEXT_H
 /* The little that clients need to know about a store's URL. Only the daemon parses it. */
-#include <stdbool.h>
 
 /* True if a text that was given as a socket is a URL. */
 bool text_is_url(const char *text);

@@ -5,7 +5,6 @@
  * Finds the user daemon without starting it. The library, the command and a starting daemon all
  * search in this way. PROTOCOL.md describes the search for other clients.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -10,7 +10,6 @@
  * daemon/user/config_choice.h has the rules for an environment that names a second file.
  */
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "common/trusted_file.h"

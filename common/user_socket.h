@@ -11,7 +11,6 @@
  * An abstract socket has no file mode, and anybody can bind it first. So the daemon serves only its
  * own user and root, and a client checks whose daemon it has reached.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

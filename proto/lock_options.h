@@ -5,7 +5,6 @@
  * The options of ACQUIRE that are plain values. The parser fills this struct, and the daemon hands
  * it to its core as a whole. So a new option needs no code between the two.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -6,7 +6,6 @@
  * and the daemon. The tables are in the *.def files; PROTOCOL.md is the same in prose. Nothing in
  * proto/ opens a socket or allocates memory.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_PROTO_SPAN_H
 #define REDMUTEX_PROTO_SPAN_H
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
  * For all load generators: the command line, the threads and the measurement. Each client acquires
  * and releases a lock again and again. No other client wants this lock, unless the options say so.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 struct bench_options {

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_CONNECTION_H
 #define REDMUTEX_CLI_CONNECTION_H
 /* The connection to the daemon, and requests that it should answer at once. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cli/signals.h"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_ERRORS_H
 #define REDMUTEX_CLI_ERRORS_H
 /* Reports the errors of the library and the daemon, with a hint where there is a remedy. */
-#include <stdbool.h>
 
 /* Arguments for pkill(1) that match the user daemon. URL daemons have the same process name. */
 #define PKILL_USER_DAEMON "-u \"$USER\" -f '^[^ ]*redmutex(d| daemon) (.* )?--user'"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_HOLDER_H
 #define REDMUTEX_CLI_HOLDER_H
 /* The state of a lock, and its holders and waiters, in words. */
-#include <stdbool.h>
 
 #include "client/cli/text.h"
 #include "proto/basics.h"

@@ -6,7 +6,6 @@
  * The command reads these from /proc itself, so the daemon needs no rights for that.
  */
 #include <limits.h>
-#include <stdbool.h>
 
 #include "client/cli/text.h"
 #include "common/process.h"

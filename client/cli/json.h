@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_JSON_H
 #define REDMUTEX_CLI_JSON_H
 /* Writes JSON to standard output. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/lib/redmutex.h"

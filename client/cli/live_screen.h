@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_LIVE_SCREEN_H
 #define REDMUTEX_CLI_LIVE_SCREEN_H
 /* A terminal that a command fills and redraws until the user quits. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <termios.h>
 

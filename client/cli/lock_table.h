@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_LOCK_TABLE_H
 #define REDMUTEX_CLI_LOCK_TABLE_H
 /* Collects the answer to LIST, and shows locks and their waiters as rows; for `list` and `top`. */
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "client/cli/holder.h"

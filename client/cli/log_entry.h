@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_LOG_ENTRY_H
 #define REDMUTEX_CLI_LOG_ENTRY_H
 /* An entry of the history, in words and in JSON. */
-#include <stdbool.h>
 
 #include "client/cli/text.h"
 #include "client/lib/redmutex.h"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_MESSAGE_H
 #define REDMUTEX_CLI_MESSAGE_H
 /* Messages on standard error, and the end of the process. */
-#include <stdbool.h>
 
 #include "client/cli/util.h"
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_NAMES_H
 #define REDMUTEX_CLI_NAMES_H
 /* Lock names on the command line and in the environment, where a comma separates them. */
-#include <stdbool.h>
 
 #include "client/cli/text.h"
 

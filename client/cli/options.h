@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_OPTIONS_H
 #define REDMUTEX_CLI_OPTIONS_H
 /* Parses options from tables, and prints their help from the same tables. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

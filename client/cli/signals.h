@@ -3,7 +3,6 @@
 #define REDMUTEX_CLI_SIGNALS_H
 /* Signals are blocked and polled for where the program has to act on them. */
 #include <signal.h>
-#include <stdbool.h>
 
 /* Where a process gets its signals: from the kernel, or relayed by another process. */
 struct signal_source {

@@ -8,7 +8,6 @@
  * and give it a row in main.c. Its main() declares its options, calls subcommand_parse(), connects,
  * and does the work; commands/admin.c is a short example.
  */
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "client/cli/connection.h"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_TABLE_H
 #define REDMUTEX_CLI_TABLE_H
 /* A table with one fact to a column, fitted to the terminal. */
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { TABLE_COLUMNS_MAX = 12 };

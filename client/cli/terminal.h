@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_TERMINAL_H
 #define REDMUTEX_CLI_TERMINAL_H
 /* The terminal, and text that has to fit into its columns. */
-#include <stdbool.h>
 
 #include "client/cli/text.h"
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_TEXT_H
 #define REDMUTEX_CLI_TEXT_H
 /* Strings of bounded length that need no allocation. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cli/util.h"

@@ -5,7 +5,6 @@
  * Loads a time zone in the same way with glibc and musl, and notices one that is not installed. The
  * C library would silently use UTC, and --once-per would have other periods than on other hosts.
  */
-#include <stdbool.h>
 
 /*
  * time_zone_enter - make localtime_r(3) use a zone, by changing TZ

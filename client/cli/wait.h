@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_WAIT_H
 #define REDMUTEX_CLI_WAIT_H
 /* Waits for one lock, and obeys signals meanwhile. */
-#include <stdbool.h>
 
 #include "client/cli/connection.h"
 #include "client/cli/wait_options.h"

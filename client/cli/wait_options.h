@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_WAIT_OPTIONS_H
 #define REDMUTEX_CLI_WAIT_OPTIONS_H
 /* The options of the commands that wait for a lock: run, acquire and wait. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cli/options.h"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_WAITING_LINE_H
 #define REDMUTEX_CLI_WAITING_LINE_H
 /* The line that reports a wait: redrawn in place on a terminal, or logged from time to time. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

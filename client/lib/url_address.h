@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_LIB_URL_ADDRESS_H
 #define REDMUTEX_LIB_URL_ADDRESS_H
 /* Where the control sockets of URL daemons are. */
-#include <stdbool.h>
 
 #include "common/url_control.h"
 

@@ -7,7 +7,6 @@
  * The control sockets for one scope and server are numbered from 0. The search asks each daemon
  * that listens on one, and starts a new daemon at the first free number if none serves the URL.
  */
-#include <stdbool.h>
 
 #include "common/url_control.h"
 

@@ -5,7 +5,6 @@
  * Runs `redmutexd --user --background`. That program starts the user daemon, or upgrades an
  * outdated one, and exits with 0 once any daemon of this user serves.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_CONF_CONF_H
 #define REDMUTEXD_CONF_CONF_H
 /* The INI file as a struct, which never changes: a reload makes a new one. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

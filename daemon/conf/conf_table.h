@@ -5,7 +5,6 @@
  * All keys of the INI file, one row each. Reading, defaults, dumps, reloads and a test of the
  * manual all use this table. A new key needs a field, a row, and a paragraph in the manual.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
  *
  * The entries are in an index without pointers, so the next process can use the same index.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * A claim is a value of this daemon that a store has, or may still get. These functions apply the
  * effects of a lost command to a claim: in the running daemon, after an upgrade and after a crash.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/lease.h"

@@ -5,7 +5,6 @@
  * Time and random numbers for the core. The daemon uses CLOCK_BOOTTIME and getrandom(2); tests use
  * a simulated clock and a seeded generator.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

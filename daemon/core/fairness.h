@@ -6,7 +6,6 @@
  * or number of grants to local clients. Programs that poll the store cannot say that they wait. So
  * if local clients use a mutex without a break, this daemon leaves it free briefly now and then.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 struct fairness {

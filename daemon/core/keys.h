@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_CORE_KEYS_H
 #define REDMUTEXD_CORE_KEYS_H
 /* The names of a mutex's keys in a store. */
-#include <stdbool.h>
 #include <stdint.h>
 
 /*

@@ -5,7 +5,6 @@
  * A lease is the time for which the store has promised a lock. It starts before the command is
  * written, and is shortened by the possible clock drift. Promise 1 depends on it.
  */
-#include <stdbool.h>
 
 #include "core/clock.h"
 #include "proto/basics.h"

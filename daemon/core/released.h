@@ -8,7 +8,6 @@
  * table removes these values once more (table_store_event()). That is safe, since no value is used
  * twice.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/claim.h"

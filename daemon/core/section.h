@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_CORE_SECTION_H
 #define REDMUTEXD_CORE_SECTION_H
 /* A section of the configuration covers one mutex, or a family of names, and has their settings. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

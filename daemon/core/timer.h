@@ -5,7 +5,6 @@
  * Timers in a binary heap, embedded in the objects that they belong to. Setting and stopping a
  * timer takes O(log n), reading the next time O(1).
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_CORE_TOKEN_H
 #define REDMUTEXD_CORE_TOKEN_H
 /* A token names a lock and proves that a client holds it: 32 random bytes in base64. */
-#include <stdbool.h>
 
 #include "core/clock.h"
 

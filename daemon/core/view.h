@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_CORE_VIEW_H
 #define REDMUTEXD_CORE_VIEW_H
 /* Read access to a mutex and its locks. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/claim.h"

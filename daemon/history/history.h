@@ -17,7 +17,6 @@
  * most bytes loses their oldest entry. So a flood cannot reduce another user to less than an equal
  * share. The LAST lines follow the same rule, with a limit of their own.
  */
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 #include <sys/types.h>

@@ -8,7 +8,6 @@
  * The file holds the command lines of all users. It is used only if it is a regular file that
  * belongs to the daemon's user and is closed to everybody else.
  */
-#include <stdbool.h>
 #include <stddef.h>
 
 struct history_file;

@@ -5,7 +5,6 @@
  * Whether the work under a lock has succeeded, judging by how the lock ended. history.lua repeats
  * the rule for failures, and tests/store/check_work_result.c tests both with one table.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/reply.h"

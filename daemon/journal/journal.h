@@ -12,7 +12,6 @@
  * The file has mode 0600, and the daemon keeps it locked. Damaged entries are dropped. If the file
  * cannot be written, the daemon logs that and continues: see mapping.h.
  */
-#include <stdbool.h>
 
 #include "core/adopt.h"
 #include "core/env.h"

@@ -7,7 +7,6 @@
  * lease. Each part has a text, which continues in other cells if it is long, and a commit word: a
  * checksum that is written last. journal_space.h writes entries to the file.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

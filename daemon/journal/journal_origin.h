@@ -5,7 +5,6 @@
  * Distinguishes this machine's own state file from a copy that came with a disk image, a backup or
  * a cloned container. The machine that wrote a copied file may still hold the locks in it.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "journal/journal_cell.h"

@@ -11,7 +11,6 @@
  * zeros at any moment.
  */
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 #include <sys/types.h>

@@ -5,7 +5,6 @@
  * Opens and locks the state file, if it belongs to this daemon and has a valid header. journal.h
  * handles the entries.
  */
-#include <stdbool.h>
 
 #include "journal/journal_cell.h"
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_PROCESS_IDENTITY_H
 #define REDMUTEXD_PROCESS_IDENTITY_H
 /* The ids of a daemon that a client has started. */
-#include <stdbool.h>
 
 /*
  * identity_settle - make the real, effective and saved ids equal

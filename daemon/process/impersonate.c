@@ -6,7 +6,6 @@
 #include <grp.h>
 #include <pwd.h>
 #include <sched.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

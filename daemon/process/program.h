@@ -3,7 +3,6 @@
 #define REDMUTEXD_PROCESS_PROGRAM_H
 /* The state of the daemon's process, which the files in this directory share. */
 #include <event2/event.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "process/state_watch.h"

@@ -5,7 +5,6 @@
  * Notices that the state file was removed, as by `rm -r` or when logind empties /dev/shm, and has
  * it written again. A file without entries stays away until a client needs it.
  */
-#include <stdbool.h>
 
 struct event;
 struct event_base;

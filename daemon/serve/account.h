@@ -7,7 +7,6 @@
  * it is bound to another user's process. At a limit the daemon refuses the user's next requests, or
  * stops reading them. Root has an account without limits.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/queue.h>
 #include <sys/types.h>

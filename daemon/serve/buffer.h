@@ -5,7 +5,6 @@
  * Buffers for the input and output of sessions. An empty buffer uses no memory: blocks of
  * BUFFER_BLOCK bytes come from a pool, and return to it when their bytes are consumed.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

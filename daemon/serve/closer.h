@@ -12,7 +12,6 @@
  * Descriptors that were never received can only block in the first way. So one more thread is
  * enough for the connections of all users.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -8,7 +8,6 @@
  * remembers the mutexes of max_locks_per_user of those in Redis, for LIST, and only counts the
  * others. Root has no limits, and LIST shows all of root's cooldowns.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

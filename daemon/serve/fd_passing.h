@@ -8,7 +8,6 @@
  * Only pidfds are kept. Any other descriptor goes to closer.h on arrival, and an eventfd takes its
  * place, so that its line gets the right error. So close(2) is safe for all that are kept.
  */
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -12,7 +12,6 @@
  * Work that requests cause, such as the answers to thousands of waiters, is spread over several
  * ticks as well.
  */
-#include <stdbool.h>
 
 struct account;
 struct server;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_SOCKET_PATH_H
 #define REDMUTEXD_SERVE_SOCKET_PATH_H
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

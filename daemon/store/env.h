@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_STORE_ENV_H
 #define REDMUTEXD_STORE_ENV_H
 /* Shared by all stores of a process: the event loop, the clock, random numbers. */
-#include <stdbool.h>
 
 #include "core/clock.h"
 

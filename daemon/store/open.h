@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_STORE_OPEN_H
 #define REDMUTEXD_STORE_OPEN_H
 /* Makes a store from a url and its settings. */
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "core/store.h"

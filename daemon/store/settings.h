@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_STORE_SETTINGS_H
 #define REDMUTEXD_STORE_SETTINGS_H
 /* The settings of a store, from a section of the configuration. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "util/record_row.h"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_STORE_URL_H
 #define REDMUTEXD_STORE_URL_H
 /* The urls of stores. */
-#include <stdbool.h>
 #include <stddef.h>
 
 enum url_scheme {

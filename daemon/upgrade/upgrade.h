@@ -15,7 +15,6 @@
  *
  * "The pause" lasts from step 4 until the new program reads requests.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "server.h"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_UPGRADE_UPGRADE_STATE_H
 #define REDMUTEXD_UPGRADE_UPGRADE_STATE_H
 /* Saves the state of a server as records for the next program, and loads it there. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_URL_SOCKET_FILES_H
 #define REDMUTEXD_URL_SOCKET_FILES_H
 /* The two socket files of a URL daemon, which are all that it writes. */
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "common/url_control.h"

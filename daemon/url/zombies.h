@@ -5,7 +5,6 @@
  * A daemon is an orphan, and in a container its new parent may be a program that never reaps
  * orphans. Each idle exit then leaves a zombie, until the container runs out of pids.
  */
-#include <stdbool.h>
 
 /*
  * True if an idle daemon should stay for the next client, because its parent has not reaped an

@@ -8,7 +8,6 @@
  * Two rules decide. The environment never turns locks in Redis into local ones in silence. And the
  * file of a temporary HOME, as a test has it, lasts only as long as the daemon that it has started.
  */
-#include <stdbool.h>
 
 #include "journal/journal.h"
 

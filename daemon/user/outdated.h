@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_USER_OUTDATED_H
 #define REDMUTEXD_USER_OUTDATED_H
 /* Replaces a running daemon of an earlier release, without losing a lock. */
-#include <stdbool.h>
 
 #include "common/user_client.h"
 

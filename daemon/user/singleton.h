@@ -5,7 +5,6 @@
  * The process that binds the user's abstract socket is the user daemon; see
  * common/user_socket.h.
  */
-#include <stdbool.h>
 
 /*
  * singleton_take - become the user daemon

@@ -5,7 +5,6 @@
  * The numbers of slots that `redmutex --user slots` has set. A user daemon keeps them in a
  * file beside its state file, and adds a section for each such mutex to its configuration.
  */
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "conf/conf.h"

@@ -11,7 +11,6 @@
  *
  * Every start reads all of these locations, and those of earlier releases.
  */
-#include <stdbool.h>
 
 #include "common/user_files.h"
 #include "conf/conf.h"

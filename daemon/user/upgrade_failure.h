@@ -8,7 +8,6 @@
  * check itself leaves a note in the state directory.
  */
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct upgrade_failure {

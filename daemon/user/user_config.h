@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_USER_USER_CONFIG_H
 #define REDMUTEXD_USER_USER_CONFIG_H
 /* The configuration of the user daemon. common/user_files.h explains which file that is. */
-#include <stdbool.h>
 
 #include "common/user_files.h"
 #include "conf/conf.h"

@@ -5,7 +5,6 @@
  * Log lines for administrators. They go to standard error, or to systemd's journal if that is where
  * standard error goes. Bytes that are not printable ASCII are escaped.
  */
-#include <stdbool.h>
 #include <stddef.h>
 
 enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_DEBUG };

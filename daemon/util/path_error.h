@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_UTIL_PATH_ERROR_H
 #define REDMUTEXD_UTIL_PATH_ERROR_H
-#include <stdbool.h>
 #include <stddef.h>
 
 /*

@@ -9,7 +9,6 @@
  * Readers ignore unknown types and keys, and a missing field is 0 or empty. So a release may add
  * types and keys without a new version. Readers trust nothing in the text.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_UTIL_TEXT_H
 #define REDMUTEXD_UTIL_TEXT_H
 /* Helpers for error messages, and for text that people have typed. */
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Writes the reason for a refusal into a buffer. Return: false, for the caller to return. */

@@ -6,7 +6,6 @@
  * weight-balanced binary tree, so each function takes O(log n). Nodes are embedded in the caller's
  * structs, and nothing is allocated. A zeroed struct tree is empty.
  */
-#include <stdbool.h>
 
 struct tree_node {
 	struct tree_node *parent, *child[2];

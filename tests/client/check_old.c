@@ -4,7 +4,6 @@
 
 #include <check.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_TESTS_CLIENT_SHELL_H
 #define REDMUTEX_TESTS_CLIENT_SHELL_H
 /* Runs shell commands that use a daemon through redmutex(1). */
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "tests/support/harness.h"

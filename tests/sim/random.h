@@ -6,7 +6,6 @@
  * Blackman and Sebastiano Vigna, in the public domain (https://prng.di.unimi.it/).
  */
 #include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/support/splitmix.h"

@@ -8,7 +8,6 @@
  * takes keys in hash slots that no test has used before. These slots are empty, and still at their
  * first master.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store_fixture.h"

@@ -7,7 +7,6 @@
  */
 #include <event2/event.h>
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <sys/queue.h>
 
 struct fake_client;

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_TESTS_QUORUM_FIXTURE_H
 #define REDMUTEXD_TESTS_QUORUM_FIXTURE_H
 /* Tests a quorum in simulated time. The test answers each command that a member gets. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #define REDMUTEXD_TESTS_STORE_FIXTURE_H
 /* A store with its event loop, for tests. The test submits commands, and runs the loop itself. */
 #include <event2/event.h>
-#include <stdbool.h>
 
 #include "store/open.h"
 #include "tests/support/await.h"

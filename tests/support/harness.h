@@ -7,7 +7,6 @@
  *
  * Any failure of the test also reports how a daemon has died, and the end of its log.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

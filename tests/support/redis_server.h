@@ -5,7 +5,6 @@
  * Starts real redis-servers in temporary directories. They end with the test's process. Any failure
  * of these functions fails the test.
  */
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

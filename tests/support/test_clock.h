@@ -9,7 +9,6 @@
  * 200 ms, advance the clock by 199 ms, expect nothing, advance it by 1 ms, and wait for it.
  */
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client;

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_RUN_CALENDAR_H
 #define REDMUTEX_CLI_RUN_CALENDAR_H
 /* Divides time into periods, from one tick to the next. Each moment is in exactly one period. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cli/run/schedule.h"

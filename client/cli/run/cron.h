@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_RUN_CRON_H
 #define REDMUTEX_CLI_RUN_CRON_H
 /* The five fields of a crontab's line, with the meaning that Debian's cron gives them. No I/O. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cli/run/wall_time.h"

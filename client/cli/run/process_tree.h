@@ -11,7 +11,6 @@
  * A lock does not cover detached processes: see process_is_detached(). Everything else that a
  * command has started is its work.
  */
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_RUN_PROGRAM_H
 #define REDMUTEX_CLI_RUN_PROGRAM_H
 /* The program that `run` executes, as the shell would find it. */
-#include <stdbool.h>
 
 #include "client/cli/text.h"
 

@@ -2,7 +2,6 @@
 #ifndef REDMUTEX_CLI_RUN_SCHEDULE_H
 #define REDMUTEX_CLI_RUN_SCHEDULE_H
 /* The value of --once-per: the fields of a crontab, or an interval such as `day+3h`. No I/O. */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cli/run/cron.h"

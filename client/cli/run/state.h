@@ -20,7 +20,6 @@
  * the whole group. Then the guard doesn't forward it: a program signalled twice may skip cleanup.
  */
 #include <signal.h>
-#include <stdbool.h>
 
 #include "client/cli/run/calendar.h"
 #include "client/cli/subcommand.h"

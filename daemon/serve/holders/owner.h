@@ -7,7 +7,6 @@
  * cancelled (promise 4).
  */
 #include <event2/event_struct.h>
-#include <stdbool.h>
 #include <sys/queue.h>
 #include <sys/types.h>
 

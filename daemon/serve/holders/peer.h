@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_SERVE_HOLDERS_PEER_H
 #define REDMUTEXD_SERVE_HOLDERS_PEER_H
 /* Credentials of clients, as of when they connected, and facts about processes from /proc. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_SERVE_REPORT_STATS_H
 #define REDMUTEXD_SERVE_REPORT_STATS_H
 /* The metrics of the daemon, for STATS and for Prometheus. */
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "core/lock_request.h"

@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_STORE_REDIS_CENSUS_H
 #define REDMUTEXD_STORE_REDIS_CENSUS_H
 /* A census is the list of a master's replicas, from its reply to INFO. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

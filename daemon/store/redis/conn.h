@@ -20,7 +20,6 @@
 #include <event2/event.h>
 #include <event2/event_struct.h>
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

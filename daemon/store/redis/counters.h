@@ -12,7 +12,6 @@
  *
  * A fleet has a URL daemon in each container, so those get a lower limit for the long ttls.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/clock.h"

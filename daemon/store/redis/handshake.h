@@ -6,7 +6,6 @@
  * scripts. Their replies tell which server this is, and which commands it allows.
  */
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

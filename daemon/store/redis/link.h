@@ -8,7 +8,6 @@
  * the server declined it; UNKNOWN if it was written and no answer came. Ops are carried out in the
  * order of their submission, also over reconnections.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/backoff.h"

@@ -5,7 +5,6 @@
  * The reason why a server can't be used. A changed reason is logged, but not too often: while a
  * host is down, timeouts and "no route to host" may alternate for hours.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 struct log_throttle {

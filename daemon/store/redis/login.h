@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_STORE_REDIS_LOGIN_H
 #define REDMUTEXD_STORE_REDIS_LOGIN_H
 /* The user and password for a server, and the AUTH command that begins a connection. */
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "store/redis/resp.h"

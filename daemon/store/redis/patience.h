@@ -14,7 +14,6 @@
  * Each probe costs a busy server another handshake. This module decides when one is due. It does no
  * I/O, so that a test can simulate thousands of daemons.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The most extra round trips in which a new connection waits for the server to become prompt. */

@@ -24,7 +24,6 @@
  * Without judges, no N makes a split safe. A lock then waits for one replica, but is granted
  * without it too. After a slow confirmation, locks stop waiting, except for those tries.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -6,7 +6,6 @@
  * replies into answers. script.c begins with a list of all commands, keys and channels.
  */
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 
 #include "core/store.h"
 #include "store/redis/resp.h"

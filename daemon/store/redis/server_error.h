@@ -2,7 +2,6 @@
 #ifndef REDMUTEXD_STORE_REDIS_SERVER_ERROR_H
 #define REDMUTEXD_STORE_REDIS_SERVER_ERROR_H
 /* The meaning of a Redis server's error replies for a command. Pass error_reply.raw as the text. */
-#include <stdbool.h>
 #include <stddef.h>
 
 enum server_error {

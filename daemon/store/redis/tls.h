@@ -7,7 +7,6 @@
  *
  * hiredis_ssl is not used: hiredis 0.14 lacks it, and it does not check the name in a certificate.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

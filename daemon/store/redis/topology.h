@@ -3,7 +3,6 @@
 #define REDMUTEXD_STORE_REDIS_TOPOLOGY_H
 /* Parses the replies in which a sentinel or a node of a cluster names another server. */
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TOPOLOGY_HOST_SIZE = 256 };

@@ -12,7 +12,6 @@
  * are postponed. The watcher repeats one of them every few seconds, and all once that has
  * succeeded.
  */
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/redis/link.h"
