@@ -30,12 +30,10 @@ static char daemon_name[] = "redmutexd";
  * Makes the relocated constants read-only, such as tables of functions. That is the job of the
  * dynamic linker, and musl omits it in a static program.
  */
-static int protect_relro(struct dl_phdr_info *program, size_t size, void *arg)
+static int protect_relro(struct dl_phdr_info *program, size_t, void *)
 {
 	const uintptr_t page_mask = ~((uintptr_t)sysconf(_SC_PAGESIZE) - 1);
 
-	(void)size;
-	(void)arg;
 	for (size_t i = 0; i < program->dlpi_phnum; i++) {
 		const ElfW(Phdr) *segment = &program->dlpi_phdr[i];
 		const uintptr_t address = program->dlpi_addr + segment->p_vaddr;

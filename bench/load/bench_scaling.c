@@ -56,12 +56,10 @@ static void acquire_all(size_t n)
 }
 
 /* @arg: the number of open requests */
-static void count_down(redmutex_t *connection, const struct redmutex_result *result, void *arg)
+static void count_down(redmutex_t *, const struct redmutex_result *, void *arg)
 {
 	size_t *n_open = arg;
 
-	(void)connection;
-	(void)result;
 	--*n_open;
 }
 

@@ -29,11 +29,10 @@ static int64_t explained_until_us;
 
 /* ---- requests ---- */
 
-void exchange_on_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+void exchange_on_answer(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct exchange *exchange = arg;
 
-	(void)rm;
 	exchange->done = true;
 	exchange->error = result->error;
 	snprintf(exchange->text, sizeof(exchange->text), "%s", result->text);
@@ -105,11 +104,10 @@ struct slot_listing {
 	struct redmutex_info slots[REDMUTEX_SLOTS_MAX];
 };
 
-static void collect_slot(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+static void collect_slot(redmutex_t *, const struct redmutex_info *info, void *arg)
 {
 	struct slot_listing *listing = arg;
 
-	(void)rm;
 	/* If the name contains a `*`, LIST returns other locks, too. */
 	if (info->slot > 0 && strcmp(info->name, listing->name) == 0 &&
 	    listing->n < REDMUTEX_SLOTS_MAX)
@@ -162,9 +160,8 @@ struct text connection_command(const struct connection *conn)
 	return text_of("redmutex%s", conn->user ? " --user" : "");
 }
 
-static void print_warning(const char *text, void *arg)
+static void print_warning(const char *text, void *)
 {
-	(void)arg;
 	if (strstr(text, PROTO_TEXT_GRACE) != NULL)
 		explained_until_us = after_ms(GRACE_MS + SILENCE_MS);
 	print_notice("warning: %s", text);

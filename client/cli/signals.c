@@ -14,15 +14,13 @@
 
 static const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU};
 
-static int next_own(int fd)
+static int next_own(int)
 {
-	(void)fd;
 	return signals_next();
 }
 
-static void stop_own(int fd)
+static void stop_own(int)
 {
-	(void)fd;
 	signals_stop();
 }
 

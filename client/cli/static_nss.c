@@ -87,10 +87,8 @@ struct passwd *__wrap_getpwuid(uid_t uid)
 }
 
 /* For the library's code. The command has no threads, so the cached entry can be returned. */
-int __wrap_getpwuid_r(uid_t uid, struct passwd *entry, char *room, size_t size,
-		      struct passwd **found)
+int __wrap_getpwuid_r(uid_t uid, struct passwd *, char *, size_t, struct passwd **found)
 {
-	(void)entry, (void)room, (void)size;
 	*found = __wrap_getpwuid(uid);
 	return 0;
 }

@@ -189,9 +189,8 @@ static bool lock_at_exit(pthread_mutex_t *mutex)
 	return pthread_mutex_timedlock(mutex, &until) == 0;
 }
 
-static void cancel_waiters(struct redmutex *rm, int64_t until_us)
+static void cancel_waiters(struct redmutex *rm, int64_t)
 {
-	(void)until_us;
 	if (has_waiters(rm) && exchange(rm, false, 0) == REDMUTEX_ETIMEDOUT)
 		hurry_until_us = rm_time_after(PROTO_GOODBYE_MS);
 }

@@ -227,11 +227,10 @@ struct success_reader {
 	int64_t age_ms, covered_ms;
 };
 
-static void read_success(struct redmutex *rm, const struct reply *reply, void *arg)
+static void read_success(struct redmutex *, const struct reply *reply, void *arg)
 {
 	struct success_reader *reader = arg;
 
-	(void)rm;
 	reader->age_ms = rm_reply_number(reply, MEMBER_SUCCEEDED, INT64_MAX);
 	reader->covered_ms = rm_reply_number(reply, MEMBER_COVERED, INT64_MAX);
 }

@@ -97,11 +97,10 @@ static bool find_companion(char path[PATH_MAX])
 #else
 
 /* For dl_iterate_phdr(3). @arg: out: the name of the object that contains this code */
-static int find_own_object(struct dl_phdr_info *object, size_t size, void *arg)
+static int find_own_object(struct dl_phdr_info *object, size_t, void *arg)
 {
 	const uintptr_t offset = (uintptr_t)find_own_object - object->dlpi_addr;
 
-	(void)size;
 	for (size_t i = 0; i < object->dlpi_phnum; i++) {
 		const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
 

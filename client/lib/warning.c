@@ -104,11 +104,10 @@ static void write_to_syslog(const char *text)
 		rm_close_fd(&placeholders[i]);
 }
 
-void rm_warning_print(const char *text, void *arg)
+void rm_warning_print(const char *text, void *)
 {
 	char visible[WARNING_SIZE];
 
-	(void)arg;
 	text_visible(text, visible, sizeof(visible));
 	if (has_stderr())
 		write_to_stderr(visible);

@@ -174,11 +174,10 @@ static char *read_next(char *out, int size, void *stream)
 	return out;
 }
 
-static int handle_entry(void *arg, const char *section, const char *key, const char *value)
+static int handle_entry(void *arg, const char *, const char *key, const char *value)
 {
 	struct reader *r = arg;
 
-	(void)section;
 	/* Some builds of inih also call this for sections and for lines without a value. */
 	if (!key || !value || !r->entry)
 		return 1;

@@ -138,9 +138,8 @@ const char *conf_find_unread(const char *path, const struct conf *conf)
 }
 
 /* Makes glob(3) fail at a directory that exists and can't be read. */
-static int glob_refuse(const char *path, int error)
+static int glob_refuse(const char *, int error)
 {
-	(void)path;
 	return error != ENOENT && error != ENOTDIR;
 }
 

@@ -123,13 +123,12 @@ static void warn_unknown(const char *what, const char *names, char *why)
 		 names, is_cut ? "..." : "");
 }
 
-static bool group_parse(const struct conf_row *row, const char *text, void *field, char *why)
+static bool group_parse(const struct conf_row *, const char *text, void *field, char *why)
 {
 	struct conf_group *result = field;
 	int64_t id;
 	const int error = id_read(group, text, &id);
 
-	(void)row;
 	if (!error) {
 		*result = (struct conf_group){.is_known = true, .id = (gid_t)id};
 		return true;
@@ -250,14 +249,13 @@ static bool ids_parse(const struct conf_row *row, const char *text, void *field,
 	return is_ok;
 }
 
-static char *ids_format(const struct conf_row *row, const void *field)
+static char *ids_format(const struct conf_row *, const void *field)
 {
 	const struct conf_ids *ids = field;
 	char *text = NULL;
 	size_t len;
 	FILE *out = ids->n > 0 || ids->unknown ? open_memstream(&text, &len) : NULL;
 
-	(void)row;
 	if (!out)
 		return NULL;
 	for (size_t i = 0; i < ids->n; i++)

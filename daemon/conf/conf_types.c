@@ -244,11 +244,10 @@ static bool text_parse(const struct conf_row *row, const char *text, void *field
 	return true;
 }
 
-static char *text_format(const struct conf_row *row, const void *field)
+static char *text_format(const struct conf_row *, const void *field)
 {
 	const char *text = *(char *const *)field;
 
-	(void)row;
 	return text ? xstrdup(text) : NULL;
 }
 

@@ -56,12 +56,11 @@ static bool detach_address(uintptr_t address)
 	return false;
 }
 
-static void on_bus_error(int signal_number, siginfo_t *info, void *context)
+static void on_bus_error(int signal_number, siginfo_t *info, void *)
 {
 	const int saved_errno = errno;
 	const bool is_from_kernel = info->si_code > 0;
 
-	(void)context;
 	if (!is_from_kernel || !detach_address((uintptr_t)info->si_addr)) {
 		sigaction(signal_number, &previous_action, NULL);
 		raise(signal_number);

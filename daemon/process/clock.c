@@ -13,9 +13,8 @@ static int64_t now_us(clockid_t id)
 	return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-static int64_t boottime_now_us(struct clock *clock)
+static int64_t boottime_now_us(struct clock *)
 {
-	(void)clock;
 	return now_us(CLOCK_BOOTTIME);
 }
 

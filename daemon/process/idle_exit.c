@@ -25,13 +25,11 @@ void idle_exit_save(const struct program *program)
 		setenv(STAY_VARIABLE, "1", 1);
 }
 
-static void idle_cb(evutil_socket_t fd, short what, void *arg)
+static void idle_cb(evutil_socket_t, short, void *arg)
 {
 	struct program *program = arg;
 	const uint64_t n_accepted = server_n_accepted(program->server);
 
-	(void)fd;
-	(void)what;
 	server_tick(program->server);
 	if (n_accepted != program->n_accepted || server_is_used(program->server) ||
 	    is_told_to_stay(program))

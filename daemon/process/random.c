@@ -59,9 +59,8 @@ struct entropy *kernel_entropy(void)
 	return &random.entropy;
 }
 
-static void fresh_fill(struct entropy *entropy, void *buf, size_t size)
+static void fresh_fill(struct entropy *, void *buf, size_t size)
 {
-	(void)entropy;
 	for (size_t at = 0; at < size; at += BLOCK_SIZE)
 		read_kernel((char *)buf + at, size - at < BLOCK_SIZE ? size - at : BLOCK_SIZE);
 }

@@ -56,23 +56,20 @@ static void continue_watching(struct state_watch *watch)
 		evtimer_add(watch->timer, &check_interval);
 }
 
-static void timer_cb(evutil_socket_t fd, short what, void *arg)
+static void timer_cb(evutil_socket_t, short, void *arg)
 {
 	struct state_watch *watch = arg;
 
-	(void)fd;
-	(void)what;
 	if (!journal_is_in_place(watch->journal) && !journal_is_empty(watch->journal))
 		journal_restore(watch->journal);
 	continue_watching(watch);
 }
 
-static void changed_cb(evutil_socket_t fd, short what, void *arg)
+static void changed_cb(evutil_socket_t fd, short, void *arg)
 {
 	struct state_watch *watch = arg;
 	struct signalfd_siginfo info;
 
-	(void)what;
 	if (read(fd, &info, sizeof(info)) > 0 && !journal_is_in_place(watch->journal))
 		evtimer_add(watch->timer, &restore_delay);
 }

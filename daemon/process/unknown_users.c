@@ -88,12 +88,10 @@ void unknown_users_stop(struct unknown_users *users)
 	secret_free(users->conf_text);
 }
 
-static void found_cb(evutil_socket_t fd, short what, void *arg)
+static void found_cb(evutil_socket_t, short, void *arg)
 {
 	const struct unknown_users *users = arg;
 
-	(void)fd;
-	(void)what;
 	users->known(users->arg, users->conf_text);
 }
 

@@ -54,9 +54,8 @@ struct interrupter {
 	timer_t timer;
 };
 
-static void on_interrupt(int number)
+static void on_interrupt(int)
 {
-	(void)number;
 }
 
 static void interrupter_start(struct interrupter *interrupter)

@@ -207,12 +207,11 @@ void listener_accept(struct listener *listener)
 		accept_some(listener, listener->sockets[i].fd);
 }
 
-static void listener_cb(evutil_socket_t fd, short what, void *arg)
+static void listener_cb(evutil_socket_t fd, short, void *arg)
 {
 	struct listener *listener = arg;
 	const struct server_env *env = &listener->server->env;
 
-	(void)what;
 	server_tick(listener->server);
 	if (env->before_accept)
 		listener->closed = env->before_accept(env->arg);
@@ -221,12 +220,10 @@ static void listener_cb(evutil_socket_t fd, short what, void *arg)
 			accept_some(listener, fd);
 }
 
-static void listener_pause_cb(evutil_socket_t fd, short what, void *arg)
+static void listener_pause_cb(evutil_socket_t, short, void *arg)
 {
 	struct listener *listener = arg;
 
-	(void)fd;
-	(void)what;
 	server_tick(listener->server);
 	listener_resume(listener);
 }

@@ -488,9 +488,8 @@ static void memory_watch(struct store *store, struct store_watch *watch)
 	LIST_INSERT_HEAD(&memory_of(store)->new_watches, watch, entry);
 }
 
-static void memory_unwatch(struct store *store, struct store_watch *watch)
+static void memory_unwatch(struct store *, struct store_watch *watch)
 {
-	(void)store;
 	LIST_REMOVE(watch, entry);
 	watch->is_ready = false;
 }

@@ -198,12 +198,10 @@ struct servers {
 	struct event timer;
 };
 
-static void servers_timer_cb(evutil_socket_t fd, short what, void *arg)
+static void servers_timer_cb(evutil_socket_t, short, void *arg)
 {
 	struct servers *servers = arg;
 
-	(void)fd;
-	(void)what;
 	store_env_tick(servers->env);
 	quorum_run(servers->quorum);
 }

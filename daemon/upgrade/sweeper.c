@@ -57,9 +57,8 @@ void sweeper_stop(const struct sweeper *sweeper)
 	waitpid(sweeper->pid, NULL, 0);
 }
 
-static void sweeper_exit_cb(evutil_socket_t fd, short what, void *arg)
+static void sweeper_exit_cb(evutil_socket_t fd, short, void *arg)
 {
-	(void)what;
 	waitpid((pid_t)(intptr_t)arg, NULL, WNOHANG);
 	close(fd);
 }

@@ -223,14 +223,12 @@ static void trial_pass(struct upgrade *upgrade, const char *version)
 	enter_writing(upgrade, UPGRADE_AGREED);
 }
 
-static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
+static void trial_exit_cb(evutil_socket_t, short, void *arg)
 {
 	struct upgrade *upgrade = arg;
 	char *words;
 	int status;
 
-	(void)fd;
-	(void)what;
 	server_tick(upgrade->server);
 	trial_read(upgrade);
 	status = trial_end(upgrade);
@@ -580,13 +578,12 @@ void upgrade_start(struct server *server, const struct upgrade_env *env)
 /* ------------------------------------------------------------------ in the new program */
 
 /* Opens a store in memory in place of the configured one, so that the check sends no commands. */
-static struct store *idle_store(const struct store_env *env, const struct store_settings *settings,
+static struct store *idle_store(const struct store_env *env, const struct store_settings *,
 				struct store_listener *listener)
 {
 	static char url[] = "local:";
 	const struct store_settings local = {.url = url};
 
-	(void)settings;
 	return store_open(env, &local, listener);
 }
 

@@ -176,14 +176,13 @@ static struct starter *starter_new(struct control *control, int fd)
 	return starter;
 }
 
-static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
+static void accept_cb(evutil_socket_t listen_fd, short, void *arg)
 {
 	const struct timeval patience = {.tv_sec = 10};
 	struct control *control = arg;
 	struct starter *starter;
 	int fd;
 
-	(void)what;
 	server_tick(control->server);
 	fd = accept_own(listen_fd);
 	if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {

@@ -23,12 +23,11 @@ static void restore_sockets(struct control *control)
 	listener_replace(control->server->listener, clients_fd);
 }
 
-static void ring_cb(evutil_socket_t listen_fd, short what, void *arg)
+static void ring_cb(evutil_socket_t listen_fd, short, void *arg)
 {
 	struct doorbell *doorbell = arg;
 	int fd;
 
-	(void)what;
 	server_tick(doorbell->control->server);
 	/* Anybody can ring, and locks matter more than the doorbell. */
 	if (closer_is_congested()) {

@@ -33,12 +33,10 @@ void first_login_stop(struct first_login *login)
 	evtimer_del(&login->finish);
 }
 
-static void finish_cb(evutil_socket_t fd, short what, void *arg)
+static void finish_cb(evutil_socket_t, short, void *arg)
 {
 	struct first_login *login = arg;
 
-	(void)fd;
-	(void)what;
 	server_tick(login->server);
 	first_login_stop(login);
 	login->done(login, login->failure[0] ? login->failure : NULL);
@@ -74,12 +72,10 @@ static void look(struct first_login *login)
 	store_submit(login->store, &login->op);
 }
 
-static void retry_cb(evutil_socket_t fd, short what, void *arg)
+static void retry_cb(evutil_socket_t, short, void *arg)
 {
 	struct first_login *login = arg;
 
-	(void)fd;
-	(void)what;
 	server_tick(login->server);
 	look(login);
 }

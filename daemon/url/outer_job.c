@@ -144,13 +144,11 @@ static void check_session(struct outer_jobs *jobs, const struct session *session
 	}
 }
 
-static void check_cb(evutil_socket_t fd, short what, void *arg)
+static void check_cb(evutil_socket_t, short, void *arg)
 {
 	struct outer_jobs *jobs = arg;
 	const struct session *session;
 
-	(void)fd;
-	(void)what;
 	server_tick(jobs->server);
 	TAILQ_FOREACH (session, &jobs->server->sessions, entry)
 		check_session(jobs, session);

@@ -116,12 +116,10 @@ static void retire(struct url_daemon *daemon)
 	server_stop(daemon->server);
 }
 
-static void exit_cb(evutil_socket_t fd, short what, void *arg)
+static void exit_cb(evutil_socket_t, short, void *arg)
 {
 	struct url_daemon *daemon = arg;
 
-	(void)fd;
-	(void)what;
 	server_tick(daemon->server);
 	/* If the daemon stays, plan_exit() starts this timer again. */
 	if (!is_needed(daemon))
@@ -159,12 +157,11 @@ static void plan_exit(struct url_daemon *daemon)
 	}
 }
 
-static void signal_cb(evutil_socket_t fd, short what, void *arg)
+static void signal_cb(evutil_socket_t fd, short, void *arg)
 {
 	struct url_daemon *daemon = arg;
 	struct signalfd_siginfo info;
 
-	(void)what;
 	if (read(fd, &info, sizeof(info)) == sizeof(info))
 		daemon->is_terminating = true;
 }
@@ -228,13 +225,11 @@ static void logged_in(struct first_login *login, const char *failure)
 
 /* Answers the starter with the first error of the URL. An earlier warning with a remedy is the
  * likely cause, and takes its place. @arg: the control socket */
-static void report_invalid(void *arg, const char *file, int line, const char *text)
+static void report_invalid(void *arg, const char *, int, const char *text)
 {
 	struct control *control = arg;
 	char *message;
 
-	(void)file;
-	(void)line;
 	if (control->first_fd < 0)
 		return;
 	if (strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) == 0) {

@@ -75,9 +75,8 @@ static bool has_temporary_home(const char *own)
 				  is_below(home, user_state_files()->home));
 }
 
-static void ignore_error(void *arg, const char *file, int line, const char *text)
+static void ignore_error(void *, const char *, int, const char *)
 {
-	(void)arg, (void)file, (void)line, (void)text;
 }
 
 /* A file with errors may name Redis, and so may a missing one that did so before. */

@@ -116,9 +116,8 @@ void heap_settle(void)
 	malloc_trim(HEAP_STEP);
 }
 #else /* other C libraries have no such settings */
-void heap_expect(size_t size)
+void heap_expect(size_t)
 {
-	(void)size;
 }
 
 void heap_settle(void)

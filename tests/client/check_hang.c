@@ -57,18 +57,16 @@ static void begin_work(struct leader *leader)
 		_exit(1);
 }
 
-static void end_work(redmutex_t *connection, const struct redmutex_event *event, void *arg)
+static void end_work(redmutex_t *connection, const struct redmutex_event *, void *arg)
 {
 	struct leader *leader = arg;
 
-	(void)event;
 	flock(leader->file_fd, LOCK_UN);
 	redmutex_interrupt_one(connection, &leader->interrupt);
 }
 
-static void on_elected(redmutex_t *connection, const struct redmutex_result *result, void *arg)
+static void on_elected(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
-	(void)connection;
 	if (result->error != 0)
 		_exit(2);
 	begin_work(arg);
@@ -213,21 +211,19 @@ struct seen {
 	char text[160];
 };
 
-static void on_event(redmutex_t *connection, const struct redmutex_event *event, void *arg)
+static void on_event(redmutex_t *, const struct redmutex_event *event, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)connection;
 	seen->n++;
 	seen->left_ms = event->left_ms;
 	snprintf(seen->text, sizeof(seen->text), "%s %s", event->name, event->reason);
 }
 
-static void on_done(redmutex_t *connection, const struct redmutex_result *result, void *arg)
+static void on_done(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)connection;
 	seen->n++;
 	seen->error = result->error;
 	snprintf(seen->text, sizeof(seen->text), "%s", result->text);

@@ -47,11 +47,10 @@ struct seen {
 	int64_t left_ms;
 };
 
-static void on_event(redmutex_t *rm, const struct redmutex_event *event, void *arg)
+static void on_event(redmutex_t *, const struct redmutex_event *event, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)rm;
 	seen->n++;
 	snprintf(seen->name, sizeof(seen->name), "%s", event->name);
 	snprintf(seen->lock, sizeof(seen->lock), "%s", event->lock);
@@ -59,11 +58,10 @@ static void on_event(redmutex_t *rm, const struct redmutex_event *event, void *a
 	seen->left_ms = event->left_ms;
 }
 
-static void on_done(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void on_done(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)rm;
 	seen->n++;
 	seen->error = result->error;
 }
@@ -502,11 +500,8 @@ START_TEST(check_finds_a_crash_behind_an_unread_reply)
 }
 END_TEST
 
-static int do_nothing(redmutex_t *rm, const struct redmutex_lock *lock, void *arg)
+static int do_nothing(redmutex_t *, const struct redmutex_lock *, void *)
 {
-	(void)rm;
-	(void)lock;
-	(void)arg;
 	return 0;
 }
 

@@ -56,11 +56,10 @@ struct seen {
 	redmutex_t *close;
 };
 
-static void on_done(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void on_done(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)rm;
 	seen->n++;
 	seen->error = result->error;
 	snprintf(seen->text, sizeof(seen->text), "%s", result->text);
@@ -213,21 +212,19 @@ START_TEST(error_carries_the_daemons_text)
 }
 END_TEST
 
-static void count_info(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+static void count_info(redmutex_t *, const struct redmutex_info *info, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)rm;
 	seen->n++;
 	snprintf(seen->name, sizeof(seen->name), "%s", info->name);
 	seen->number += info->waiters;
 }
 
-static void count_stat(redmutex_t *rm, const char *metric, const char *value, void *arg)
+static void count_stat(redmutex_t *, const char *metric, const char *value, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)rm;
 	seen->n++;
 	snprintf(seen->name, sizeof(seen->name), "%s", metric);
 	seen->number += atoi(value);
@@ -379,10 +376,8 @@ END_TEST
 
 #define SCAN_FOR_HALF_A_SECOND "SLEEP", "SLEEP", "SLEEP", "SLEEP", "SLEEP", "> EVENT SCANNING"
 
-static void count_item(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+static void count_item(redmutex_t *, const struct redmutex_info *, void *arg)
 {
-	(void)rm;
-	(void)info;
 	++*(int *)arg;
 }
 
@@ -450,12 +445,11 @@ START_TEST(deferred_release_is_sent_with_the_next_request)
 }
 END_TEST
 
-static void on_failed(redmutex_t *rm, const char *name, const char *lock, int error,
-		      const char *text, void *arg)
+static void on_failed(redmutex_t *, const char *name, const char *lock, int error, const char *text,
+		      void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)rm;
 	seen->n++;
 	seen->error = error;
 	snprintf(seen->name, sizeof(seen->name), "%s", name);

@@ -25,16 +25,14 @@ static bool untouched(const unsigned char *behind)
 	return true;
 }
 
-static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
+static void on_lost(redmutex_t *, const struct redmutex_event *event, void *arg)
 {
-	(void)rm;
 	ck_assert_uint_ge(event->size, sizeof(*event));
 	snprintf(arg, 64, "%s %s %s", event->name, event->lock, event->reason);
 }
 
-static void on_done(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void on_done(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
-	(void)rm;
 	*(int *)arg = result->error == 0 ? 1 : result->error;
 }
 

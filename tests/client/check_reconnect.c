@@ -155,9 +155,8 @@ START_TEST(the_call_that_finds_the_loss_has_the_hint_too)
 }
 END_TEST
 
-static void expect_no_hint(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void expect_no_hint(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
-	(void)rm;
 	ck_assert_str_eq(result->text, LOST);
 	++*(int *)arg;
 }

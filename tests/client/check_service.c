@@ -85,11 +85,10 @@ struct seen {
 	int opened_fd;
 };
 
-static void on_done(redmutex_t *connection, const struct redmutex_result *result, void *arg)
+static void on_done(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)connection;
 	seen->n++;
 	seen->error = result->error;
 	snprintf(seen->text, sizeof(seen->text), "%s", result->text);
@@ -98,11 +97,10 @@ static void on_done(redmutex_t *connection, const struct redmutex_result *result
 }
 
 /* Opens a descriptor, as a program does that connects to a database again. */
-static void on_lost(redmutex_t *connection, const struct redmutex_event *event, void *arg)
+static void on_lost(redmutex_t *, const struct redmutex_event *event, void *arg)
 {
 	struct seen *seen = arg;
 
-	(void)connection;
 	seen->n++;
 	seen->data = event->data;
 	snprintf(seen->text, sizeof(seen->text), "%s", event->reason);
@@ -286,9 +284,8 @@ START_TEST(wait_continues_through_any_kind_of_restart)
 }
 END_TEST
 
-static void on_sigterm(int signo)
+static void on_sigterm(int)
 {
-	(void)signo;
 	redmutex_interrupt(rm);
 }
 
@@ -344,11 +341,8 @@ START_TEST(interrupt_ends_the_wait_for_an_absent_daemon)
 }
 END_TEST
 
-static void interrupt_on_result(redmutex_t *connection, const struct redmutex_result *result,
-				void *arg)
+static void interrupt_on_result(redmutex_t *connection, const struct redmutex_result *, void *)
 {
-	(void)result;
-	(void)arg;
 	redmutex_interrupt(connection);
 }
 
@@ -517,11 +511,9 @@ END_TEST
 
 /* ---- the end ---- */
 
-static void on_release_failed(redmutex_t *connection, const char *name, const char *lock, int error,
+static void on_release_failed(redmutex_t *, const char *name, const char *, int error,
 			      const char *text, void *arg)
 {
-	(void)connection;
-	(void)lock;
 	ck_assert_msg(arg != arg, "%s: %d, %s", name, error, text);
 }
 

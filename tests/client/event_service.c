@@ -36,11 +36,10 @@ static void begin(struct session *session)
 		fprintf(stderr, "%s\n", redmutex_error_text(rm));
 }
 
-static void on_acquired(redmutex_t *connection, const struct redmutex_result *result, void *arg)
+static void on_acquired(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct session *session = arg;
 
-	(void)connection;
 	if (result->error < 0) {
 		if (result->error != REDMUTEX_ECLOSED) /* the service ends */
 			fprintf(stderr, "%s: %s\n", result->name, result->text);
@@ -51,12 +50,10 @@ static void on_acquired(redmutex_t *connection, const struct redmutex_result *re
 	event_active(session->step, EV_TIMEOUT, 0);
 }
 
-static void on_step(evutil_socket_t fd, short events, void *arg)
+static void on_step(evutil_socket_t, short, void *arg)
 {
 	struct session *session = arg;
 
-	(void)fd;
-	(void)events;
 	printf("%s: %d steps remaining\n", session->name, --session->steps_left);
 	if (session->steps_left > 0) {
 		event_active(session->step, EV_TIMEOUT, 0);
@@ -67,30 +64,23 @@ static void on_step(evutil_socket_t fd, short events, void *arg)
 }
 
 /* Called for each lost lock, in time even if the daemon hangs. event->data is its session. */
-static void on_lost(redmutex_t *connection, const struct redmutex_event *event, void *arg)
+static void on_lost(redmutex_t *, const struct redmutex_event *event, void *)
 {
 	struct session *session = event->data;
 
-	(void)connection;
-	(void)arg;
 	fprintf(stderr, "%s: lock lost with %d steps remaining: %s\n", session->name,
 		session->steps_left, event->reason);
 	event_del(session->step); /* another client may have the lock: no further step */
 	begin(session);
 }
 
-static void on_ready(evutil_socket_t fd, short events, void *arg)
+static void on_ready(evutil_socket_t, short, void *)
 {
-	(void)fd;
-	(void)events;
-	(void)arg;
 	redmutex_dispatch(rm); /* calls on_acquired() and on_lost() */
 }
 
-static void on_sigterm(evutil_socket_t signo, short events, void *base)
+static void on_sigterm(evutil_socket_t, short, void *base)
 {
-	(void)signo;
-	(void)events;
 	event_base_loopbreak(base);
 }
 

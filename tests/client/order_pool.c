@@ -25,12 +25,10 @@ static redmutex_t *rm; /* one connection for all threads */
 static unsigned orders;
 
 /* Called in any thread that uses the connection. event->data is the worker that had the lock. */
-static void on_lost(redmutex_t *connection, const struct redmutex_event *event, void *arg)
+static void on_lost(redmutex_t *, const struct redmutex_event *event, void *)
 {
 	struct worker *worker = event->data;
 
-	(void)connection;
-	(void)arg;
 	worker->lost = true;
 }
 

@@ -20,9 +20,8 @@
 #include "tests/support/suite.h"
 #include "util/alloc.h"
 
-static int64_t fixed_us(struct clock *clock)
+static int64_t fixed_us(struct clock *)
 {
-	(void)clock;
 	return 1000000;
 }
 

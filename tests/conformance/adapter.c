@@ -14,10 +14,8 @@
 
 enum { WORDS_MAX = 16, RECONNECT_MS = 60000 };
 
-static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
+static void on_lost(redmutex_t *, const struct redmutex_event *event, void *)
 {
-	(void)rm;
-	(void)arg;
 	printf("lost %s %s %s\n", event->name, event->lock, event->reason);
 	fflush(stdout);
 }
@@ -97,10 +95,8 @@ static int acquire(redmutex_t *rm, char **words)
 	return error;
 }
 
-static void count(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+static void count(redmutex_t *, const struct redmutex_info *, void *arg)
 {
-	(void)rm;
-	(void)info;
 	++*(int *)arg;
 }
 
@@ -134,11 +130,10 @@ static int holder(redmutex_t *rm, char **words)
 	return error;
 }
 
-static int list(redmutex_t *rm, char **words)
+static int list(redmutex_t *rm, char **)
 {
 	int n = 0, error = redmutex_list(rm, NULL, count, &n);
 
-	(void)words;
 	if (error == 0)
 		printf("ok %d\n", n);
 	return error;
@@ -151,10 +146,8 @@ static int done(int error)
 	return error;
 }
 
-static int work(redmutex_t *rm, const struct redmutex_lock *lock, void *words)
+static int work(redmutex_t *, const struct redmutex_lock *, void *words)
 {
-	(void)rm;
-	(void)lock;
 	return is(words, "fail", "yes");
 }
 
@@ -193,18 +186,16 @@ static int check(redmutex_t *rm, char **words)
 	return done(redmutex_check(rm, words[1], NULL));
 }
 
-static int ping(redmutex_t *rm, char **words)
+static int ping(redmutex_t *rm, char **)
 {
-	(void)words;
 	return done(redmutex_ping(rm));
 }
 
-static int inside(redmutex_t *rm, char **words)
+static int inside(redmutex_t *, char **words)
 {
 	const char *outer = getenv("REDMUTEX_HELD");
 	char held[1024];
 
-	(void)rm;
 	snprintf(held, sizeof(held), "%s%s%s:%s", outer ? outer : "", outer ? " " : "", words[2],
 		 words[1]);
 	return done(setenv("REDMUTEX_HELD", held, 1) == 0 ? 0 : REDMUTEX_ENOMEM);

@@ -247,20 +247,18 @@ static struct holder_backlog urgent;
 static void *removals_memory;
 static int64_t grace_end_us;
 
-static void remove_member(struct backlog *backlog, struct backlog_range range)
+static void remove_member(struct backlog *, struct backlog_range range)
 {
 	struct claim claim = {.ttl_ms = 10000};
 
-	(void)backlog;
 	if (urgent.n > 0) /* these entries come first */
 		urgent.n--;
 	snprintf(claim.value, sizeof(claim.value), "%043u=", range.at);
 	table_remove_claim(table, member((int)range.at), &claim, grace_end_us);
 }
 
-static void free_removals(struct backlog *backlog)
+static void free_removals(struct backlog *)
 {
-	(void)backlog;
 	free(removals_memory);
 	removals_memory = NULL;
 }

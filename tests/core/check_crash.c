@@ -25,34 +25,27 @@ static void note(const char *what, uint32_t cell)
 	snprintf(notes + len, sizeof(notes) - len, "%s%u ", what, cell);
 }
 
-static uint32_t note_claim(struct journal *journal, const struct mutex *mutex, const char *value,
-			   bool shared)
+static uint32_t note_claim(struct journal *, const struct mutex *, const char *value, bool)
 {
-	(void)journal;
-	(void)mutex;
-	(void)shared;
 	ck_assert_uint_eq(strlen(value), TOKEN_LEN);
 	note("claim", ++last_cell);
 	return last_cell;
 }
 
-static bool note_grant(struct journal *journal, uint32_t cell, const struct lock *lock)
+static bool note_grant(struct journal *, uint32_t cell, const struct lock *lock)
 {
-	(void)journal;
 	ck_assert_uint_eq(lock->shared ? lock->journal_cell : lock_claim(lock)->journal_cell, cell);
 	note("grant", cell);
 	return true;
 }
 
-static void note_drop(struct journal *journal, uint32_t cell)
+static void note_drop(struct journal *, uint32_t cell)
 {
-	(void)journal;
 	note("drop", cell);
 }
 
-static void note_revoke(struct journal *journal, uint32_t cell)
+static void note_revoke(struct journal *, uint32_t cell)
 {
-	(void)journal;
 	note("revoke", cell);
 }
 

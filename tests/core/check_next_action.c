@@ -172,9 +172,8 @@ static const struct situation situations[] = {
 	 .expected = NEXT_RELEASE},
 };
 
-static int64_t now_us(struct clock *clock)
+static int64_t now_us(struct clock *)
 {
-	(void)clock;
 	return NOW_MS * MS_US;
 }
 

@@ -552,9 +552,8 @@ START_TEST(a_place_ends_when_its_returning_waiter_is_superseded)
 }
 END_TEST
 
-static bool allows_user_2(const struct section *section, uid_t uid)
+static bool allows_user_2(const struct section *, uid_t uid)
 {
-	(void)section;
 	return uid == 2;
 }
 

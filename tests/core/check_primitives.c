@@ -48,9 +48,8 @@ START_TEST(a_lease_ends_before_the_store_forgets_it)
 }
 END_TEST
 
-static void fill_with(struct entropy *entropy, void *buf, size_t size)
+static void fill_with(struct entropy *, void *buf, size_t size)
 {
-	(void)entropy;
 	for (size_t i = 0; i < size; i++)
 		((unsigned char *)buf)[i] = (unsigned char)(i * 8);
 }

@@ -621,10 +621,9 @@ END_TEST
 
 static bool was_key_gone;
 
-static void note_end(void *arg, const struct lock *lock, const enum lost_reason *lost,
-		     struct lock_request *request)
+static void note_end(void *, const struct lock *lock, const enum lost_reason *,
+		     struct lock_request *)
 {
-	(void)arg, (void)lost, (void)request;
 	was_key_gone = lock->slot->key_is_gone;
 }
 

@@ -266,9 +266,8 @@ START_TEST(a_failure_is_reported_until_a_waiter_is_served)
 }
 END_TEST
 
-static void ignore_answer(struct lock_request *request)
+static void ignore_answer(struct lock_request *)
 {
-	(void)request;
 }
 
 /* Acquires the mutex with a hold, and releases it. */

@@ -21,9 +21,8 @@ static struct generation *now;
 /* ------------------------------------------------------------------ names */
 
 /* Number 100 + i is client i, and 99 is the holder of locks with owner=none. */
-static uint64_t name_holder(struct table_namer *namer, const struct holder *holder)
+static uint64_t name_holder(struct table_namer *, const struct holder *holder)
 {
-	(void)namer;
 	if (holder->kind == HOLDER_NOBODY)
 		return 99;
 	for (uint64_t i = 0; i < UPGRADE_CLIENTS; i++) {
@@ -33,9 +32,8 @@ static uint64_t name_holder(struct table_namer *namer, const struct holder *hold
 	ck_abort_msg("an unknown holder is saved");
 }
 
-static uint64_t name_request(struct table_namer *namer, const struct lock_request *request)
+static uint64_t name_request(struct table_namer *, const struct lock_request *request)
 {
-	(void)namer;
 	for (uint64_t i = 0; i < UPGRADE_REQUESTS; i++) {
 		if (request == &now->requests[i].request)
 			return 1 + i;
@@ -43,35 +41,31 @@ static uint64_t name_request(struct table_namer *namer, const struct lock_reques
 	return 0;
 }
 
-static uint64_t name_section(struct table_namer *namer, const struct section *section)
+static uint64_t name_section(struct table_namer *, const struct section *section)
 {
-	(void)namer;
 	ck_assert_str_eq(section->name, "m");
 	return 1;
 }
 
 static struct table_namer namer = {name_holder, name_request, name_section};
 
-static struct holder *find_holder(struct table_finder *finder, uint64_t name)
+static struct holder *find_holder(struct table_finder *, uint64_t name)
 {
-	(void)finder;
 	if (name == 99)
 		return table_nobody(table);
 	return name >= 100 && name < 100 + UPGRADE_CLIENTS ? &now->clients[name - 100].holder
 							   : NULL;
 }
 
-static struct lock_request *find_request(struct table_finder *finder, uint64_t name)
+static struct lock_request *find_request(struct table_finder *, uint64_t name)
 {
-	(void)finder;
 	return name >= 1 && name <= UPGRADE_REQUESTS ? &now->requests[name - 1].request : NULL;
 }
 
 static struct section *old_section;
 
-static struct section *find_section(struct table_finder *finder, uint64_t name)
+static struct section *find_section(struct table_finder *, uint64_t name)
 {
-	(void)finder;
 	return name == 1 ? old_section : NULL;
 }
 
@@ -178,23 +172,20 @@ bool upgrade_load(const char *data, size_t len, char *why, size_t size)
 unsigned upgrade_n_released;
 char upgrade_fault[160];
 
-static void note_release(struct table_finder *unused)
+static void note_release(struct table_finder *)
 {
-	(void)unused;
 	upgrade_n_released++;
 }
 
-static void note_fault(struct table_finder *unused, const char *why)
+static void note_fault(struct table_finder *, const char *why)
 {
-	(void)unused;
 	snprintf(upgrade_fault, sizeof(upgrade_fault), "%s", why);
 }
 
 unsigned upgrade_n_pauses;
 
-static void note_pause(struct table_finder *unused)
+static void note_pause(struct table_finder *)
 {
-	(void)unused;
 	upgrade_n_pauses++;
 }
 

@@ -35,17 +35,15 @@ static const struct mutex_settings default_settings = {
 struct mutex_settings world_settings;
 struct journal *world_journal;
 
-static int64_t now_us(struct clock *clock)
+static int64_t now_us(struct clock *)
 {
-	(void)clock;
 	return world_now_us;
 }
 
-static void fill(struct entropy *entropy, void *buf, size_t size)
+static void fill(struct entropy *, void *buf, size_t size)
 {
 	uint8_t *p = buf;
 
-	(void)entropy;
 	while (size--)
 		*p++ = (uint8_t)(splitmix_next(&random_state) >> 31);
 }
@@ -53,11 +51,10 @@ static void fill(struct entropy *entropy, void *buf, size_t size)
 static struct clock world_clock = {.now_us = now_us};
 static struct entropy world_entropy = {fill};
 
-static void submit(struct store *store, struct store_op *op)
+static void submit(struct store *, struct store_op *op)
 {
 	static const struct store_slot unannounced[STORE_SLOTS_MAX];
 
-	(void)store;
 	world_n_commands++;
 	op->fence.value = 0;
 	op->settled = true;
@@ -69,9 +66,8 @@ static void submit(struct store *store, struct store_op *op)
 	TAILQ_INSERT_TAIL(&open_ops, op, entry);
 }
 
-static void watch(struct store *store, struct store_watch *w)
+static void watch(struct store *, struct store_watch *w)
 {
-	(void)store;
 	if (w->is_for_loss) {
 		world_n_listeners++;
 		return;
@@ -81,9 +77,8 @@ static void watch(struct store *store, struct store_watch *w)
 	open_watch = w;
 }
 
-static void unwatch(struct store *store, struct store_watch *w)
+static void unwatch(struct store *, struct store_watch *w)
 {
-	(void)store;
 	if (w->is_for_loss) {
 		world_n_listeners--;
 		return;
@@ -92,23 +87,19 @@ static void unwatch(struct store *store, struct store_watch *w)
 	open_watch = NULL;
 }
 
-static bool flush(struct store *store)
+static bool flush(struct store *)
 {
-	(void)store;
 	return false;
 }
 
-static void free_store(struct store *store)
+static void free_store(struct store *)
 {
-	(void)store;
 }
 
 const char *world_store_refusal;
 
-static const char *refusal(struct store *store, const struct store_key *key)
+static const char *refusal(struct store *, const struct store_key *)
 {
-	(void)store;
-	(void)key;
 	return world_store_refusal;
 }
 
@@ -183,10 +174,8 @@ int world_charged[CHARGE_COMMAND + 1];
 bool world_forgets_cooldowns;
 bool world_refuses;
 
-static bool charge(struct ledger *ledger, const struct credentials *credentials, enum charge what,
-		   char *why)
+static bool charge(struct ledger *, const struct credentials *, enum charge what, char *why)
 {
-	(void)ledger, (void)credentials;
 	if (why && world_refuses) {
 		strcpy(why, "too many");
 		return false;
@@ -195,24 +184,18 @@ static bool charge(struct ledger *ledger, const struct credentials *credentials,
 	return true;
 }
 
-static void give_back(struct ledger *ledger, const struct credentials *credentials,
-		      enum charge what)
+static void give_back(struct ledger *, const struct credentials *, enum charge what)
 {
-	(void)ledger, (void)credentials;
 	ck_assert_int_gt(world_charged[what]--, 0);
 }
 
-static bool add_cooldown(struct ledger *ledger, const struct credentials *credentials,
-			 bool is_local, int64_t until_us)
+static bool add_cooldown(struct ledger *, const struct credentials *, bool, int64_t)
 {
-	(void)ledger, (void)credentials, (void)is_local, (void)until_us;
 	return !world_forgets_cooldowns;
 }
 
-static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
-		    uint32_t n)
+static void inherit(struct ledger *, const struct credentials *, enum charge what, uint32_t n)
 {
-	(void)ledger, (void)credentials;
 	world_charged[what] += (int)n;
 }
 
@@ -333,11 +316,10 @@ static void lost(struct holder *holder, const struct lock *lock, enum lost_reaso
 	strcpy(client->lost, lock->token);
 }
 
-static void expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
+static void expiring(struct holder *holder, const struct lock *, int64_t left_ms)
 {
 	struct client *client = container_of(holder, struct client, holder);
 
-	(void)lock;
 	client->n_expiring++;
 	client->left_ms = left_ms;
 }

@@ -153,10 +153,8 @@ static void try_url(const char *text)
 	free(once);
 }
 
-static void count_error(void *arg, const char *file, int line, const char *text)
+static void count_error(void *arg, const char *, int, const char *text)
 {
-	(void)file;
-	(void)line;
 	*(unsigned *)arg += text[0] != '\0';
 }
 

@@ -89,9 +89,8 @@ static int write_file(const uint8_t *data, size_t size, struct journal_cell *fir
 	return fd;
 }
 
-static struct holder *find_owner(void *arg, const struct journal_entry *entry)
+static struct holder *find_owner(void *, const struct journal_entry *entry)
 {
-	(void)arg;
 	CHECK(strlen(entry->name) <= JOURNAL_NAME_MAX && strlen(entry->note) <= JOURNAL_NOTE_MAX);
 	if (entry->kind == HOLDER_NOBODY)
 		return table_nobody(table);

@@ -7,24 +7,20 @@
 
 #include "util/log.h"
 
-void log_set_level(enum log_level level)
+void log_set_level(enum log_level)
 {
-	(void)level;
 }
 
-bool log_wants(enum log_level level)
+bool log_wants(enum log_level)
 {
-	(void)level;
 	return true;
 }
 
-void log_write(enum log_level level, const struct log_about *about, const char *format, ...)
+void log_write(enum log_level, const struct log_about *, const char *format, ...)
 {
 	char line[2048];
 	va_list ap;
 
-	(void)level;
-	(void)about;
 	va_start(ap, format);
 	vsnprintf(line, sizeof(line), format, ap);
 	va_end(ap);

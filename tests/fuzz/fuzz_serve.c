@@ -95,15 +95,13 @@ int clock_gettime(clockid_t id, struct timespec *now)
 	return 0;
 }
 
-static int64_t clock_now(struct clock *clock)
+static int64_t clock_now(struct clock *)
 {
-	(void)clock;
 	return now_us;
 }
 
-static void fill(struct entropy *entropy, void *buf, size_t size)
+static void fill(struct entropy *, void *buf, size_t size)
 {
-	(void)entropy;
 	for (uint8_t *p = buf; size > 0; size--) {
 		random_state = random_state * UINT64_C(6364136223846793005) + 1;
 		*p++ = (uint8_t)(random_state >> 56);
@@ -190,12 +188,11 @@ static const struct store_class slow_class = {
 	.free = slow_free,
 };
 
-static struct store *slow_open(const struct store_env *env, const struct store_settings *settings,
+static struct store *slow_open(const struct store_env *env, const struct store_settings *,
 			       struct store_listener *listener)
 {
 	struct slow_store *slow = xcalloc(1, sizeof(*slow));
 
-	(void)settings;
 	slow->memory = memory_open(env, listener);
 	slow->store = (struct store){.class = &slow_class,
 				     .listener = listener,
@@ -350,9 +347,8 @@ static struct server *server;
 static struct span input;
 static bool leaves_nothing; /* all locks end with their connections */
 
-static void conf_is_bad(void *arg, const char *file, int line, const char *text)
+static void conf_is_bad(void *, const char *file, int line, const char *text)
 {
-	(void)arg;
 	fprintf(stderr, "%s:%d: %s\n", file, line, text);
 }
 
@@ -457,11 +453,8 @@ static void settle(void)
 }
 
 /* Called in each tick, which never sleeps. */
-static void happen_cb(evutil_socket_t fd, short what, void *arg)
+static void happen_cb(evutil_socket_t, short, void *)
 {
-	(void)fd;
-	(void)what;
-	(void)arg;
 	for (int i = 0; i < N_VISITORS; i++)
 		i == HTTP ? http_listen(&visitors[i]) : client_listen(&visitors[i]);
 	while (input.len > 0 && !next_line())

@@ -97,43 +97,37 @@ static void try_records(const char *data, size_t len)
 
 enum { NOBODY = 99 };
 
-static struct holder *find_holder(struct table_finder *finder, uint64_t name)
+static struct holder *find_holder(struct table_finder *, uint64_t name)
 {
-	(void)finder;
 	if (name == NOBODY)
 		return table_nobody(table);
 	return name >= 1 && name <= N_HOLDERS ? &holders[name - 1] : NULL;
 }
 
-static struct lock_request *find_request(struct table_finder *finder, uint64_t name)
+static struct lock_request *find_request(struct table_finder *, uint64_t name)
 {
-	(void)finder;
 	return name >= 1 && name <= N_REQUESTS ? &requests[name - 1] : NULL;
 }
 
-static struct section *find_section(struct table_finder *finder, uint64_t name)
+static struct section *find_section(struct table_finder *, uint64_t name)
 {
-	(void)finder;
 	return name >= 1 && name <= table_n_sections(table)
 		       ? (struct section *)table_section_at(table, name - 1)
 		       : NULL;
 }
 
-static uint64_t name_holder(struct table_namer *namer, const struct holder *holder)
+static uint64_t name_holder(struct table_namer *, const struct holder *holder)
 {
-	(void)namer;
 	return holder->kind == HOLDER_NOBODY ? NOBODY : (uint64_t)(holder - holders) + 1;
 }
 
-static uint64_t name_request(struct table_namer *namer, const struct lock_request *request)
+static uint64_t name_request(struct table_namer *, const struct lock_request *request)
 {
-	(void)namer;
 	return (uint64_t)(request - requests) + 1;
 }
 
-static uint64_t name_section(struct table_namer *namer, const struct section *section)
+static uint64_t name_section(struct table_namer *, const struct section *section)
 {
-	(void)namer;
 	for (size_t i = 0; i < table_n_sections(table); i++) {
 		if (table_section_at(table, i) == section)
 			return i + 1;
@@ -141,17 +135,15 @@ static uint64_t name_section(struct table_namer *namer, const struct section *se
 	return 0;
 }
 
-static void release(struct table_finder *finder)
+static void release(struct table_finder *)
 {
-	(void)finder;
 }
 
 static jmp_buf refused;
 
 /* A daemon would end here. */
-static void refuse(struct table_finder *finder, const char *why)
+static void refuse(struct table_finder *, const char *why)
 {
-	(void)finder;
 	CHECK(why[0] != '\0');
 	longjmp(refused, 1);
 }

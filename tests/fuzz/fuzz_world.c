@@ -25,38 +25,32 @@ static uint64_t below(uint64_t n)
 	return splitmix_next(&random_state) % n;
 }
 
-static int64_t clock_now(struct clock *clock)
+static int64_t clock_now(struct clock *)
 {
-	(void)clock;
 	return now_us;
 }
 
 struct clock world_clock = {.now_us = clock_now};
 
-static void fill(struct entropy *entropy, void *buf, size_t size)
+static void fill(struct entropy *, void *buf, size_t size)
 {
-	(void)entropy;
 	for (uint8_t *p = buf; size > 0; size--)
 		*p++ = (uint8_t)below(256);
 }
 
-static void submit(struct store *store, struct store_op *op)
+static void submit(struct store *, struct store_op *op)
 {
-	(void)store;
 	TAILQ_INSERT_TAIL(&open_ops, op, entry);
 }
 
 /* No message ever comes, so the table has to look by itself. */
-static void watch(struct store *store, struct store_watch *watch)
+static void watch(struct store *, struct store_watch *watch)
 {
-	(void)store;
 	watch->is_ready = false;
 }
 
-static void unwatch(struct store *store, struct store_watch *watch)
+static void unwatch(struct store *, struct store_watch *)
 {
-	(void)store;
-	(void)watch;
 }
 
 static const struct store_class store_class = {
@@ -96,15 +90,13 @@ static enum store_status any_status(enum store_verb verb)
 	}
 }
 
-static void lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
+static void lost(struct holder *holder, const struct lock *lock, enum lost_reason)
 {
-	(void)reason;
 	CHECK(lock->acquirer == holder);
 }
 
-static void expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
+static void expiring(struct holder *holder, const struct lock *lock, int64_t)
 {
-	(void)left_ms;
 	CHECK(lock->acquirer == holder);
 }
 
@@ -145,30 +137,22 @@ static struct section *section_new(const char *name, const char *key, enum hando
 }
 
 /* The ledger has no limits, and counts nothing. */
-static bool charge(struct ledger *ledger, const struct credentials *credentials, enum charge what,
-		   char *why)
+static bool charge(struct ledger *, const struct credentials *, enum charge, char *)
 {
-	(void)ledger, (void)credentials, (void)what, (void)why;
 	return true;
 }
 
-static void give_back(struct ledger *ledger, const struct credentials *credentials,
-		      enum charge what)
+static void give_back(struct ledger *, const struct credentials *, enum charge)
 {
-	(void)ledger, (void)credentials, (void)what;
 }
 
-static bool add_cooldown(struct ledger *ledger, const struct credentials *credentials,
-			 bool is_local, int64_t until_us)
+static bool add_cooldown(struct ledger *, const struct credentials *, bool, int64_t)
 {
-	(void)ledger, (void)credentials, (void)is_local, (void)until_us;
 	return true;
 }
 
-static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
-		    uint32_t n)
+static void inherit(struct ledger *, const struct credentials *, enum charge, uint32_t)
 {
-	(void)ledger, (void)credentials, (void)what, (void)n;
 }
 
 void world_begin(uint64_t seed, struct journal *journal)

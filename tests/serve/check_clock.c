@@ -22,17 +22,15 @@
 static int64_t now_us;
 
 /* Each look at the clock takes a while, as on a machine that pauses the daemon at any moment. */
-static int64_t slow_now_us(struct clock *clock)
+static int64_t slow_now_us(struct clock *)
 {
-	(void)clock;
 	return now_us += 200 + now_us % 97;
 }
 
-static void fill(struct entropy *entropy, void *buf, size_t size)
+static void fill(struct entropy *, void *buf, size_t size)
 {
 	static unsigned char next;
 
-	(void)entropy;
 	for (unsigned char *p = buf; size > 0; size--)
 		*p++ = next++;
 }
@@ -86,14 +84,12 @@ static void note_reply(struct asker *asker, const char *line)
 }
 
 /* Called in each tick. */
-static void ask_cb(evutil_socket_t fd, short what, void *arg)
+static void ask_cb(evutil_socket_t, short, void *arg)
 {
 	struct asker *asker = arg;
 	char *end;
 	ssize_t n;
 
-	(void)fd;
-	(void)what;
 	server_tick(asker->server);
 	n = recv(asker->fd, asker->bytes + asker->len, sizeof(asker->bytes) - 1 - asker->len,
 		 MSG_DONTWAIT);

@@ -380,12 +380,11 @@ struct complainer {
 
 static struct complainer *complainer;
 
-static const char *complain(struct fake_redis *fake, const redisReply *command)
+static const char *complain(struct fake_redis *, const redisReply *command)
 {
 	/* This reply serves as a fence, and as a number of subscribers. */
 	static const char granted[] = ":1\r\n";
 
-	(void)fake;
 	if (!fake_is(command, "EVALSHA") && !fake_is(command, "EVAL"))
 		return fake_usual;
 	return complainer->complains ? complainer->complaint->line : granted;

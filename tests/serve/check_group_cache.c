@@ -62,9 +62,8 @@ static bool counts_as_member(struct server *server, gid_t gid)
 	return is_member;
 }
 
-static void fail_to_load(void *arg, const char *file, int line, const char *text)
+static void fail_to_load(void *, const char *file, int line, const char *text)
 {
-	(void)arg;
 	ck_abort_msg("%s:%d: %s", file, line, text);
 }
 

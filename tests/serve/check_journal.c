@@ -30,9 +30,8 @@ static char path[64], aside[64];
 static struct journal_file *file;
 static unsigned char boot = 1; /* the first byte of the boot id */
 
-static int64_t now_us(struct clock *clock)
+static int64_t now_us(struct clock *)
 {
-	(void)clock;
 	return world_now_us;
 }
 
@@ -769,17 +768,14 @@ static uint32_t random_below(uint32_t limit)
 	return (uint32_t)(splitmix_next(&random_state) >> 32) % limit;
 }
 
-static struct holder *owner_at_random(void *arg, const struct journal_entry *entry)
+static struct holder *owner_at_random(void *, const struct journal_entry *entry)
 {
-	(void)arg;
 	ck_assert_uint_eq(strlen(entry->lock.token), TOKEN_LEN);
 	return entry->kind == HOLDER_NOBODY ? table_nobody(table) : NULL;
 }
 
-static struct holder *no_owner(void *arg, const struct journal_entry *entry)
+static struct holder *no_owner(void *, const struct journal_entry *)
 {
-	(void)arg;
-	(void)entry;
 	return NULL;
 }
 

@@ -46,15 +46,13 @@ END_TEST
 /* ------------------------------------------------------------------ the release before */
 
 /* A moment after the records of 1.0.8 were written. */
-static int64_t then_us(struct clock *clock)
+static int64_t then_us(struct clock *)
 {
-	(void)clock;
 	return 802100000;
 }
 
-static void fill(struct entropy *entropy, void *buf, size_t size)
+static void fill(struct entropy *, void *buf, size_t size)
 {
-	(void)entropy;
 	memset(buf, 7, size);
 }
 

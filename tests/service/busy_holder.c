@@ -51,28 +51,23 @@ static void end_step(const char *result)
 	await_line();
 }
 
-static void on_lost(redmutex_t *connection, const struct redmutex_event *event, void *arg)
+static void on_lost(redmutex_t *, const struct redmutex_event *, void *)
 {
-	(void)connection, (void)event, (void)arg;
 	puts("callback");
 }
 
-static void on_done(redmutex_t *connection, const struct redmutex_result *result, void *arg)
+static void on_done(redmutex_t *, const struct redmutex_result *, void *)
 {
-	(void)connection, (void)result, (void)arg;
 	puts("callback");
 }
 
-static void on_failure(redmutex_t *connection, const char *mutex, const char *token, int error,
-		       const char *text, void *arg)
+static void on_failure(redmutex_t *, const char *, const char *, int, const char *, void *)
 {
-	(void)connection, (void)mutex, (void)token, (void)error, (void)text, (void)arg;
 	puts("callback");
 }
 
-static void on_warning(const char *text, void *arg)
+static void on_warning(const char *, void *)
 {
-	(void)text, (void)arg;
 	puts("callback");
 }
 

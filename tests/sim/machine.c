@@ -104,28 +104,22 @@ static void find_grant(struct machine *machine)
 	}
 }
 
-static bool charge(struct ledger *ledger, const struct credentials *credentials, enum charge what,
-		   char *why)
+static bool charge(struct ledger *ledger, const struct credentials *, enum charge, char *)
 {
 	struct machine *machine = container_of(ledger, struct machine, ledger);
 
-	(void)credentials, (void)what, (void)why;
 	machine->n_charged++;
 	find_grant(machine);
 	return true;
 }
 
-static void give_back(struct ledger *ledger, const struct credentials *credentials,
-		      enum charge what)
+static void give_back(struct ledger *ledger, const struct credentials *, enum charge)
 {
-	(void)credentials, (void)what;
 	container_of(ledger, struct machine, ledger)->n_charged--;
 }
 
-static bool add_cooldown(struct ledger *ledger, const struct credentials *credentials,
-			 bool is_local, int64_t until_us)
+static bool add_cooldown(struct ledger *, const struct credentials *, bool, int64_t)
 {
-	(void)ledger, (void)credentials, (void)is_local, (void)until_us;
 	return true;
 }
 
@@ -135,9 +129,8 @@ static struct cell *cell_of(struct journal *journal, uint32_t number)
 }
 
 static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex, const char *value,
-			      bool shared)
+			      bool)
 {
-	(void)shared;
 	for (uint32_t number = 1; number <= MACHINE_CELLS; number++) {
 		struct cell *cell = cell_of(journal, number);
 
@@ -273,20 +266,18 @@ static void note_cooldown(struct job *job)
 			machine->cooldown_until_us, job->hold_until_us + COOLDOWN_SLACK_MS * MS_US);
 }
 
-static void job_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
+static void job_lost(struct holder *holder, const struct lock *, enum lost_reason reason)
 {
 	struct job *job = container_of(holder, struct job, holder);
 
-	(void)lock;
 	if (reason != LOST_BROKEN)
 		machine_fail(job->machine, "job %d lost its lock, for reason %d", job_no(job),
 			     reason);
 	job_continue(job, JOB_IDLE, JOB_MS);
 }
 
-static void job_expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
+static void job_expiring(struct holder *holder, const struct lock *, int64_t)
 {
-	(void)lock, (void)left_ms;
 	machine_fail(container_of(holder, struct job, holder)->machine, "a lock was not renewed");
 }
 
@@ -451,9 +442,8 @@ struct upgrade {
 	struct section *section;
 };
 
-static uint64_t name_holder(struct table_namer *namer, const struct holder *holder)
+static uint64_t name_holder(struct table_namer *, const struct holder *holder)
 {
-	(void)namer;
 	if (holder->kind == HOLDER_NOBODY)
 		return NOBODY_ID;
 	return FIRST_JOB_ID + (uint64_t)job_no(container_of(holder, struct job, holder));
@@ -464,9 +454,8 @@ static uint64_t name_request(struct table_namer *namer, const struct lock_reques
 	return name_holder(namer, request->owner);
 }
 
-static uint64_t name_section(struct table_namer *namer, const struct section *section)
+static uint64_t name_section(struct table_namer *, const struct section *)
 {
-	(void)namer, (void)section;
 	return 1;
 }
 
@@ -593,9 +582,8 @@ static void reload(struct machine *machine)
 	configure(machine);
 }
 
-static void ignore_answer(struct lock_request *request)
+static void ignore_answer(struct lock_request *)
 {
-	(void)request;
 }
 
 static void break_slot(struct machine *machine)

@@ -378,11 +378,10 @@ static void arm(void *arg, int64_t due_us)
 		event_set(daemon->world, &daemon->quorum_wake, daemon_true_us(daemon, due_us));
 }
 
-static void wake_comes(struct world *world, struct event *event)
+static void wake_comes(struct world *, struct event *event)
 {
 	struct daemon *daemon = container_of(event, struct daemon, quorum_wake);
 
-	(void)world;
 	quorum_run(daemon->base);
 }
 

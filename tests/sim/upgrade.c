@@ -37,9 +37,8 @@ struct upgrade {
 };
 
 /* ------------------------------------------------------------------ names */
-static uint64_t name_holder(struct table_namer *namer, const struct holder *holder)
+static uint64_t name_holder(struct table_namer *, const struct holder *holder)
 {
-	(void)namer;
 	return holder->kind == HOLDER_NOBODY ? NAME_OF_NOBODY : (uintptr_t)holder;
 }
 
@@ -55,9 +54,8 @@ static struct holder *find_holder(struct table_finder *finder, uint64_t name)
 				      : (struct holder *)(uintptr_t)name;
 }
 
-static uint64_t name_request(struct table_namer *namer, const struct lock_request *request)
+static uint64_t name_request(struct table_namer *, const struct lock_request *request)
 {
-	(void)namer;
 	return (uintptr_t)request;
 }
 

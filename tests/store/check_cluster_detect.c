@@ -71,9 +71,8 @@ END_TEST
 
 static unsigned n_ready;
 
-static void note_ready(struct store_watch *watch)
+static void note_ready(struct store_watch *)
 {
-	(void)watch;
 	n_ready++;
 }
 

@@ -339,10 +339,8 @@ START_TEST(absent_cluster_is_reported_and_found_later)
 }
 END_TEST
 
-static const char *say_nothing(struct fake_redis *fake, const redisReply *command)
+static const char *say_nothing(struct fake_redis *, const redisReply *)
 {
-	(void)fake;
-	(void)command;
 	return fake_silence;
 }
 

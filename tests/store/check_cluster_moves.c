@@ -25,9 +25,8 @@ static void watch_ready(struct store_watch *watch)
 	n_ready++;
 }
 
-static void watch_message(struct store_watch *watch, enum store_message message)
+static void watch_message(struct store_watch *, enum store_message message)
 {
-	(void)watch;
 	if (message == STORE_MESSAGE_FREE)
 		n_free++;
 }

@@ -97,9 +97,8 @@ static struct daemon *holder;
 static int64_t last_fence;
 static unsigned n_grants, n_losses, n_stops, n_unknown, n_repeats, n_counted, next_value;
 
-static int64_t test_now_us(struct clock *clock)
+static int64_t test_now_us(struct clock *)
 {
-	(void)clock;
 	return time_us;
 }
 
@@ -292,9 +291,8 @@ static void member_run(struct member *member)
 		member_answer(member, op);
 }
 
-static bool member_flush(struct store *store)
+static bool member_flush(struct store *)
 {
-	(void)store;
 	return false;
 }
 

@@ -230,11 +230,10 @@ static void say_map(void)
 		      : 99999);
 }
 
-static const char *lie(struct fake_redis *server, const redisReply *command)
+static const char *lie(struct fake_redis *, const redisReply *command)
 {
 	unsigned what = roll(100);
 
-	(void)server;
 	said_len = 0;
 	said[0] = '\0';
 	if (fake_is(command, "CLUSTER") && roll(4)) {
@@ -335,14 +334,12 @@ static void check_answer(const struct answer *answer)
 			      (unsigned long long)seed, answer->text);
 }
 
-static void watch_ready(struct store_watch *watch)
+static void watch_ready(struct store_watch *)
 {
-	(void)watch;
 }
 
-static void watch_message(struct store_watch *watch, enum store_message message)
+static void watch_message(struct store_watch *, enum store_message message)
 {
-	(void)watch;
 	ck_assert_int_le(message, STORE_MESSAGE_WANT);
 }
 

@@ -64,9 +64,8 @@ static bool is_lock_command(const redisReply *command)
 	       fake_is(command, "GET");
 }
 
-static const char *say_to_locks(struct fake_redis *server, const redisReply *command)
+static const char *say_to_locks(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return is_lock_command(command) ? says : fake_usual;
 }
 
@@ -215,9 +214,8 @@ START_TEST(a_command_echoed_by_the_server_is_not_shown)
 }
 END_TEST
 
-static const char *repeat_password(struct fake_redis *server, const redisReply *command)
+static const char *repeat_password(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return fake_is(command, "AUTH") ? "-ERR who says hunter2? hunter2!\r\n" : fake_usual;
 }
 
@@ -258,11 +256,10 @@ END_TEST
 /* These versions apply min-replicas-to-write to plain writes, but not to scripts. */
 static const char *const lax_versions[] = {"6.0.0", "6.0.16", "6.2.0", "6.2.6"};
 
-static const char *lack_replicas(struct fake_redis *server, const redisReply *command)
+static const char *lack_replicas(struct fake_redis *, const redisReply *command)
 {
 	static const char *const writes[] = {"SET", "INCR", "ZREM"};
 
-	(void)server;
 	for (size_t i = 0; i < ARRAY_SIZE(writes); i++) {
 		if (fake_is(command, writes[i]))
 			return "-NOREPLICAS Not enough good replicas to write.\r\n";
@@ -298,9 +295,8 @@ START_TEST(master_cut_off_from_its_replicas_grants_nothing)
 }
 END_TEST
 
-static const char *refuse_set(struct fake_redis *server, const redisReply *command)
+static const char *refuse_set(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	if (fake_is(command, "SET"))
 		return "-READONLY You can't write against a read only replica.\r\n";
 	/* Any answer to the LOOK will do if it keeps the connection. */
@@ -376,16 +372,14 @@ END_TEST
 
 static unsigned n_loads;
 
-static const char *count_loads(struct fake_redis *server, const redisReply *command)
+static const char *count_loads(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	n_loads += fake_is(command, "SCRIPT");
 	return fake_usual;
 }
 
-static const char *refuse_newcomers(struct fake_redis *server, const redisReply *command)
+static const char *refuse_newcomers(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return fake_is(command, "CLIENT") ? "-ERR max number of clients reached\r\n" : fake_usual;
 }
 
@@ -425,9 +419,8 @@ START_TEST(spare_connection_is_abandoned_when_the_server_is_full)
 }
 END_TEST
 
-static const char *redirect_exec(struct fake_redis *server, const redisReply *command)
+static const char *redirect_exec(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return fake_is(command, "EXEC") ? "-MOVED 7 127.0.0.1:7000\r\n" : fake_usual;
 }
 
@@ -494,9 +487,8 @@ START_TEST(an_impossible_number_of_subscribers_is_not_believed)
 }
 END_TEST
 
-static const char *refuse_transactions(struct fake_redis *server, const redisReply *command)
+static const char *refuse_transactions(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return fake_is(command, "MULTI") || fake_is(command, "EXEC") ? refusal : fake_usual;
 }
 
@@ -544,9 +536,8 @@ START_TEST(a_replica_is_not_used)
 }
 END_TEST
 
-static const char *loading(struct fake_redis *server, const redisReply *command)
+static const char *loading(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return fake_is(command, "SCRIPT") ? "-LOADING Redis is loading\r\n" : fake_usual;
 }
 
@@ -648,10 +639,8 @@ START_TEST(command_during_an_early_retry_causes_no_second_attempt)
 }
 END_TEST
 
-static const char *wants_password(struct fake_redis *server, const redisReply *command)
+static const char *wants_password(struct fake_redis *, const redisReply *)
 {
-	(void)server;
-	(void)command;
 	return "-NOAUTH Authentication required.\r\n";
 }
 
@@ -698,9 +687,8 @@ static const char *const refusals[] = {
 	"-\r\n",
 };
 
-static const char *strict(struct fake_redis *server, const redisReply *command)
+static const char *strict(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return is_lock_command(command) ? says : refusal;
 }
 
@@ -723,9 +711,8 @@ static const char *const script_refusals[] = {
 };
 static bool denies_scripts, denies_eval;
 
-static const char *without_scripts(struct fake_redis *server, const redisReply *command)
+static const char *without_scripts(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	if (fake_is(command, "EVAL") && (denies_scripts || denies_eval))
 		return refusal;
 	if (fake_is(command, "EVALSHA") && denies_scripts)
@@ -841,9 +828,8 @@ START_TEST(endless_reply_ends_the_connection)
 END_TEST
 
 /* A proxy without CLIENT KILL has not closed the old connection. */
-static const char *kills_nobody(struct fake_redis *server, const redisReply *command)
+static const char *kills_nobody(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	if (fake_is(command, "CLIENT") && strcmp(command->element[1]->str, "KILL") == 0)
 		return "-unsupported command 'CLIENT'\r\n";
 	return is_lock_command(command) ? says : fake_usual;
@@ -934,16 +920,13 @@ START_TEST(another_connection_takes_over_from_one_that_is_lost)
 }
 END_TEST
 
-static const char *is_full(struct fake_redis *server, const redisReply *command)
+static const char *is_full(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return is_lock_command(command) ? says : "-ERR max number of clients reached\r\n";
 }
 
-static const char *drop_all(struct fake_redis *server, const redisReply *command)
+static const char *drop_all(struct fake_redis *, const redisReply *)
 {
-	(void)server;
-	(void)command;
 	return fake_drop;
 }
 
@@ -1087,9 +1070,8 @@ START_TEST(lost_connection_that_cannot_be_killed_settles_in_a_minute)
 }
 END_TEST
 
-static const char *no_kill(struct fake_redis *server, const redisReply *command)
+static const char *no_kill(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	if (fake_is(command, "CLIENT") && strcmp(command->element[1]->str, "KILL") == 0)
 		return "-NOPERM no\r\n";
 	return is_lock_command(command) ? says : fake_usual;
@@ -1147,10 +1129,8 @@ START_TEST(silence_until_the_timeout_means_an_unknown_result)
 }
 END_TEST
 
-static const char *silent(struct fake_redis *server, const redisReply *command)
+static const char *silent(struct fake_redis *, const redisReply *)
 {
-	(void)server;
-	(void)command;
 	return fake_silence;
 }
 
@@ -1250,9 +1230,8 @@ END_TEST
 
 /* ------------------------------------------------------------------ scripts and writes */
 
-static const char *forgetful(struct fake_redis *server, const redisReply *command)
+static const char *forgetful(struct fake_redis *, const redisReply *command)
 {
-	(void)server;
 	return fake_is(command, "EVALSHA") ? "-NOSCRIPT No matching script.\r\n" : fake_usual;
 }
 

@@ -27,9 +27,8 @@ static int64_t test_now_us;
 static bool is_greeted, can_fail_over;
 static char heard[64]; /* a letter for each command: W for WAIT, I for INFO, and o for an op */
 
-static int64_t read_test_clock(struct clock *clock)
+static int64_t read_test_clock(struct clock *)
 {
-	(void)clock;
 	return test_now_us;
 }
 
@@ -44,11 +43,10 @@ static const char *info_reply(void)
 	return reply;
 }
 
-static const char *note_command(struct fake_redis *server, const redisReply *command)
+static const char *note_command(struct fake_redis *, const redisReply *command)
 {
 	const bool is_info = fake_is(command, "INFO");
 
-	(void)server;
 	if (!is_greeted) {
 		test_now_us += is_info ? ROUND_TRIP_US : 0;
 		return is_info ? info_reply() : fake_usual;
@@ -115,29 +113,24 @@ static void confirm_a_lock(int64_t round_trip_us, int64_t took_us)
 	expect_answers("+");
 }
 
-static void pass_answer(void *arg, struct store_op *op)
+static void pass_answer(void *, struct store_op *op)
 {
-	(void)arg;
 	op->done(op);
 }
 
-static unsigned know_one(void *arg)
+static unsigned know_one(void *)
 {
-	(void)arg;
 	return 1;
 }
 
-static bool never_vouch(void *arg, int64_t since_us, unsigned n_listed, unsigned *n_alive)
+static bool never_vouch(void *, int64_t, unsigned n_listed, unsigned *n_alive)
 {
-	(void)arg;
-	(void)since_us;
 	*n_alive = n_listed;
 	return false;
 }
 
-static const char *never_object(void *arg)
+static const char *never_object(void *)
 {
-	(void)arg;
 	return NULL;
 }
 

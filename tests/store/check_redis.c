@@ -515,9 +515,8 @@ static void write_password(const char *text)
 
 static unsigned n_ready;
 
-static void note_ready(struct store_watch *watch)
+static void note_ready(struct store_watch *)
 {
-	(void)watch;
 	n_ready++;
 }
 

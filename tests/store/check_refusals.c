@@ -46,9 +46,8 @@ static bool is_affected(const redisReply *command)
 	return !refusal.part || strstr(command->element[1]->str, refusal.part);
 }
 
-static const char *answer_or_refuse(struct fake_redis *asked, const redisReply *command)
+static const char *answer_or_refuse(struct fake_redis *, const redisReply *command)
 {
-	(void)asked;
 	if (!is_affected(command))
 		return fake_usual;
 	if (*refusal.reply) {
@@ -102,9 +101,8 @@ static void open_fake(const char *before, const char *after)
 	fixture_open(&fixture, url, NULL);
 }
 
-static void fail_on_warning(void *arg, enum store_warning kind, const char *text)
+static void fail_on_warning(void *, enum store_warning kind, const char *text)
 {
-	(void)arg;
 	ck_assert_msg(kind == STORE_WARNING_OTHER && !strstr(text, "allow"), "%s", text);
 }
 
@@ -115,9 +113,8 @@ static void expect_no_rule_is_blamed(void)
 
 /* ------------------------------------------------------------------ subscriptions */
 
-static void count_ready(struct store_watch *watch)
+static void count_ready(struct store_watch *)
 {
-	(void)watch;
 	n_ready++;
 }
 

@@ -134,9 +134,8 @@ END_TEST
 
 static unsigned n_answers;
 
-static void count_answer(struct resolver *resolver, struct addresses *all, const char *error)
+static void count_answer(struct resolver *, struct addresses *all, const char *error)
 {
-	(void)resolver;
 	ck_assert_ptr_null(error);
 	n_answers++;
 	free(all);
@@ -221,9 +220,8 @@ START_TEST(closing_a_store_abandons_its_lookup)
 }
 END_TEST
 
-static void watch_ready(struct store_watch *watch)
+static void watch_ready(struct store_watch *)
 {
-	(void)watch;
 }
 
 /* As a name without an address of its own has them in Kubernetes. */

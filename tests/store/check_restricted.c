@@ -151,9 +151,8 @@ START_TEST(missing_pubsub_is_a_warning_until_it_is_allowed)
 }
 END_TEST
 
-static void ignore_ready(struct store_watch *watch)
+static void ignore_ready(struct store_watch *)
 {
-	(void)watch;
 }
 
 START_TEST(a_refused_subscription_is_a_warning)

@@ -627,10 +627,8 @@ START_TEST(a_sentinel_that_denies_subscriptions_is_not_retried_at_once)
 }
 END_TEST
 
-static const char *drop_all(struct fake_redis *fake, const redisReply *command)
+static const char *drop_all(struct fake_redis *, const redisReply *)
 {
-	(void)fake;
-	(void)command;
 	return fake_drop;
 }
 
@@ -691,10 +689,8 @@ START_TEST(failing_connections_do_not_postpone_the_query_to_sentinels)
 }
 END_TEST
 
-static const char *say_nothing(struct fake_redis *fake, const redisReply *command)
+static const char *say_nothing(struct fake_redis *, const redisReply *)
 {
-	(void)fake;
-	(void)command;
 	return fake_silence;
 }
 

@@ -454,16 +454,13 @@ END_TEST
 
 static unsigned n_ready, n_messages;
 
-static void note_ready(struct store_watch *watch)
+static void note_ready(struct store_watch *)
 {
-	(void)watch;
 	n_ready++;
 }
 
-static void note_message(struct store_watch *watch, enum store_message message)
+static void note_message(struct store_watch *, enum store_message)
 {
-	(void)watch;
-	(void)message;
 	n_messages++;
 }
 

@@ -974,10 +974,8 @@ static void count_ready(struct store_watch *watch)
 	n_ready++;
 }
 
-static void count_message(struct store_watch *watch, enum store_message message)
+static void count_message(struct store_watch *, enum store_message)
 {
-	(void)watch;
-	(void)message;
 	n_messages++;
 }
 

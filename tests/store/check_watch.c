@@ -316,9 +316,8 @@ START_TEST(hung_server_is_noticed_without_any_request)
 }
 END_TEST
 
-static const char *drop_subscribers(struct fake_redis *fake, const redisReply *command)
+static const char *drop_subscribers(struct fake_redis *, const redisReply *command)
 {
-	(void)fake;
 	return fake_is(command, "SUBSCRIBE") ? fake_drop : fake_usual;
 }
 

@@ -65,13 +65,11 @@ static void fake_say_now(struct fake_client *client, const char *text)
 	ck_assert(n == (ssize_t)len || (n < 0 && (errno == EPIPE || errno == ECONNRESET)));
 }
 
-static void fake_timer_cb(evutil_socket_t fd, short what, void *arg)
+static void fake_timer_cb(evutil_socket_t, short, void *arg)
 {
 	struct fake_client *client = arg;
 	char *held = client->held;
 
-	(void)fd;
-	(void)what;
 	client->held = NULL;
 	fake_say_now(client, held);
 	free(held);
@@ -245,14 +243,13 @@ static bool fake_command(struct fake_client *client, const redisReply *command)
 	return true;
 }
 
-static void fake_read_cb(evutil_socket_t fd, short what, void *arg)
+static void fake_read_cb(evutil_socket_t fd, short, void *arg)
 {
 	static char bytes[1 << 20];
 	struct fake_client *client = arg;
 	ssize_t n = recv(fd, bytes, sizeof(bytes), 0);
 	void *command = NULL;
 
-	(void)what;
 	if (n <= 0) {
 		fake_client_free(client);
 		return;
@@ -272,12 +269,11 @@ static void fake_read_cb(evutil_socket_t fd, short what, void *arg)
 	}
 }
 
-static void fake_accept_cb(evutil_socket_t fd, short what, void *arg)
+static void fake_accept_cb(evutil_socket_t fd, short, void *arg)
 {
 	struct fake_redis *fake = arg;
 	struct fake_client *client = calloc(1, sizeof(*client));
 
-	(void)what;
 	client->fake = fake;
 	client->fd = accept4(fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	ck_assert_int_ge(client->fd, 0);

@@ -17,24 +17,20 @@ struct store *quorum;
 struct store_key key;
 unsigned n_events;
 
-static int64_t test_now_us(struct clock *clock)
+static int64_t test_now_us(struct clock *)
 {
-	(void)clock;
 	return test_us;
 }
 
 struct clock test_clock = {.now_us = test_now_us};
 
-void test_arm(void *arg, int64_t due_us)
+void test_arm(void *, int64_t due_us)
 {
-	(void)arg;
 	armed_us = due_us;
 }
 
-static void test_event(struct store_listener *listener, struct store *store, enum store_event event)
+static void test_event(struct store_listener *, struct store *store, enum store_event)
 {
-	(void)listener;
-	(void)event;
 	ck_assert_ptr_eq(store, quorum);
 	n_events++;
 }
@@ -55,9 +51,8 @@ static void member_watch(struct store *store, struct store_watch *watch)
 	LIST_INSERT_HEAD(&member->watches, watch, entry);
 }
 
-static void member_unwatch(struct store *store, struct store_watch *watch)
+static void member_unwatch(struct store *, struct store_watch *watch)
 {
-	(void)store;
 	LIST_REMOVE(watch, entry);
 }
 
@@ -67,9 +62,8 @@ void set_value(char *value, char c)
 	value[TOKEN_SIZE - 1] = '\0';
 }
 
-static bool member_flush(struct store *store)
+static bool member_flush(struct store *)
 {
-	(void)store;
 	return false;
 }
 

@@ -18,18 +18,16 @@
 /* The timeouts are long, since a busy machine is slow. A test may wait for one to run out. */
 enum { STORE_TIMEOUT_MS = 20000, AWAIT_MS = STORE_TIMEOUT_MS + 10000 };
 
-static int64_t fixture_now_us(struct clock *clock)
+static int64_t fixture_now_us(struct clock *)
 {
 	struct timespec now;
 
-	(void)clock;
 	clock_gettime(CLOCK_BOOTTIME, &now);
 	return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-static void fixture_fill(struct entropy *entropy, void *buf, size_t size)
+static void fixture_fill(struct entropy *, void *buf, size_t size)
 {
-	(void)entropy;
 	ck_assert_int_eq(getrandom(buf, size, 0), (ssize_t)size);
 }
 

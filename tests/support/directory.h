@@ -5,12 +5,8 @@
 #include <ftw.h>
 #include <stdio.h>
 
-static inline int directory_remove_entry(const char *path, const struct stat *st, int type,
-					 struct FTW *position)
+static inline int directory_remove_entry(const char *path, const struct stat *, int, struct FTW *)
 {
-	(void)st;
-	(void)type;
-	(void)position;
 	remove(path);
 	return 0;
 }

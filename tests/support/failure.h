@@ -27,9 +27,8 @@ struct failure_call {
 };
 
 /* The first object is the program itself. */
-static inline int failure_note_base(struct dl_phdr_info *object, size_t size, void *base)
+static inline int failure_note_base(struct dl_phdr_info *object, size_t, void *base)
 {
-	(void)size;
 	*(size_t *)base = object->dlpi_addr;
 	return 1;
 }

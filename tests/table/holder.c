@@ -31,18 +31,15 @@ static void dispatch_until(const struct holder *holder, const bool *condition)
 		poll(&(struct pollfd){.fd = redmutex_fd(holder->rm), .events = POLLIN}, 1, -1);
 }
 
-static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
+static void on_lost(redmutex_t *, const struct redmutex_event *, void *arg)
 {
-	(void)rm;
-	(void)event;
 	((struct holder *)arg)->is_lost = true;
 }
 
-static void on_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void on_answer(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct holder *holder = arg;
 
-	(void)rm;
 	holder->is_answered = true;
 	holder->error = result->error;
 	if (result->lock != NULL)
@@ -51,18 +48,16 @@ static void on_answer(redmutex_t *rm, const struct redmutex_result *result, void
 		fprintf(stderr, "%s\n", result->text);
 }
 
-static void print_warning(const char *text, void *arg)
+static void print_warning(const char *text, void *)
 {
-	(void)arg;
 	fprintf(stderr, "%s\n", text);
 }
 
-static void add_name(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+static void add_name(redmutex_t *, const struct redmutex_info *info, void *arg)
 {
 	struct holder *holder = arg;
 	const size_t len = strlen(holder->reply);
 
-	(void)rm;
 	if (info->locked == REDMUTEX_LOCKED)
 		snprintf(holder->reply + len, sizeof(holder->reply) - len, " %s", info->name);
 }
@@ -103,11 +98,10 @@ static int acquire(struct holder *holder, int64_t wait_ms, int64_t hold_ms)
 	return holder->error;
 }
 
-static void on_crowd_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void on_crowd_answer(redmutex_t *, const struct redmutex_result *result, void *arg)
 {
 	struct holder *holder = arg;
 
-	(void)rm;
 	holder->n_granted += result->lock != NULL;
 	holder->is_answered = --holder->n_open == 0;
 }
@@ -147,12 +141,11 @@ static void *wait_in_queue(void *arg)
 }
 
 /* stdio calls this when exit(3) flushes its streams, after all destructors. */
-static ssize_t linger(void *cookie, const char *bytes, size_t len)
+static ssize_t linger(void *, const char *bytes, size_t len)
 {
 	const ssize_t n_written = write(STDOUT_FILENO, bytes, len);
 	char byte;
 
-	(void)cookie;
 	while (read(STDIN_FILENO, &byte, 1) > 0)
 		continue;
 	return n_written;

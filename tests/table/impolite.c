@@ -25,11 +25,8 @@ static bool is(const char *word, const char *other)
 	return strcmp(word, other) == 0;
 }
 
-static void ignore_result(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void ignore_result(redmutex_t *, const struct redmutex_result *, void *)
 {
-	(void)rm;
-	(void)result;
-	(void)arg;
 }
 
 static void on_event(redmutex_t *rm, const struct redmutex_event *event, void *arg)
@@ -128,11 +125,10 @@ static const char *obey(redmutex_t *rm, const char *token, const char *line)
 	return error < 0 ? redmutex_error_text(NULL) : "ok";
 }
 
-static int work(redmutex_t *rm, const struct redmutex_lock *lock, void *arg)
+static int work(redmutex_t *rm, const struct redmutex_lock *lock, void *)
 {
 	char line[16];
 
-	(void)arg;
 	puts("working");
 	for (;;) {
 		if (is(pace, "idle"))

@@ -48,18 +48,16 @@ static int unlock_in_child(redmutex_simple_t **lock)
 	return WIFEXITED(status) ? -WEXITSTATUS(status) : REDMUTEX_EINTERNAL;
 }
 
-static void report_sigterm(int signo)
+static void report_sigterm(int)
 {
 	static const char line[] = "sigterm\n";
 
-	(void)signo;
 	if (write(STDOUT_FILENO, line, strlen(line)) < 0)
 		_exit(EXIT_FAILURE);
 }
 
-static void exit_at_once(int signo)
+static void exit_at_once(int)
 {
-	(void)signo;
 	_exit(EXIT_SUCCESS);
 }
 

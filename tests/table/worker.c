@@ -14,11 +14,8 @@
 
 #include "client/lib/redmutex.h"
 
-static int work(redmutex_t *rm, const struct redmutex_lock *lock, void *arg)
+static int work(redmutex_t *, const struct redmutex_lock *, void *)
 {
-	(void)rm;
-	(void)lock;
-	(void)arg;
 	puts("working");
 	fflush(stdout);
 	return getchar() == EOF;

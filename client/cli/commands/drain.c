@@ -36,11 +36,10 @@ struct drain_answer {
 
 /* ---- asking the daemon ---- */
 
-static void collect_lock(redmutex_t *rm, const struct redmutex_info *lock, void *arg)
+static void collect_lock(redmutex_t *, const struct redmutex_info *lock, void *arg)
 {
 	struct drain_answer *snapshot = arg;
 
-	(void)rm;
 	if (snapshot->n_locks < LOCKS_MAX)
 		snapshot->locks[snapshot->n_locks++] = *lock;
 }

@@ -73,13 +73,12 @@ static void print_holder(const struct redmutex_info *info)
 		print_field("Fence", text_of("%jd", info->fence).s);
 }
 
-static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+static void print_waiter(redmutex_t *, const struct redmutex_info *waiter, void *arg)
 {
 	int64_t *n = arg;
 	struct party party;
 	struct text line = text_of("%jd. ", *n + 1);
 
-	(void)rm;
 	if (++*n > WAITERS_SHOWN)
 		return;
 	party_describe(&party, waiter, DETAIL_COMMAND);
@@ -139,11 +138,10 @@ static void print_store(const struct redmutex_info *info)
 		print_field("Hint", printable(hint_of(info->failure)).s);
 }
 
-static int print_last_job(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+static int print_last_job(redmutex_t *, const struct redmutex_log_entry *entry, void *)
 {
 	struct text job = log_entry_user(entry), result = log_entry_result(entry);
 
-	(void)rm, (void)arg;
 	text_add(&job, " on %s, started %s",
 		 entry->host[0] != '\0' ? printable(entry->host).s : "this host",
 		 log_entry_start(entry, true).s);
@@ -156,9 +154,8 @@ static int print_last_job(redmutex_t *rm, const struct redmutex_log_entry *entry
 	return 1;
 }
 
-static int json_last_job(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+static int json_last_job(redmutex_t *, const struct redmutex_log_entry *entry, void *)
 {
-	(void)rm, (void)arg;
 	fputs(",\"last_job\":", stdout);
 	log_entry_json(entry);
 	return 1;

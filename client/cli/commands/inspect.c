@@ -103,11 +103,10 @@ static bool omit_cooldown(struct listing *listing, const struct redmutex_info *i
 	return listing->n_cooldowns > COOLDOWNS_SHOWN;
 }
 
-static void collect_item(redmutex_t *rm, const struct redmutex_info *item, void *arg)
+static void collect_item(redmutex_t *, const struct redmutex_info *item, void *arg)
 {
 	struct listing *listing = arg;
 
-	(void)rm;
 	if (!listing->all && item->slot <= 0 && lock_is_idle(item))
 		return;
 	if (omit_cooldown(listing, item))
@@ -124,11 +123,10 @@ struct list_scope {
 	bool has_bare_keys;	 /* every key of a database has the name of a lock */
 };
 
-static void note_section(redmutex_t *rm, const char *key, const char *value, void *arg)
+static void note_section(redmutex_t *, const char *key, const char *value, void *arg)
 {
 	struct list_scope *scope = arg;
 
-	(void)rm;
 	if (strcmp(key, "section") == 0) {
 		scope->is_pattern = strchr(value, '*') != NULL;
 		scope->is_any_name = strcmp(value, "*") == 0;
@@ -185,9 +183,8 @@ static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *lis
 	return EXIT_DONE;
 }
 
-static void json_row(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+static void json_row(redmutex_t *, const struct redmutex_info *info, void *arg)
 {
-	(void)rm;
 	json_array_next(arg);
 	json_info(info);
 	job_json(info);

@@ -100,12 +100,11 @@ static const char *copy_text(const char *text)
 	return check_allocation(strdup(text));
 }
 
-static int select_entry(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+static int select_entry(redmutex_t *, const struct redmutex_log_entry *entry, void *arg)
 {
 	struct log_selection *selection = arg;
 	struct redmutex_log_entry *copy;
 
-	(void)rm;
 	/* Entries are ordered by their end, so all further ones are older, too. */
 	if (entry->start_ms < selection->since_ms - entry->held_ms)
 		return 1;
@@ -198,9 +197,8 @@ static void print_table(const struct log_selection *selection)
 }
 
 /* A history that cannot be written would suggest that nothing has run. */
-static void warn_if_unwritable(redmutex_t *rm, const char *key, const char *value, void *arg)
+static void warn_if_unwritable(redmutex_t *, const char *key, const char *value, void *)
 {
-	(void)rm, (void)arg;
 	if (strcmp(key, "warning") == 0 && strstr(value, PROTO_TEXT_NO_HISTORY) == value)
 		print_error("warning: %s", printable(value).s);
 }
@@ -250,11 +248,10 @@ static void search_section(struct history_search *search, const char *section)
 	search->is_found = false;
 }
 
-static void search_item(redmutex_t *rm, const char *key, const char *value, void *arg)
+static void search_item(redmutex_t *, const char *key, const char *value, void *arg)
 {
 	struct history_search *search = arg;
 
-	(void)rm;
 	if (strcmp(key, "section") == 0 && search->name != NULL)
 		search_section(search, value);
 	else if (strcmp(key, "shared_history") == 0 && search->is_relevant)

@@ -125,9 +125,8 @@ static struct verdict combine(struct verdict age, struct verdict lock)
 	return age;
 }
 
-static void note_drain(redmutex_t *rm, const char *key, const char *value, void *arg)
+static void note_drain(redmutex_t *, const char *key, const char *value, void *arg)
 {
-	(void)rm;
 	if (strcmp(key, "drained") == 0)
 		text_add(arg, "; this host is drained for another %s",
 			 time_text(strtoll(value, NULL, 10)).s);
@@ -219,17 +218,15 @@ static bool is_number(const char *value)
 	return rest > value && *rest == '\0';
 }
 
-static void print_metric(redmutex_t *rm, const char *metric, const char *value, void *arg)
+static void print_metric(redmutex_t *, const char *metric, const char *value, void *)
 {
-	(void)rm, (void)arg;
 	printf("%s %s\n", metric, value);
 }
 
-static void json_metric(redmutex_t *rm, const char *metric, const char *value, void *arg)
+static void json_metric(redmutex_t *, const char *metric, const char *value, void *arg)
 {
 	bool *begun = arg;
 
-	(void)rm;
 	putchar(*begun ? ',' : '{');
 	*begun = true;
 	json_string(metric);

@@ -84,11 +84,10 @@ static void add_waiter(struct queue_output *output, const struct redmutex_info *
 				      party_summary(&party).s});
 }
 
-static void on_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+static void on_waiter(redmutex_t *, const struct redmutex_info *waiter, void *arg)
 {
 	struct queue_output *output = arg;
 
-	(void)rm;
 	if (output->json) {
 		json_array_next(&output->array);
 		json_waiter(output->name, waiter);
@@ -104,11 +103,10 @@ struct name_list {
 	size_t n, size;
 };
 
-static void collect_name(redmutex_t *rm, const struct redmutex_info *item, void *arg)
+static void collect_name(redmutex_t *, const struct redmutex_info *item, void *arg)
 {
 	struct name_list *list = arg;
 
-	(void)rm;
 	if (item->members >= 0 || item->slot > 0)
 		return;
 	if (info_is_quiet_cooldown(item))
@@ -246,11 +244,10 @@ static bool has_pid(const struct redmutex_info *waiter, int64_t pid)
 	return party.pid == pid;
 }
 
-static void select_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+static void select_waiter(redmutex_t *, const struct redmutex_info *waiter, void *arg)
 {
 	struct selection *selection = arg;
 
-	(void)rm;
 	if (selection->pid > 0 ? !has_pid(waiter, selection->pid)
 			       : !has_position(selection->inv, waiter->place))
 		return;

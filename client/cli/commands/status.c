@@ -160,9 +160,8 @@ static void collect_item(void *arg, const char *key, const char *value)
 	collect_section(status, key, value);
 }
 
-static void on_item(redmutex_t *rm, const char *key, const char *value, void *arg)
+static void on_item(redmutex_t *, const char *key, const char *value, void *arg)
 {
-	(void)rm;
 	collect_item(arg, key, value);
 }
 
@@ -237,9 +236,8 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	}
 }
 
-static int stop_reading(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+static int stop_reading(redmutex_t *, const struct redmutex_log_entry *, void *)
 {
-	(void)rm, (void)entry, (void)arg;
 	return 1;
 }
 

@@ -72,11 +72,10 @@ static void sort_locks(struct lock_batch *batch)
 	qsort(batch->entries, batch->n, sizeof(*batch->entries), compare);
 }
 
-static void collect_item(redmutex_t *rm, const struct redmutex_info *item, void *arg)
+static void collect_item(redmutex_t *, const struct redmutex_info *item, void *arg)
 {
 	struct top *top = arg;
 
-	(void)rm;
 	if (item->slot <= 0) {
 		top->n_seen++;
 		top->n_used += in_use(item);
@@ -89,13 +88,12 @@ static void collect_item(redmutex_t *rm, const struct redmutex_info *item, void 
 	lock_batch_add(&top->batch, item);
 }
 
-static void collect_counter(redmutex_t *rm, const char *metric, const char *text, void *arg)
+static void collect_counter(redmutex_t *, const char *metric, const char *text, void *arg)
 {
 	struct top *top = arg;
 	const double value = strtod(text, NULL);
 	const double seconds = (double)(redmutex_now_us() - top->counted_us) / 1e6;
 
-	(void)rm;
 	for (size_t i = 0; i < ARRAY_SIZE(rates); i++) {
 		if (strcmp(metric, rates[i].metric) != 0)
 			continue;
@@ -150,11 +148,10 @@ struct top_rows {
 	size_t max; /* that fit on the screen */
 };
 
-static void add_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+static void add_waiter(redmutex_t *, const struct redmutex_info *waiter, void *arg)
 {
 	struct top_rows *rows = arg;
 
-	(void)rm;
 	if (waiter->place <= WAITERS_SHOWN && rows->table.n_rows < rows->max)
 		lock_table_add_waiter(&rows->table, waiter);
 }

@@ -16,9 +16,8 @@
 
 enum { REAP_MS = 1000 };
 
-static void print_warning(const char *text, void *arg)
+static void print_warning(const char *text, void *)
 {
-	(void)arg;
 	printf("warning %s\n", visible(text).s);
 	fflush(stdout); /* the login may continue for minutes */
 }

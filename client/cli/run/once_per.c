@@ -241,11 +241,10 @@ static bool await_previous_mark(struct run *run, struct lock_wait *wait)
 	return is_held;
 }
 
-static void on_pong(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+static void on_pong(redmutex_t *, const struct redmutex_result *, void *arg)
 {
 	struct run *run = arg;
 
-	(void)rm, (void)result;
 	run->pong_us = redmutex_now_us();
 }
 

@@ -94,9 +94,8 @@ void record_job(const struct run *run, int status)
 		redmutex_set_job(run->conn->rm, command, directory, status);
 }
 
-static int stop_reading(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+static int stop_reading(redmutex_t *, const struct redmutex_log_entry *, void *)
 {
-	(void)rm, (void)entry, (void)arg;
 	return 1;
 }
 

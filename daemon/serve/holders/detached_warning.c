@@ -42,14 +42,12 @@ static void warn_guard(const struct session *waiter, const struct lock *job)
 	free(text);
 }
 
-static void on_due(evutil_socket_t fd, short what, void *arg)
+static void on_due(evutil_socket_t, short, void *arg)
 {
 	struct call *call = arg;
 	struct session *session = call->session;
 	const struct lock *job;
 
-	(void)fd;
-	(void)what;
 	server_tick(session->server);
 	if (!call->open || call->request.state != REQUEST_WAITING || session->state != SESSION_LIVE)
 		return;

@@ -27,11 +27,10 @@ static void unread_proof_close(struct unread_proof *unread)
 }
 
 /* The socket becomes writable again each time that the client reads a buffer, or drops it. */
-static void writable_cb(evutil_socket_t fd, short what, void *arg)
+static void writable_cb(evutil_socket_t fd, short, void *arg)
 {
 	struct unread_proof *unread = arg;
 
-	(void)what;
 	server_tick(unread->server);
 	if (!socket_has_unread_output(fd))
 		unread_proof_close(unread);

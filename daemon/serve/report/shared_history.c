@@ -179,12 +179,10 @@ static void send_queued(struct shared_history *log)
 	}
 }
 
-static void timer_cb(evutil_socket_t fd, short what, void *arg)
+static void timer_cb(evutil_socket_t, short, void *arg)
 {
 	struct shared_history *log = arg;
 
-	(void)fd;
-	(void)what;
 	server_tick(log->server);
 	log->due_us = CLOCK_NEVER;
 	if (log->has_new) {

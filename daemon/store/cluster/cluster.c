@@ -29,11 +29,10 @@ void cluster_notify(struct cluster *cluster, enum store_event event)
 
 /* ------------------------------------------------------------------ nodes */
 
-static void node_event(struct store_listener *listener, struct store *store, enum store_event event)
+static void node_event(struct store_listener *listener, struct store *, enum store_event event)
 {
 	struct node *node = container_of(listener, struct node, listener);
 
-	(void)store;
 	cluster_notify(node->cluster, event);
 }
 
@@ -355,12 +354,10 @@ static void cluster_gather_watches(struct cluster *cluster)
 		watcher_hand_over(redis_watcher(node->store), cluster_watcher, cluster);
 }
 
-static void cluster_pause_cb(evutil_socket_t fd, short what, void *arg)
+static void cluster_pause_cb(evutil_socket_t, short, void *arg)
 {
 	struct cluster *cluster = arg;
 
-	(void)fd;
-	(void)what;
 	/* Only wake the event loop: its next flush sends the parked ops. */
 	store_env_tick(cluster->env);
 }

@@ -113,11 +113,10 @@ static void judge_opened(struct conn *conn)
 	resp_command(&conn->out, "CLUSTER NODES", 0);
 }
 
-static void judge_closed(struct conn *conn, const char *why)
+static void judge_closed(struct conn *conn, const char *)
 {
 	struct judge *judge = judge_of(conn);
 
-	(void)why;
 	judge->is_asked = false;
 }
 
@@ -165,9 +164,8 @@ static void judge_woken(struct conn *conn)
 	judge->view = NULL;
 }
 
-static bool judge_gives_up(struct conn *conn)
+static bool judge_gives_up(struct conn *)
 {
-	(void)conn;
 	return true;
 }
 

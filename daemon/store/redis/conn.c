@@ -560,15 +560,15 @@ static void probe_opened(struct conn *probe)
 	resp_command(&probe->out, "PING", 0);
 }
 
-static void probe_reply(struct conn *probe, const redisReply *reply)
+static void probe_reply(struct conn *probe, const redisReply *)
 {
-	(void)reply; /* an error is an answer, too */
+	/* An error is an answer, too. */
 	probe_overtake(probe);
 }
 
-static void probe_closed(struct conn *probe, const char *why)
+static void probe_closed(struct conn *probe, const char *)
 {
-	(void)why; /* the owner's next attempt runs into the same refusal, and reports it */
+	/* The owner's next attempt runs into the same refusal, and reports it. */
 	if (probe->lasting)
 		probe_overtake(probe);
 }
@@ -650,12 +650,10 @@ static void conn_time_out(struct conn *conn)
 		conn_report_and_probe(conn);
 }
 
-static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
+static void conn_timer_cb(evutil_socket_t, short, void *arg)
 {
 	struct conn *conn = arg;
 
-	(void)fd;
-	(void)what;
 	store_env_tick(conn->env);
 	if (conn->state == CONN_CLOSED || conn->established)
 		conn->class->woken(conn);
@@ -721,13 +719,12 @@ void conn_flush_later(struct conn *conn)
 	event_add(&conn->write_event, NULL);
 }
 
-static void conn_write_cb(evutil_socket_t fd, short what, void *arg)
+static void conn_write_cb(evutil_socket_t fd, short, void *arg)
 {
 	struct conn *conn = arg;
 	int error = 0;
 	socklen_t len = sizeof(error);
 
-	(void)what;
 	store_env_tick(conn->env);
 	if (conn->state == CONN_OPEN) {
 		conn_flush(conn);
@@ -849,12 +846,10 @@ bool conn_poll(struct conn *conn)
 	return generation == conn->generation;
 }
 
-static void conn_read_cb(evutil_socket_t fd, short what, void *arg)
+static void conn_read_cb(evutil_socket_t, short, void *arg)
 {
 	struct conn *conn = arg;
 
-	(void)fd;
-	(void)what;
 	store_env_tick(conn->env);
 	/* Read only once, so that other connections don't starve. The loop calls again for more. */
 	if (conn->state == CONN_SECURING)

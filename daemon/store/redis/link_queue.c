@@ -180,13 +180,11 @@ static void link_time_out(struct link *link)
 	link_fail(link, text, false);
 }
 
-void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
+void link_deadline_cb(evutil_socket_t, short, void *arg)
 {
 	struct link *link = arg;
 	int64_t now_us;
 
-	(void)fd;
-	(void)what;
 	store_env_tick(link->setup->env);
 	if (link_reply_deadline_us(link) <= link_now_us(link))
 		conn_poll(&link->conn);

@@ -47,12 +47,10 @@ static void replicas_plan_probe(struct replicas *replicas)
 		event_del(&replicas->probe_timer);
 }
 
-static void replicas_probe_cb(evutil_socket_t fd, short what, void *arg)
+static void replicas_probe_cb(evutil_socket_t, short, void *arg)
 {
 	struct replicas *replicas = arg;
 
-	(void)fd;
-	(void)what;
 	store_env_tick(replicas->setup.env);
 	if (!replicas->failed_link &&
 	    !replica_rule_begin_probe(&replicas->rule, replicas_now_us(replicas)))

@@ -215,13 +215,12 @@ static void lookup_end(struct lookup *lookup)
 	n_lookups--;
 }
 
-static void lookup_cb(evutil_socket_t fd, short what, void *arg)
+static void lookup_cb(evutil_socket_t, short what, void *arg)
 {
 	struct lookup *lookup = arg;
 	struct resolver *resolver;
 	char error[256];
 
-	(void)fd;
 	store_env_tick(lookup->env);
 	if (!(what & EV_READ) && !lookup->is_kept) { /* it is still running */
 		if (!failure_find(lookup->host))

@@ -310,9 +310,9 @@ static void ear_reply(struct conn *conn, const redisReply *reply)
 		peer->setup->class->announced(peer);
 }
 
-static void ear_closed(struct conn *conn, const char *why)
+static void ear_closed(struct conn *conn, const char *)
 {
-	(void)why; /* ask_closed() logs the reason */
+	/* ask_closed() logs the reason. */
 	conn_wake_in(conn, conn_next_pause_ms(conn));
 }
 

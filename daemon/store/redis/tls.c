@@ -119,13 +119,10 @@ static const char *last_reason(void)
 }
 
 /* A key with a passphrase is an error, since a daemon can't ask for one. */
-static int no_passphrase(char *buf, int size, int rwflag, void *arg)
+static int no_passphrase(char *, int, int, void *arg)
 {
 	struct tls *tls = arg;
 
-	(void)buf;
-	(void)size;
-	(void)rwflag;
 	tls->key_has_passphrase = true;
 	return -1;
 }

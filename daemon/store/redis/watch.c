@@ -156,11 +156,10 @@ void watcher_watch(struct watcher *watcher, struct store_watch *watch)
 	watcher_mark(channel);
 }
 
-void watcher_unwatch(struct store *store, struct store_watch *watch)
+void watcher_unwatch(struct store *, struct store_watch *watch)
 {
 	struct watcher_channel *channel = watch->private;
 
-	(void)store;
 	if (channel->cursor == watch)
 		channel->cursor = LIST_NEXT(watch, entry);
 	LIST_REMOVE(watch, entry);
@@ -617,9 +616,9 @@ static void watcher_reply(struct conn *conn, const redisReply *reply)
 	}
 }
 
-static void watcher_closed(struct conn *conn, const char *why)
+static void watcher_closed(struct conn *conn, const char *)
 {
-	(void)why; /* the links log the reason */
+	/* The links log the reason. */
 	watcher_set_down(watcher_of(conn));
 }
 

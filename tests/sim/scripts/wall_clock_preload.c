@@ -20,11 +20,10 @@ static void map_clock(void)
 	close(fd);
 }
 
-int gettimeofday(struct timeval *now, void *zone)
+int gettimeofday(struct timeval *now, void *)
 {
 	int64_t us;
 
-	(void)zone;
 	if (!now_us)
 		map_clock();
 	us = *now_us;
