@@ -104,7 +104,7 @@ struct options {
 	int exit_idle_s; /* -1: not given */
 };
 
-static _Noreturn void exit_with_hint(void)
+[[noreturn]] static void exit_with_hint(void)
 {
 	fputs("hint: see 'redmutexd --help'\n", stderr);
 	exit(EX_USAGE);

@@ -59,6 +59,6 @@ uint64_t bench_now_ns(void);
 void bench_count(struct bench_thread *thread, uint64_t begin_ns);
 
 /* Prints the message, and exits with 1. */
-void bench_die(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
+[[noreturn]] void bench_die(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

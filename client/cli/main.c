@@ -98,7 +98,7 @@ static const struct subcommand *find_subcommand(const char *name)
 	return NULL;
 }
 
-NORETURN static void refuse_subcommand(const struct invocation *inv, const char *name)
+[[noreturn]] static void refuse_subcommand(const struct invocation *inv, const char *name)
 {
 	struct suggestion suggestion = {.typed = name};
 

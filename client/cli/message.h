@@ -45,7 +45,7 @@ void erase_live_line(void);
 void *check_allocation(void *memory);
 
 /* finish - flush standard output and exit; with EXIT_OUTPUT if the output could not be written */
-NORETURN void finish(int status);
+[[noreturn]] void finish(int status);
 
 /* set_failure_status - make finish() replace every status above 1 by @status; 0: stop that */
 void set_failure_status(int status);

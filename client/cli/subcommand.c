@@ -48,7 +48,7 @@ void exit_with_version(void)
 	finish(EXIT_DONE);
 }
 
-NORETURN static void exit_with_help(const struct invocation *inv)
+[[noreturn]] static void exit_with_help(const struct invocation *inv)
 {
 	const struct subcommand *subcommand = inv->subcommand;
 

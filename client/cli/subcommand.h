@@ -56,9 +56,9 @@ struct invocation {
 void subcommand_parse(struct invocation *inv, const struct option_spec *specs, size_t n);
 
 /* usage_error - print an error in the arguments and exit. Without a HINT, the usage is the hint. */
-PRINTF(2) NORETURN void usage_error(const struct invocation *inv, const char *format, ...);
+[[noreturn]] PRINTF(2) void usage_error(const struct invocation *inv, const char *format, ...);
 
 /* exit_with_version - handle --version */
-NORETURN void exit_with_version(void);
+[[noreturn]] void exit_with_version(void);
 
 #endif

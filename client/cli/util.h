@@ -8,7 +8,6 @@
 #include "proto/basics.h"
 
 #define PRINTF(n) __attribute__((format(printf, n, n + 1)))
-#define NORETURN __attribute__((noreturn))
 
 /* after_ms - the time @ms from now, on the clock of redmutex_now_us() */
 static inline int64_t after_ms(int64_t ms)

@@ -14,7 +14,7 @@
 
 /* A new code goes to the end of proto/errors.def and gets the next number: numbers are the ABI. */
 #define ERROR(id, word, text, status)                                                              \
-	_Static_assert(REDMUTEX_E##id == -(int)PROTO_E_##id,                                       \
+	static_assert(REDMUTEX_E##id == -(int)PROTO_E_##id,                                       \
 		       "error codes in redmutex.h must match errors.def");
 #include "proto/errors.def"
 #undef ERROR
@@ -56,7 +56,7 @@ int redmutex_exit_status(int error)
 	return row_of(error).exit_status;
 }
 
-static _Thread_local struct {
+static thread_local struct {
 	const struct redmutex *rm;
 	char text[RM_TEXT_SIZE];
 } last;

@@ -107,7 +107,7 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		return true;
 	case VERB_RESUME:
 		rm_lease_resumed(rm, call->token, is_resumable(rm, reply));
-		__attribute__((fallthrough));
+		[[fallthrough]];
 	case VERB_INFO:
 	case VERB_DEQUEUE:
 		rm_reply_info(reply, call->name, info);

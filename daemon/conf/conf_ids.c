@@ -151,8 +151,8 @@ static char *group_format(const struct conf_row *row, const void *field)
 
 const struct conf_type conf_type_group = {CONF_PLAIN, group_parse, group_format};
 
-_Static_assert(sizeof(uid_t) == sizeof(uint32_t) && sizeof(gid_t) == sizeof(uint32_t),
-	       "uid_t and gid_t must be 32 bits wide");
+static_assert(sizeof(uid_t) == sizeof(uint32_t) && sizeof(gid_t) == sizeof(uint32_t),
+	      "uid_t and gid_t must be 32 bits wide");
 
 /* Return: the next name of a list, without spaces and quotes, or NULL if there are no more. */
 static char *name_next(char **rest, const char *separators)

@@ -42,9 +42,9 @@ static int64_t integer_get(const struct conf_row *row, const void *field)
 	return row->size == sizeof(uint32_t) ? *(const uint32_t *)field : *(const bool *)field;
 }
 
-_Static_assert(sizeof(enum handoff) == sizeof(uint32_t) &&
-		       sizeof(enum log_level) == sizeof(uint32_t),
-	       "configuration enums must be 32 bits wide");
+static_assert(sizeof(enum handoff) == sizeof(uint32_t) &&
+		      sizeof(enum log_level) == sizeof(uint32_t),
+	      "configuration enums must be 32 bits wide");
 
 static bool integer_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {

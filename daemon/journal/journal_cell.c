@@ -14,23 +14,23 @@
 #include "proto/name.h"
 #include "proto/proto.h"
 
-_Static_assert(sizeof(struct journal_cell) == JOURNAL_CELL_SIZE,
-	       "struct size must equal JOURNAL_CELL_SIZE");
-_Static_assert(sizeof(struct journal_more) == JOURNAL_CELL_SIZE,
-	       "struct size must equal JOURNAL_CELL_SIZE");
-_Static_assert(sizeof(((struct journal_cell *)0)->text) +
-			       JOURNAL_MORE_MAX * sizeof(((struct journal_more *)0)->text) >=
-		       JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
-	       "too few cells for the longest claim and note");
-_Static_assert(sizeof(struct journal_extra) + sizeof(uint64_t) <= JOURNAL_EXTRA_MAX,
-	       "JOURNAL_EXTRA_MAX is too small");
-_Static_assert((int)PROTO_NAME_MAX <= JOURNAL_NAME_MAX,
-	       "JOURNAL_NAME_MAX must be at least PROTO_NAME_MAX");
+static_assert(sizeof(struct journal_cell) == JOURNAL_CELL_SIZE,
+	      "struct size must equal JOURNAL_CELL_SIZE");
+static_assert(sizeof(struct journal_more) == JOURNAL_CELL_SIZE,
+	      "struct size must equal JOURNAL_CELL_SIZE");
+static_assert(sizeof(((struct journal_cell *)0)->text) +
+			      JOURNAL_MORE_MAX * sizeof(((struct journal_more *)0)->text) >=
+		      JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
+	      "too few cells for the longest claim and note");
+static_assert(sizeof(struct journal_extra) + sizeof(uint64_t) <= JOURNAL_EXTRA_MAX,
+	      "JOURNAL_EXTRA_MAX is too small");
+static_assert((int)PROTO_NAME_MAX <= JOURNAL_NAME_MAX,
+	      "JOURNAL_NAME_MAX must be at least PROTO_NAME_MAX");
 /* Padding has undefined values, so data under a checksum must have none. */
-_Static_assert(sizeof(struct journal_claim) == 8 + TOKEN_LEN + 4,
-	       "checksummed structs must not contain padding");
-_Static_assert(sizeof(struct journal_grant) == JOURNAL_BOOT_SIZE + 10 * 8 + 4 * 4 + TOKEN_LEN + 4,
-	       "checksummed structs must not contain padding");
+static_assert(sizeof(struct journal_claim) == 8 + TOKEN_LEN + 4,
+	      "checksummed structs must not contain padding");
+static_assert(sizeof(struct journal_grant) == JOURNAL_BOOT_SIZE + 10 * 8 + 4 * 4 + TOKEN_LEN + 4,
+	      "checksummed structs must not contain padding");
 
 /* ------------------------------------------------------------------ checksums */
 

@@ -12,11 +12,11 @@
 /* A kill between any two writes leaves a valid record, so it needs no checksum. */
 struct journal_drain {
 	unsigned char boot[JOURNAL_BOOT_SIZE];
-	_Alignas(8) _Atomic int64_t until_us;
+	alignas(8) _Atomic int64_t until_us;
 };
 
-_Static_assert(STATE_FILE_ORIGIN_AT + sizeof(struct journal_origin) <= STATE_FILE_DRAIN_AT,
-	       "the origin overlaps the drain");
+static_assert(STATE_FILE_ORIGIN_AT + sizeof(struct journal_origin) <= STATE_FILE_DRAIN_AT,
+	      "the origin overlaps the drain");
 
 static struct journal_drain *record_of(const struct journal_file *file)
 {

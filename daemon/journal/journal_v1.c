@@ -53,7 +53,7 @@ struct v1_grant {
 
 #define V1_HOLD UINT32_C(0x80000000)
 
-_Static_assert(3 * V1_PART_SIZE == STATE_FILE_V1_CELL_SIZE, "unexpected version 1 cell size");
+static_assert(3 * V1_PART_SIZE == STATE_FILE_V1_CELL_SIZE, "unexpected version 1 cell size");
 
 /* Finds a part of a cell. @cell: counted from 0. @part: 0: the claim; 1, 2: the grants */
 static const void *part_at(const char *file, size_t cell, size_t part)
@@ -123,14 +123,14 @@ static void put_grant(struct journal_space *space, uint32_t number, const struct
 	struct journal_grant grant = {.note_len = (uint32_t)note_len(old)};
 
 	/* Version 2 has a new member in front of `fence`, so two blocks are copied. */
-	_Static_assert(offsetof(struct v1_grant, fence) - offsetof(struct v1_grant, written_us) ==
-			       offsetof(struct journal_grant, hold_until_us) -
-				       offsetof(struct journal_grant, written_us),
-		       "v1_grant and journal_grant must match before fence");
-	_Static_assert(offsetof(struct v1_grant, note_len) - offsetof(struct v1_grant, fence) ==
-			       offsetof(struct journal_grant, token) + TOKEN_LEN -
-				       offsetof(struct journal_grant, fence),
-		       "v1_grant and journal_grant must match from fence onward");
+	static_assert(offsetof(struct v1_grant, fence) - offsetof(struct v1_grant, written_us) ==
+			      offsetof(struct journal_grant, hold_until_us) -
+				      offsetof(struct journal_grant, written_us),
+		      "v1_grant and journal_grant must match before fence");
+	static_assert(offsetof(struct v1_grant, note_len) - offsetof(struct v1_grant, fence) ==
+			      offsetof(struct journal_grant, token) + TOKEN_LEN -
+				      offsetof(struct journal_grant, fence),
+		      "v1_grant and journal_grant must match from fence onward");
 	memcpy(grant.boot, old->boot, sizeof(grant.boot));
 	memcpy(&grant.written_us, &old->written_us,
 	       offsetof(struct v1_grant, fence) - offsetof(struct v1_grant, written_us));

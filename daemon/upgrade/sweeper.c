@@ -31,7 +31,7 @@ static int sweeper_main(void *arg)
 
 void sweeper_start(struct sweeper *sweeper)
 {
-	static _Alignas(16) char stack[64 << 10];
+	static alignas(16) char stack[64 << 10];
 	char text[16];
 	pid_t pid;
 

@@ -300,7 +300,7 @@ static char **trial_environment(void)
 	size_t n = 0;
 	char **out;
 
-	_Static_assert(TRIAL_FD == 3, "TRIAL_FD must match REDMUTEXD_HANDOVER_FD");
+	static_assert(TRIAL_FD == 3, "TRIAL_FD must match REDMUTEXD_HANDOVER_FD");
 	while (environ[n])
 		n++;
 	out = xcalloc(n + 2, sizeof(*out));
@@ -324,7 +324,7 @@ struct trial_setup {
  * Runs in the child, which shares the daemon's memory, so it makes only system calls. The new
  * program inherits two files: the state, and one for its output.
  */
-static _Noreturn void trial_exec(const struct trial_setup *start)
+[[noreturn]] static void trial_exec(const struct trial_setup *start)
 {
 	const struct rlimit output_limit = {1 << 20, 1 << 20};
 	const struct sigaction action = {.sa_handler = SIG_DFL};

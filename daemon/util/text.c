@@ -75,7 +75,7 @@ bool address_valid(const char *text)
 	char host[INET6_ADDRSTRLEN], port[6];
 	int family = AF_INET6, end = 0;
 
-	_Static_assert(sizeof(host) == 46, "buffer size must match the sscanf() field widths");
+	static_assert(sizeof(host) == 46, "buffer size must match the sscanf() field widths");
 	if (sscanf(text, "[%45[^]]]:%5[0-9]%n", host, port, &end) < 2) {
 		family = AF_INET;
 		if (sscanf(text, "%45[^:]:%5[0-9]%n", host, port, &end) < 2)

@@ -19,7 +19,7 @@ void shell_setup(void);
 void shell_teardown(void);
 
 /* Replaces this process by a shell. In the text, $X is redmutex, and $R is `exec` redmutex. */
-void exec_shell(const char *text) __attribute__((noreturn));
+[[noreturn]] void exec_shell(const char *text);
 pid_t start(const char *text);
 /* Waits for the end of the process. Return: the exit status; 1000 + N after signal N. */
 int status_of(pid_t pid);

@@ -81,8 +81,8 @@ struct machine {
 };
 
 /* Reports a broken promise with the seed, and exits with 1. */
-void machine_fail(const struct machine *machine, const char *format, ...)
-	__attribute__((format(printf, 2, 3), noreturn));
+[[noreturn]] void machine_fail(const struct machine *machine, const char *format, ...)
+	__attribute__((format(printf, 2, 3)));
 struct mutex *machine_mutex(const struct machine *machine);
 bool mutex_is_at_other_key(const struct mutex *mutex);
 

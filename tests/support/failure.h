@@ -98,7 +98,7 @@ static inline int failure_list_calls(struct failure_call calls[FAILURE_CALLS_MAX
 	return n;
 }
 
-__attribute__((noreturn, format(printf, 4, 5))) static inline void failure_report(
+[[noreturn]] __attribute__((format(printf, 4, 5))) static inline void failure_report(
 	const char *file, int line, const char *assertion, const char *format, ...)
 {
 	const int srcdir_len = (int)(strlen(__FILE__) - strlen("tests/support/failure.h"));
@@ -146,6 +146,6 @@ __attribute__((noreturn, format(printf, 4, 5))) static inline void failure_repor
 	NO_TAIL_CALLS static void test##_fn(int _i);                                               \
 	static const TTest test[] = {                                                              \
 		{.name = #test, .fn = test##_fn, .file = __FILE__, .line = __LINE__}};             \
-	static void test##_fn(int _i __attribute__((unused)))
+	static void test##_fn([[maybe_unused]] int _i)
 
 #endif

@@ -360,7 +360,7 @@ static void print_reply(FILE *out, const redisReply *reply)
 		break;
 	case REDIS_REPLY_ERROR:
 		fputs("(error) ", out);
-		/* fall through */
+		[[fallthrough]];
 	default:
 		fwrite(reply->str, 1, (size_t)reply->len, out);
 		break;

@@ -136,7 +136,7 @@ static void write_grant(struct client *client, const char *name, long long asked
 static const char *let_go(struct client *client, const char *name, const struct redmutex_lock *lock)
 {
 	static const char lost[] = "the lock was lost: ";
-	static _Thread_local char reason[16];
+	static thread_local char reason[16];
 	int error = redmutex_check(client->rm, lock->lock, NULL);
 	const char *text;
 

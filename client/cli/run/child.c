@@ -135,7 +135,7 @@ static int report_failure(const struct run *run, int error)
 
 int child_start(struct run *run)
 {
-	static _Alignas(16) char stack[WITNESS_STACK_SIZE];
+	static alignas(16) char stack[WITNESS_STACK_SIZE];
 	volatile int error = 0; /* set by the child, which shares the memory until it executes */
 	pid_t pid;
 

@@ -60,7 +60,8 @@ static int64_t number_of(struct period period)
 	return start_s * 10000000 + (period.end_s - start_s);
 }
 
-NORETURN static void refuse_zone(const struct invocation *inv, const char *zone, const char *where)
+[[noreturn]] static void refuse_zone(const struct invocation *inv, const char *zone,
+				     const char *where)
 {
 	const bool has_tzdata = time_zone_is_installed("America/New_York");
 

@@ -42,7 +42,7 @@
 #define TAILQ_FOREACH LIST_FOREACH
 
 /* The element whose `next` is at `at`, found by the `link` behind it. NULL: `at` is in a head. */
-#define QUEUE_OWNER(at) (**(__typeof__(at) *)((at) + 1))
+#define QUEUE_OWNER(at) (**(typeof(at) *)((at) + 1))
 #define TAILQ_LAST(head, name) QUEUE_OWNER((head)->link)
 #define TAILQ_PREV(element, name, field) QUEUE_OWNER((element)->field.link)
 #define TAILQ_FOREACH_REVERSE(element, head, name, field)                                          \
@@ -52,8 +52,8 @@
 /* Inserts at the pointer `at`. `end`: the `link` of a tail queue's head, or NULL. */
 #define QUEUE_INSERT(at, element, field, end)                                                      \
 	do {                                                                                       \
-		__typeof__(at) at_ = (at), *end_ = (end);                                          \
-		__typeof__(*at_) new_ = (element);                                                 \
+		typeof(at) at_ = (at), *end_ = (end);                                          \
+		typeof(*at_) new_ = (element);                                                 \
                                                                                                    \
 		new_->field.next = *at_;                                                           \
 		new_->field.link = at_;                                                            \
@@ -78,7 +78,7 @@
 
 #define QUEUE_REMOVE(element, field, end)                                                          \
 	do {                                                                                       \
-		__typeof__((element)->field.link) at_ = (element)->field.link, *end_ = (end);      \
+		typeof((element)->field.link) at_ = (element)->field.link, *end_ = (end);      \
                                                                                                    \
 		*at_ = (*at_)->field.next;                                                         \
 		if (*at_)                                                                          \

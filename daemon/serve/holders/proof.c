@@ -39,7 +39,7 @@ struct directory {
 	dev_t device;
 };
 
-_Static_assert(sizeof(off_t) == sizeof(uint64_t), "off_t must be 64 bits wide");
+static_assert(sizeof(off_t) == sizeof(uint64_t), "off_t must be 64 bits wide");
 
 static uint64_t low_bits(uint64_t number, unsigned n)
 {

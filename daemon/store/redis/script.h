@@ -64,7 +64,7 @@ enum script_outcome {
 
 /* A refusal has this many bytes of the key's value. */
 enum { SCRIPT_PREFIX_LEN = 45 };
-_Static_assert(SCRIPT_PREFIX_LEN == TOKEN_LEN + 1, "see store_value_is_foreign()");
+static_assert(SCRIPT_PREFIX_LEN == TOKEN_LEN + 1, "see store_value_is_foreign()");
 
 /* The byte of a selected slot in a mask. */
 #define SCRIPT_SELECTED '1'
