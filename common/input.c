@@ -5,6 +5,7 @@
 #include "common/input.h"
 
 #include <limits.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -44,8 +45,7 @@ static void add_number(int64_t *us, const char *at, const char *end, int64_t uni
 	bool has_rest = false;
 
 	for (; at < end && *at != '.'; at++) {
-		if (__builtin_mul_overflow(whole, 10, &whole) ||
-		    __builtin_add_overflow(whole, *at - '0', &whole))
+		if (ckd_mul(&whole, whole, 10) || ckd_add(&whole, whole, *at - '0'))
 			whole = INT64_MAX / 10;
 	}
 	for (at++; at < end; at++) {
@@ -54,8 +54,7 @@ static void add_number(int64_t *us, const char *at, const char *end, int64_t uni
 		has_rest |= scale == 0 && *at != '0';
 	}
 	part = ((part + has_rest) * unit + one - 1) / one;
-	if (__builtin_mul_overflow(whole, unit, &whole) ||
-	    __builtin_add_overflow(whole, part, &whole) || __builtin_add_overflow(*us, whole, us))
+	if (ckd_mul(&whole, whole, unit) || ckd_add(&whole, whole, part) || ckd_add(us, *us, whole))
 		*us = INT64_MAX;
 }
 

@@ -4,6 +4,7 @@
 
 #include "proto/number.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 bool number_parse(struct span word, int64_t min, int64_t max, int64_t *out)
@@ -15,8 +16,8 @@ bool number_parse(struct span word, int64_t min, int64_t max, int64_t *out)
 	for (size_t i = 0; i < word.len; i++) {
 		int digit = word.at[i] - '0';
 
-		if (digit < 0 || digit > 9 || __builtin_mul_overflow(number, 10, &number) ||
-		    __builtin_add_overflow(number, digit, &number))
+		if (digit < 0 || digit > 9 || ckd_mul(&number, number, 10) ||
+		    ckd_add(&number, number, digit))
 			return false;
 	}
 	if (number < min || number > max)
