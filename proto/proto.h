@@ -28,10 +28,10 @@ enum {
 /* Clients refuse a daemon of an earlier release. */
 #define PROTO_OLDEST_RELEASE "1.0.8"
 
-#define PROTO_TTL_MIN_MS INT64_C(10)
-#define PROTO_TTL_MAX_MS INT64_C(315360000000) /* ten years */
-#define PROTO_WAIT_FOREVER INT64_MAX
-#define PROTO_GOODBYE_MS INT64_C(5000) /* how long an exit waits for the store */
+constexpr int64_t PROTO_TTL_MIN_MS = 10;
+constexpr int64_t PROTO_TTL_MAX_MS = 315360000000; /* ten years */
+constexpr int64_t PROTO_WAIT_FOREVER = INT64_MAX;
+constexpr int64_t PROTO_GOODBYE_MS = 5000; /* how long an exit waits for the store */
 
 enum verb {
 #define VERB(id, word, min, max, traits) VERB_##id,

@@ -14,7 +14,7 @@
 #include "proto/error_texts.h"
 
 /* A renewed lock in the daemon's memory has a nominal lease, of which at least this is left. */
-#define NOMINAL_LEASE_MS (15 * INT64_C(86400000))
+constexpr int64_t NOMINAL_LEASE_MS = 15 * INT64_C(86400000);
 
 enum { KNOWN_USERS = 256 };
 

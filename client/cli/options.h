@@ -7,8 +7,8 @@
 
 #include "client/cli/text.h"
 
-#define TIME_MAX_MS INT64_C(315360000000) /* the longest wait, lease or grace: ten years */
-#define DAY_MS INT64_C(86400000)
+constexpr int64_t TIME_MAX_MS = 315360000000; /* the longest wait, lease or grace: ten years */
+constexpr int64_t DAY_MS = 86400000;
 
 enum option_type {
 	OPTION_TYPE_BOOL,   /* sets a bool */

@@ -23,9 +23,9 @@
 #include "proto/line.h"
 
 /* Without a daemon, nothing reports a loss. So a check then trusts a lease for only this long. */
-#define UNCONFIRMED_US INT64_C(60000000)
+constexpr int64_t UNCONFIRMED_US = 60000000;
 /* That time may be over when the end of the daemon is noticed. A restart still gets this long. */
-#define RESTART_US INT64_C(5000000)
+constexpr int64_t RESTART_US = 5000000;
 
 /*
  * Return: the rest of a lease in ms, or 0 if the lock is not held any more, or this is not known.

@@ -18,7 +18,7 @@
 #include "common/user_socket.h"
 #include "proto/basics.h"
 
-#define HASH_START UINT64_C(0xcbf29ce484222325)
+constexpr uint64_t HASH_START = 0xcbf29ce484222325;
 
 enum {
 	DOORBELL_MS = 1000,

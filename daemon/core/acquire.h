@@ -12,7 +12,7 @@
 #include "core/state.h"
 
 /* How much time a daemon has to give up a lingering claim that another daemon asks for. */
-#define GIVE_UP_US (20 * MS_US)
+constexpr int64_t GIVE_UP_US = 20 * MS_US;
 
 void watch_stop(struct mutex *mutex);
 /* Subscribes to the mutex's channel if its messages are needed, or plans to unsubscribe. */

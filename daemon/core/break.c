@@ -18,7 +18,7 @@
  * BREAK may leave the deleted value on some servers of a quorum, for a time that is not known.
  * After this time, the value counts as expired.
  */
-#define BROKEN_US (3600 * SECOND_US)
+constexpr int64_t BROKEN_US = 3600 * SECOND_US;
 
 void break_start(struct mutex *mutex, struct lock_request *request)
 {

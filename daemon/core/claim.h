@@ -13,7 +13,7 @@
 /* Clients see the fence claim.fence * FENCE_STEP + claim.passes_in_lease. */
 #define FENCE_STEP 1024
 /* A mark (once.h) without a period lasts at least this long, so that all waiters get to see it. */
-#define MARK_MIN_US (5 * SECOND_US)
+constexpr int64_t MARK_MIN_US = 5 * SECOND_US;
 
 struct claim {
 	char value[TOKEN_SIZE]; /* empty: there is no claim */

@@ -8,11 +8,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MS_US INT64_C(1000)
-#define SECOND_US (1000 * MS_US)
+constexpr int64_t MS_US = 1000;
+constexpr int64_t SECOND_US = 1000 * MS_US;
 
 /* A time that never comes. */
-#define CLOCK_NEVER INT64_MAX
+constexpr int64_t CLOCK_NEVER = INT64_MAX;
 
 struct clock {
 	/* Microseconds since an arbitrary moment. Never goes back, and includes time in suspend. */

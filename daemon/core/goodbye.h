@@ -8,9 +8,9 @@
 #include "core/lock_request.h"
 
 /* The lease of a lock whose holder is about to exit. */
-#define GOODBYE_TTL_MS INT64_C(5000)
+constexpr int64_t GOODBYE_TTL_MS = 5000;
 /* Outlasts a shutdown, in which systemd gives 90 s to units, and then 90 s to other processes. */
-#define SHUTDOWN_TTL_MS INT64_C(300000)
+constexpr int64_t SHUTDOWN_TTL_MS = 300000;
 
 /* Releases the lock as if its owner had ended. */
 void lock_give_up(struct lock *lock);

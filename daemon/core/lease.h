@@ -15,12 +15,12 @@
  * bits of milliseconds that poll(2) takes, so clients can use the lease as a timeout. The odd
  * millisecond tells it from a lease of 24 days that a client has requested.
  */
-#define LEASE_LASTING_MS (24 * INT64_C(86400000) + 1)
+constexpr int64_t LEASE_LASTING_MS = 24 * INT64_C(86400000) + 1;
 /* The same lease in the state files of release 0.4.0. */
-#define LEASE_LASTING_0_4_MS INT64_C(100000000000)
+constexpr int64_t LEASE_LASTING_0_4_MS = 100000000000;
 
 /* The longest lease that the state file and upgrade records can describe: ten years. */
-#define LEASE_MAX_MS INT64_C(315360000000)
+constexpr int64_t LEASE_MAX_MS = 315360000000;
 
 struct lease {
 	int64_t ttl_us;	 /* as requested */

@@ -15,7 +15,7 @@
 enum { LISTENERS_MAX = 256, LISTENERS_UNRENEWED_MAX = 128 };
 
 /* How long a holder gets to stop after its lock was taken from it. */
-#define GRACE_US (2 * SECOND_US)
+constexpr int64_t GRACE_US = 2 * SECOND_US;
 
 struct loss_listener {
 	struct mutex *mutex;

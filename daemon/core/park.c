@@ -9,7 +9,7 @@
 #include "core/slot.h"
 
 /* Between two looks for a mark. It is well below MARK_MIN_US, so no mark is missed. */
-#define MARK_CHECK_US SECOND_US
+constexpr int64_t MARK_CHECK_US = SECOND_US;
 
 /* ------------------------------------------------------------------ waiters */
 

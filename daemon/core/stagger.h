@@ -14,10 +14,10 @@
 #include "proto/basics.h"
 
 /* A step is the duration of the last attempt, clamped to these limits. */
-#define STAGGER_STEP_MIN_US (5 * MS_US)
-#define STAGGER_STEP_MAX_US (20 * MS_US)
+constexpr int64_t STAGGER_STEP_MIN_US = 5 * MS_US;
+constexpr int64_t STAGGER_STEP_MAX_US = 20 * MS_US;
 /* The delay is limited, since the subscribed daemons that it counts may no longer have waiters. */
-#define STAGGER_MAX_US (200 * MS_US)
+constexpr int64_t STAGGER_MAX_US = 200 * MS_US;
 
 struct stagger {
 	int64_t n_others;   /* other daemons that listen to the mutex's channel */

@@ -8,8 +8,8 @@
 
 #include "proto/basics.h"
 
-#define BACK_OFF_MIN_US INT64_C(20000)
-#define BACK_OFF_MAX_US INT64_C(1000000)
+constexpr int64_t BACK_OFF_MIN_US = 20000;
+constexpr int64_t BACK_OFF_MAX_US = 1000000;
 
 void store_command_submit(struct store_command *command, struct store *store, int64_t now_us)
 {

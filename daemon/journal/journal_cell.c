@@ -63,7 +63,7 @@ static uint64_t finish(uint64_t hash)
 	return hash > JOURNAL_MORE ? hash : JOURNAL_MORE + 1;
 }
 
-#define SEED UINT64_C(0x2545f4914f6cdd1d)
+constexpr uint64_t SEED = 0x2545f4914f6cdd1d;
 
 uint64_t journal_checksum(const void *data, size_t size)
 {

@@ -117,7 +117,7 @@ struct journal_more {
 };
 
 /* The first word of a struct journal_more. A checksum is never 0 or JOURNAL_MORE. */
-#define JOURNAL_MORE UINT64_C(1)
+constexpr uint64_t JOURNAL_MORE = 1;
 
 /* ------------------------------------------------------------------ writing */
 

@@ -51,7 +51,7 @@ struct v1_grant {
 	char note[];	   /* if V1_HOLD is set, an int64_t hold_until_us follows */
 };
 
-#define V1_HOLD UINT32_C(0x80000000)
+constexpr uint32_t V1_HOLD = 0x80000000;
 
 static_assert(3 * V1_PART_SIZE == STATE_FILE_V1_CELL_SIZE, "unexpected version 1 cell size");
 

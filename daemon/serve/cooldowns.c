@@ -20,7 +20,7 @@ enum {
 	WARNING_SIZE = 256,
 };
 
-#define LOG_INTERVAL_US (3600 * SECOND_US)
+constexpr int64_t LOG_INTERVAL_US = 3600 * SECOND_US;
 
 /* The records of an upgrade have these numbers. */
 enum cooldown_kind {

@@ -13,7 +13,7 @@
 #include "serve/session_output.h"
 #include "util/log.h"
 
-#define DEFAULT_TTL_US (3600 * SECOND_US)
+constexpr int64_t DEFAULT_TTL_US = 3600 * SECOND_US;
 
 enum { ITEMS_MAX = 200 }; /* the most locks that one reply lists */
 

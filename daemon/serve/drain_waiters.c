@@ -11,9 +11,9 @@
 #include "serve/session_output.h"
 #include "util/log.h"
 
-#define CHECK_US SECOND_US
+constexpr int64_t CHECK_US = SECOND_US;
 /* How long one batch of sessions may take. Each may need several reads of /proc. */
-#define BATCH_US (2 * MS_US)
+constexpr int64_t BATCH_US = 2 * MS_US;
 
 /* ------------------------------------------------------------------ holders */
 

@@ -41,7 +41,7 @@ enum { ACCEPTS_PER_TICK = 64, CONGESTED_PAUSE_US = 1000 };
 enum { FEW_CLIENTS = 8, SPARE_PART = 8 };
 
 /* The minimum interval between two log lines about refused clients. */
-#define WARNING_INTERVAL_US (10 * SECOND_US)
+constexpr int64_t WARNING_INTERVAL_US = 10 * SECOND_US;
 
 /* The daemon listens on at most one socket file and one abstract socket. */
 enum { SOCKETS_MAX = 2 };

@@ -16,7 +16,7 @@
 #include "serve/session_output.h"
 #include "util/log.h"
 
-#define WARN_EVERY_US (60 * SECOND_US)
+constexpr int64_t WARN_EVERY_US = 60 * SECOND_US;
 
 static int refuse_proof(struct session *session, struct span tag, const char *problem)
 {

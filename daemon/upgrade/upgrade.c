@@ -36,9 +36,9 @@
 #include "util/record.h"
 
 /* The longest wait for open store commands. The new program repeats the unanswered ones. */
-#define QUIESCE_US (200 * MS_US)
+constexpr int64_t QUIESCE_US = 200 * MS_US;
 /* The longest wait for a good moment to stop reading requests: see is_calm(). */
-#define CALM_US SECOND_US
+constexpr int64_t CALM_US = SECOND_US;
 /* Added to CALM_US for each mutex, so that a LIST in progress has time to end. */
 #define LIST_US 20
 

@@ -14,7 +14,7 @@
 #include "proto/basics.h"
 #include "tests/support/suite.h"
 
-#define MS INT64_C(1000)
+constexpr int64_t MS = 1000;
 
 static const struct {
 	int64_t ttl_ms, drift_us;

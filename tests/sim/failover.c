@@ -30,14 +30,14 @@
 
 enum { REPLICAS_MAX = 3, N_DAEMONS = 3 };
 
-#define TICK_US (50 * MS_US)
-#define TIMEOUT_US SECOND_US		 /* command_timeout_ms */
-#define BURST_MAX_US (20 * SECOND_US)	 /* less than REPLICA_PATIENCE_S */
-#define SETTLED_US (8 * SECOND_US)	 /* after this much calm, locks must work */
-#define REPL_TIMEOUT_US (60 * SECOND_US) /* the master then drops a silent replica */
-#define LOADING_US SECOND_US		 /* the last part of a copy */
+constexpr int64_t TICK_US = 50 * MS_US;
+constexpr int64_t TIMEOUT_US = SECOND_US;	    /* command_timeout_ms */
+constexpr int64_t BURST_MAX_US = 20 * SECOND_US;    /* less than REPLICA_PATIENCE_S */
+constexpr int64_t SETTLED_US = 8 * SECOND_US;	    /* after this much calm, locks must work */
+constexpr int64_t REPL_TIMEOUT_US = 60 * SECOND_US; /* the master then drops a silent replica */
+constexpr int64_t LOADING_US = SECOND_US;	    /* the last part of a copy */
 /* No judge misses a silent replica sooner: a cluster's masters need 1 s, and a sentinel 5 s. */
-#define NOTICE_MIN_US SECOND_US
+constexpr int64_t NOTICE_MIN_US = SECOND_US;
 
 struct replica {
 	bool is_alive;

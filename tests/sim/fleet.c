@@ -8,7 +8,7 @@
 
 /* Hosts first have to connect, subscribe and measure their round trips. */
 #define BEGIN_US (14 * SECOND)
-#define END_US (BEGIN_US + 30 * SECOND)
+constexpr int64_t END_US = BEGIN_US + 30 * SECOND;
 
 /* The least share of a client in percent, the longest wait in fair rounds, and a gap's length. */
 enum { SHARE_MIN = 80, ROUNDS_MAX = 3 };

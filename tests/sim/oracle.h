@@ -21,7 +21,7 @@
  */
 #include "world.h"
 
-#define MS INT64_C(1000)
+constexpr int64_t MS = 1000;
 #define SECOND (1000 * MS)
 
 static inline int64_t local_now(struct daemon *daemon)

@@ -10,8 +10,8 @@
 
 #include "proto/basics.h"
 
-#define GAP_US (STORE_TURN_MS * INT64_C(1000))
-#define GAP_EVERY_US INT64_C(5000000)
+constexpr int64_t GAP_US = STORE_TURN_MS * INT64_C(1000);
+constexpr int64_t GAP_EVERY_US = 5000000;
 
 static int64_t now_us(const struct sim_server *server)
 {

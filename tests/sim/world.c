@@ -19,7 +19,7 @@
 #include "restart.h"
 #include "util/alloc.h"
 
-#define MS INT64_C(1000)
+constexpr int64_t MS = 1000;
 #define SECOND (1000 * MS)
 
 /* ------------------------------------------------------------------ faults */

@@ -15,7 +15,7 @@
 enum { NONE, A, B }; /* masters, by their ports */
 enum { OPINIONS_MAX = 5 };
 
-#define START_US (1000 * SECOND_US)
+constexpr int64_t START_US = 1000 * SECOND_US;
 
 /* ------------------------------------------------------------------ replies */
 

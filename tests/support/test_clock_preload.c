@@ -15,7 +15,7 @@
 
 #include "tests/support/test_clock.h"
 
-#define SECOND_NS INT64_C(1000000000)
+constexpr int64_t SECOND_NS = 1000000000;
 
 static struct test_clock real_clock;
 static struct test_clock *shared = &real_clock;

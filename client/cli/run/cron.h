@@ -30,7 +30,7 @@ bool cron_is_meant(const char *text);
 bool cron_parse(const char *text, struct cron *cron, struct text *error);
 
 /* The rarest tick, February 29 on a Sunday, comes at least every 40 years. */
-#define TICK_SEARCH_MAX_S (INT64_C(50) * 365 * DAY_S)
+constexpr int64_t TICK_SEARCH_MAX_S = INT64_C(50) * 365 * DAY_S;
 
 /* cron_find_tick - the nearest tick in that direction; false if none is within that limit */
 bool cron_find_tick(const struct cron *cron, int64_t wall_s, enum direction direction,

@@ -8,8 +8,8 @@
 #include "util/record_row.h"
 
 /* Limits that keep sums of loaded values from overflowing. */
-#define TIME_MAX (INT64_MAX / 8)
-#define TTL_MAX_MS INT64_C(315360000000)
+constexpr int64_t TIME_MAX = INT64_MAX / 8;
+constexpr int64_t TTL_MAX_MS = 315360000000;
 
 extern const struct record_row claim_rows[];
 extern const struct record_row lock_rows[];

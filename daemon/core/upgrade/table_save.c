@@ -174,7 +174,7 @@ static void save_slot(struct table_saver *save, const struct slot *slot)
 }
 
 /* A mutex can be loaded later if none of its locks ends within this time. */
-#define QUIET_US (10 * SECOND_US)
+constexpr int64_t QUIET_US = 10 * SECOND_US;
 
 static bool slot_is_quiet(const struct slot *slot, int64_t until_us)
 {

@@ -24,11 +24,11 @@
  */
 enum { RANDOM_BITS = 44, FILE_ID_BITS = 16 };
 /* The file is one of FILES_MAX, and not of FILES_MIN. */
-#define PROOF_SPREAD (UINT64_C(1) << (RANDOM_BITS + FILE_ID_BITS))
+constexpr uint64_t PROOF_SPREAD = UINT64_C(1) << (RANDOM_BITS + FILE_ID_BITS);
 /* The file's id also depends on its mount: see has_locks_per_mount(). */
-#define PROOF_OF_MOUNT (PROOF_SPREAD << 1)
+constexpr uint64_t PROOF_OF_MOUNT = PROOF_SPREAD << 1;
 /* The file's id is a hash. In the state files of releases up to 0.8.0, it is the inode number. */
-#define PROOF_HASHED (PROOF_SPREAD << 2)
+constexpr uint64_t PROOF_HASHED = PROOF_SPREAD << 2;
 
 /* Each operation walks through all locks on a file, so a user with many clients gets more files. */
 enum { FILES_MIN = 16, FILES_MAX = 1024, CLIENTS_PER_FILE = 8 };

@@ -30,7 +30,7 @@ enum {
 };
 
 /* While a LIST searches stores, it sends EVENT SCANNING this often. */
-#define SCANNING_US SECOND_US
+constexpr int64_t SCANNING_US = SECOND_US;
 
 /* An INFO request to the store about one mutex. */
 struct look {

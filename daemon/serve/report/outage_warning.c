@@ -10,8 +10,8 @@
 #include "serve/session_output.h"
 #include "serve/state.h"
 
-#define CHECK_US (5 * SECOND_US)
-#define FIRST_WARNING_US (30 * SECOND_US)
+constexpr int64_t CHECK_US = 5 * SECOND_US;
+constexpr int64_t FIRST_WARNING_US = 30 * SECOND_US;
 
 /* Return: a mutex for which the session waits in vain, or NULL if there is none. */
 static const struct mutex *find_failing_mutex(const struct session *session)

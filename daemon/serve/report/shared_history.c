@@ -18,9 +18,9 @@ enum {
 	/* The server may read the whole key for a write. So after a burst, writes are paced. */
 	BURST_WRITES = 20,
 };
-#define PACE_US SECOND_US
-#define RETRY_US (5 * SECOND_US)
-#define BACKLOG_WAIT_US (3600 * SECOND_US)
+constexpr int64_t PACE_US = SECOND_US;
+constexpr int64_t RETRY_US = 5 * SECOND_US;
+constexpr int64_t BACKLOG_WAIT_US = 3600 * SECOND_US;
 
 struct batch {
 	struct shared_history *log;

@@ -7,7 +7,7 @@
 #include "store/quorum/internal.h"
 
 /* "Free" messages of different members within this time count as one release. */
-#define HEARD_US SECOND_US
+constexpr int64_t HEARD_US = SECOND_US;
 
 /* A member's subscription to a channel. */
 struct ear {

@@ -10,7 +10,7 @@
 #include "store/redis/server_error.h"
 
 /* The timeout of a WAIT behind another one. They add up if a replica fails. */
-#define FURTHER_WAIT_US (50 * MS_US)
+constexpr int64_t FURTHER_WAIT_US = 50 * MS_US;
 
 /* ------------------------------------------------------------------ commands */
 

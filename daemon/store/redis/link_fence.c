@@ -17,7 +17,7 @@
  *
  * A member of a quorum misses some grants, so quorum.c has further rules.
  */
-#define ORIGIN_US (10 * INT64_C(1000000))
+constexpr int64_t ORIGIN_US = 10000000;
 
 /*
  * Return: the token for store_fence.origin. It changes with each connection, and every

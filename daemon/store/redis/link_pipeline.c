@@ -18,7 +18,7 @@
 enum { WAITS_MAX = 3 };
 
 /* Enough for WAITS_MAX that an idle Redis ends late, and then for a verdict of the judges. */
-#define LEAST_LEFT_US (900 * MS_US)
+constexpr int64_t LEAST_LEFT_US = 900 * MS_US;
 
 bool link_may_pass_wait(const struct link *link)
 {

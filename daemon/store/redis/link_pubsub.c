@@ -9,7 +9,7 @@
 #include "util/alloc.h"
 
 /* How long a probe that has failed is not repeated. */
-#define PROBE_PAUSE_US (10 * SECOND_US)
+constexpr int64_t PROBE_PAUSE_US = 10 * SECOND_US;
 
 /*
  * Is a test PUBLISH sent before the op? Scripts ignore a refusal, but people must learn of it. The

@@ -7,29 +7,29 @@
 #include "proto/basics.h"
 
 /* A short WAIT. An idle Redis may end a WAIT this much late. */
-#define SLICE_US (100 * MS_US)
+constexpr int64_t SLICE_US = 100 * MS_US;
 /* The longest WAIT without judges. */
-#define OPTIONAL_US (400 * MS_US)
+constexpr int64_t OPTIONAL_US = 400 * MS_US;
 /* A replica may have come and gone between two counts that are further apart. */
-#define WATCHED_US (10 * SECOND_US)
+constexpr int64_t WATCHED_US = 10 * SECOND_US;
 /* A daemon without locks for this long is idle. One with a job each minute is not. */
-#define IDLE_US (90 * SECOND_US)
+constexpr int64_t IDLE_US = 90 * SECOND_US;
 /* What the judges said longer ago does not count. */
-#define VERDICT_US (5 * SECOND_US)
+constexpr int64_t VERDICT_US = 5 * SECOND_US;
 /* What they said this long before the connection to a new master counts. */
-#define FIRST_VERDICT_US (1500 * MS_US)
+constexpr int64_t FIRST_VERDICT_US = 1500 * MS_US;
 /* A sentinel may take this long to learn that a replica has its data. */
-#define JOINING_US (12 * SECOND_US)
+constexpr int64_t JOINING_US = 12 * SECOND_US;
 /* The pause after a verdict that has changed nothing. Hundreds of daemons may be asking. */
-#define VERDICT_PAUSE_US SECOND_US
+constexpr int64_t VERDICT_PAUSE_US = SECOND_US;
 /* The first such verdicts get no pause, since a cluster may show a dead replica as connected. */
 #define UNPAUSED_VERDICTS 3
 /* The pause between the tries of a replica that was too slow. */
-#define RETRY_US (10 * SECOND_US)
+constexpr int64_t RETRY_US = 10 * SECOND_US;
 /* The most time that counts between two shortfalls, since nobody knows what happened in between. */
-#define SHORTFALL_US (5 * SECOND_US)
+constexpr int64_t SHORTFALL_US = 5 * SECOND_US;
 /* Shortfalls that are further apart don't add up. */
-#define UNRELATED_US (60 * SECOND_US)
+constexpr int64_t UNRELATED_US = 60 * SECOND_US;
 
 static unsigned n_unexcused(const struct replica_counts *counts)
 {

@@ -14,8 +14,8 @@
 enum { PROBE_PAUSE_MS = 4000 };
 
 /* The pause between two censuses, and the same for a plain server that never had a replica. */
-#define CENSUS_US SECOND_US
-#define CENSUS_ALONE_US (60 * SECOND_US)
+constexpr int64_t CENSUS_US = SECOND_US;
+constexpr int64_t CENSUS_ALONE_US = 60 * SECOND_US;
 
 static int64_t replicas_now_us(const struct replicas *replicas)
 {
