@@ -64,18 +64,3 @@ calendar_sources = \
 	client/cli/run/cron.c \
 	client/cli/run/schedule.c \
 	client/cli/text.c
-
-# `redmutex completion` has the scripts inside.
-nodist_client_redmutex_SOURCES = client/cli/completion_texts.c
-nodist_client_libsingle_command_a_SOURCES = client/cli/completion_texts.c
-CLEANFILES += client/cli/completion_texts.c
-client/cli/completion_texts.c: client/completion/redmutex.bash client/completion/_redmutex \
-		client/completion/redmutex.fish
-	$(AM_V_GEN)$(MKDIR_P) client/cli && { \
-		echo '#include "client/cli/completion_texts.h"'; \
-		for pair in bash:redmutex.bash zsh:_redmutex fish:redmutex.fish; do \
-			echo "const char *const completion_$${pair%:*}[] = {"; \
-			$(SED) 's/[\\"?]/\\&/g; s/.*/"&",/' "$(srcdir)/client/completion/$${pair#*:}" || exit; \
-			echo '0};'; \
-		done; \
-	} >$@.tmp && mv $@.tmp $@

@@ -6,17 +6,26 @@
 #include <string.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/completion_texts.h"
 #include "client/cli/message.h"
 #include "proto/basics.h"
 
+static const unsigned char bash_script[] = {
+#embed "../../completion/redmutex.bash" suffix(, 0)
+};
+static const unsigned char zsh_script[] = {
+#embed "../../completion/_redmutex" suffix(, 0)
+};
+static const unsigned char fish_script[] = {
+#embed "../../completion/redmutex.fish" suffix(, 0)
+};
+
 static const struct {
 	const char *shell;
-	const char *const *lines;
+	const unsigned char *text;
 } scripts[] = {
-	{"bash", completion_bash},
-	{"zsh", completion_zsh},
-	{"fish", completion_fish},
+	{"bash", bash_script},
+	{"zsh", zsh_script},
+	{"fish", fish_script},
 };
 
 static int completion_main(struct invocation *inv)
@@ -25,8 +34,7 @@ static int completion_main(struct invocation *inv)
 	for (size_t i = 0; i < ARRAY_SIZE(scripts); i++) {
 		if (strcmp(inv->args[0], scripts[i].shell) != 0)
 			continue;
-		for (const char *const *line = scripts[i].lines; *line != NULL; line++)
-			puts(*line);
+		fputs((const char *)scripts[i].text, stdout);
 		return EXIT_DONE;
 	}
 	usage_error(inv, "unknown shell '%s'" HINT "use bash, zsh or fish", inv->args[0]);
