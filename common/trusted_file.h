@@ -27,8 +27,8 @@ enum path_origin {
  * @why: out: the reason for a refusal, with a hint; otherwise ""
  * Return: a descriptor, or -1 with errno set, which is EPERM after a refusal.
  */
-int trusted_file_open(const char *path, enum path_origin origin, int flags,
-		      char why[TRUSTED_WHY_SIZE]);
+[[nodiscard]] int trusted_file_open(const char *path, enum path_origin origin, int flags,
+				    char why[TRUSTED_WHY_SIZE]);
 
 /* True if trusted_file_open() refuses the file. Other errors don't count. */
 bool trusted_file_is_refused(const char *path, enum path_origin origin, char why[TRUSTED_WHY_SIZE]);

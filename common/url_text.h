@@ -14,6 +14,6 @@ bool url_may_have_password(const char *url);
  *
  * Return: a copy, to be freed, or NULL if memory runs out.
  */
-char *url_make_absolute(const char *url);
+[[nodiscard]] char *url_make_absolute(const char *url);
 
 #endif

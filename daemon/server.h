@@ -24,12 +24,13 @@ struct server;
  *
  * Opens the stores and configures the table. Return: never NULL.
  */
-struct server *server_new(const struct server_env *env, struct event_base *base, struct conf *conf);
+[[nodiscard]] struct server *server_new(const struct server_env *env, struct event_base *base,
+					struct conf *conf);
 /* Closes everything at once; unlike server_stop(), it gives clients no time. Accepts NULL. */
 void server_free(struct server *server);
 
 /* Creates an event loop with the features that sessions need, or aborts. */
-struct event_base *server_base_new(void);
+[[nodiscard]] struct event_base *server_base_new(void);
 
 /*
  * server_listen - recover the locks of a process that crashed, and accept clients

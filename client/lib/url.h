@@ -33,6 +33,6 @@ bool rm_url_take_login_warning(struct redmutex *rm, char text[RM_TEXT_SIZE]);
 void rm_url_give_up(struct redmutex *rm);
 
 /* Return: the lines for redmutex_warnings(), to be freed, or NULL if there are no new ones. */
-char *rm_url_take_warnings(struct redmutex *rm);
+[[nodiscard]] char *rm_url_take_warnings(struct redmutex *rm);
 
 #endif

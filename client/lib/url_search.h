@@ -13,7 +13,7 @@
 struct rm_search;
 
 /* Return: NULL if memory runs out. */
-struct rm_search *rm_search_new(const char *url);
+[[nodiscard]] struct rm_search *rm_search_new(const char *url);
 /* Accepts NULL. */
 void rm_search_free(struct rm_search *search);
 

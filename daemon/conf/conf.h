@@ -121,7 +121,7 @@ typedef void conf_error_fn(void *arg, const char *file, int line, const char *te
  *
  * Return: the configuration, to be freed; NULL when there was any error.
  */
-struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg);
+[[nodiscard]] struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg);
 /*
  * As conf_load(), but a password or TLS file that can't be read is only a warning: its disk may be
  * mounted later, and stores read these files at each connect.
@@ -157,7 +157,7 @@ void conf_set_socket(struct conf *conf, const char *path, const char *state_file
  */
 void conf_dump(const struct conf *conf, FILE *out);
 /* Return: a line such as "3 sections; stores local:, redis://cache", to be freed. */
-char *conf_summary(const struct conf *conf);
+[[nodiscard]] char *conf_summary(const struct conf *conf);
 /*
  * The text of conf_dump(), for loading it again: with passwords, and without the defaults that
  * would set `sets_lease` or `sets_wait_replicas`.
@@ -177,7 +177,7 @@ void conf_frozen_changes(const struct conf *old, const struct conf *new,
  *
  * Return: lines such as "group ops", to be freed, or NULL if there are none.
  */
-char *conf_unknown_names(const struct conf *conf);
+[[nodiscard]] char *conf_unknown_names(const struct conf *conf);
 
 void conf_access_deinit(struct conf_access *access);
 /*

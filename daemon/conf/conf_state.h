@@ -125,8 +125,8 @@ static inline const struct conf_given *conf_given_find(const struct conf_section
  *
  * Return: the text for row->type->parse(), to be freed.
  */
-char *conf_value(struct conf_load *load, const struct conf_row *row,
-		 const struct conf_given *given);
+[[nodiscard]] char *conf_value(struct conf_load *load, const struct conf_row *row,
+			       const struct conf_given *given);
 /* Removes a pair of quotes around the text. */
 void conf_cut_quotes(char *text);
 

@@ -83,7 +83,7 @@ const struct conf_row *conf_row_find(enum conf_kind kind, const char *key);
  * Return: the text of a row's field, to be freed, or NULL if it was not given. @base is the struct
  * conf or struct conf_mutex that has the field.
  */
-char *conf_row_format(const struct conf_row *row, const void *base);
+[[nodiscard]] char *conf_row_format(const struct conf_row *row, const void *base);
 
 /* True if one pair of quotes encloses the whole text, as opposed to several of its words. */
 bool conf_is_quoted(const char *text);

@@ -52,15 +52,16 @@ void store_key_deinit(struct store_key *key);
 /* The part of an auxiliary key's name after the stem, such as :fence. Return: owned by the key. */
 const char *store_key_suffix(const struct store_key *key, enum store_auxiliary auxiliary);
 /* The whole name of an auxiliary key. Return: to be freed. */
-char *store_key_auxiliary(const struct store_key *key, enum store_auxiliary auxiliary);
+[[nodiscard]] char *store_key_auxiliary(const struct store_key *key,
+					enum store_auxiliary auxiliary);
 
 /* Replaces each {name} in the key of a family by the name. Return: to be freed. */
-char *store_key_expand(const char *template, const char *name);
+[[nodiscard]] char *store_key_expand(const char *template, const char *name);
 /*
  * The name for which store_key_expand() gives this key.
  * Return: the name, to be freed, or NULL if there is none.
  */
-char *store_key_name(const char *template, const char *key);
+[[nodiscard]] char *store_key_name(const char *template, const char *key);
 
 /*
  * Does Redis Cluster hash only a part of the key? It does if the first `{` is followed by text and

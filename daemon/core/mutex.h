@@ -45,7 +45,8 @@ void request_hang_up(struct lock_request *request);
 /* Handles an event, and then everything that follows from it. */
 void mutex_step(struct mutex *mutex, const struct mutex_event *event);
 
-struct mutex *mutex_new(struct table *table, struct section *section, const char *name, size_t len);
+[[nodiscard]] struct mutex *mutex_new(struct table *table, struct section *section,
+				      const char *name, size_t len);
 void mutex_free(struct mutex *mutex);
 /* Is the mutex unused? Then it can be freed and created again later. */
 bool mutex_is_idle(const struct mutex *mutex);

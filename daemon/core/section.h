@@ -91,7 +91,7 @@ struct key_set {
 };
 
 /* The keys of the mutex with this name, as configured in the section. */
-struct key_set *key_set_new(struct section *section, const char *name);
+[[nodiscard]] struct key_set *key_set_new(struct section *section, const char *name);
 /* The key `key` and its slot keys, at least n_keys of them, in the store of the section. */
 struct key_set *key_set_new_at(struct section *section, const char *key, unsigned n_keys);
 struct key_set *key_set_ref(struct key_set *key_set);

@@ -22,7 +22,7 @@ struct sections {
 	struct spot *spots; /* uthash: keys that no member of a family can use */
 };
 
-struct sections *sections_new(struct section *const *all, size_t n);
+[[nodiscard]] struct sections *sections_new(struct section *const *all, size_t n);
 void sections_free(struct sections *sections);
 /* The section whose name or pattern fits best; NULL: none. */
 struct section *sections_cover(const struct sections *sections, const char *name, size_t len);
@@ -30,8 +30,8 @@ struct section *sections_cover(const struct sections *sections, const char *name
  * The name of the mutex with that key in the section's store.
  * Return: the name, to be freed, or NULL if there is none.
  */
-char *sections_user(const struct sections *sections, const struct section *section,
-		    const char *key);
+[[nodiscard]] char *sections_user(const struct sections *sections, const struct section *section,
+				  const char *key);
 /*
  * True if the store is a cluster, and the keys of this family member would be in different hash
  * slots: a `}` in a key K without a hash tag ends the tag of {K}:fence early.

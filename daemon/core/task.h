@@ -53,7 +53,7 @@ struct task {
 	TAILQ_ENTRY(task) entry;
 };
 
-struct task *task_new(struct mutex *mutex, enum task_kind kind, enum store_verb verb);
+[[nodiscard]] struct task *task_new(struct mutex *mutex, enum task_kind kind, enum store_verb verb);
 /* Makes a task for the claim of a slot, at its key. */
 struct task *task_new_for_slot(struct slot *slot, enum task_kind kind, enum store_verb verb,
 			       int64_t ttl_ms);

@@ -91,10 +91,10 @@ struct last_success {
 struct history;
 
 /* Return: the path of the history that belongs to a state file, to be freed. */
-char *history_path(const char *state_file);
+[[nodiscard]] char *history_path(const char *state_file);
 
 /* Loads the entries of a file, and drops damaged ones. @path: NULL: keep entries in memory only */
-struct history *history_open(const char *path);
+[[nodiscard]] struct history *history_open(const char *path);
 /* Waits up to a second for entries that are not written yet, and frees the history. Accepts NULL.
  */
 void history_close(struct history *history);

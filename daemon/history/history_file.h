@@ -12,7 +12,7 @@
 
 struct history_file;
 
-struct history_file *history_file_new(const char *path);
+[[nodiscard]] struct history_file *history_file_new(const char *path);
 /* The thread finishes its work, and then frees the file. Accepts NULL. */
 void history_file_free(struct history_file *file);
 
@@ -20,7 +20,7 @@ void history_file_free(struct history_file *file);
  * Reads at most `max` bytes, without the thread.
  * Return: the bytes, to be freed. If there are none, it returns NULL and sets *len to 0.
  */
-char *history_file_read(struct history_file *file, size_t max, size_t *len);
+[[nodiscard]] char *history_file_read(struct history_file *file, size_t max, size_t *len);
 /* Replaces the file, without the thread. Return: false after an error, which was logged. */
 bool history_file_write(struct history_file *file, char *bytes, size_t len);
 

@@ -40,7 +40,7 @@ struct shared_entries {
 /* Writes a line for the store, without the command line. Return: its length, with the LF. */
 size_t shared_entry_format(const struct history_record *record, char line[PROTO_REPLY_MAX]);
 /* Return: the name as it appears in a line, to be freed. */
-char *shared_entry_encode_name(struct span name);
+[[nodiscard]] char *shared_entry_encode_name(struct span name);
 
 /* Adds the entries of stored lines, and skips damaged ones. */
 void shared_entries_parse(struct shared_entries *entries, struct span lines);

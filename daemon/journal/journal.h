@@ -59,7 +59,7 @@ void journal_boot_id(struct entropy *entropy, unsigned char boot[JOURNAL_BOOT_SI
  *
  * Return: 0, JOURNAL_E_BUSY, or a negative errno after logging the reason.
  */
-int journal_open(const struct journal_env *env, struct journal_file **out);
+[[nodiscard]] int journal_open(const struct journal_env *env, struct journal_file **out);
 /*
  * journal_inherit - continue with the state file of the previous program, after an upgrade
  * @env: has the path of that file

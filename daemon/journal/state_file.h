@@ -29,7 +29,7 @@ enum {
  * Return: a descriptor of a file with a valid header, perhaps of the previous version; or a
  * negative errno, whose reason was logged unless *busy.
  */
-int state_file_open(const char *path, bool *busy);
+[[nodiscard]] int state_file_open(const char *path, bool *busy);
 
 /* A new file beside the state file, which is to take its place. */
 struct state_file_draft {

@@ -39,7 +39,7 @@ struct program {
 };
 
 /* Return: a timer that calls @function with @program every @period_us; the caller frees it. */
-struct event *program_repeat(struct program *program, event_callback_fn function,
-			     uint64_t period_us);
+[[nodiscard]] struct event *program_repeat(struct program *program, event_callback_fn function,
+					   uint64_t period_us);
 
 #endif

@@ -11,6 +11,6 @@
  * that is unknown, the target of /proc/self/exe.
  * Return: to be freed.
  */
-char *self_path(const char *name);
+[[nodiscard]] char *self_path(const char *name);
 
 #endif

@@ -11,7 +11,7 @@ static inline bool request_waits(const struct request *request)
 }
 
 /* Starts a call. If it has no tag, it is the session's barrier: later requests wait for it. */
-struct call *call_new(struct session *session, const struct request *request);
+[[nodiscard]] struct call *call_new(struct session *session, const struct request *request);
 /* Starts a call without a reply, with which the daemon releases a lock of a client that quits. */
 struct call *call_new_silent(struct session *session);
 /* Marks the call as answered. Schedules its session if later requests had to wait for the call. */

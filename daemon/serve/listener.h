@@ -12,7 +12,7 @@ struct listener;
 struct record_writer;
 struct server;
 
-struct listener *listener_new(struct server *server);
+[[nodiscard]] struct listener *listener_new(struct server *server);
 /*
  * listener_bind - create the socket at the configured path
  *
@@ -22,7 +22,7 @@ struct listener *listener_new(struct server *server);
  */
 int listener_bind(struct listener *listener, const struct conf *conf);
 /* Return: the path of the lock file; to be freed. */
-char *listener_lock_path(const char *socket_path);
+[[nodiscard]] char *listener_lock_path(const char *socket_path);
 /* True if the socket file at the configured path has been removed, as by a cleanup of /tmp. */
 bool listener_lacks_file(const struct listener *listener, const struct conf *conf);
 /* Creates that file again. Return: as listener_bind(). */

@@ -6,6 +6,7 @@
 #include "store/env.h"
 
 /* Uses only the clock of @env. */
-struct store *memory_open(const struct store_env *env, struct store_listener *listener);
+[[nodiscard]] struct store *memory_open(const struct store_env *env,
+					struct store_listener *listener);
 
 #endif

@@ -28,7 +28,8 @@ bool store_settings_same_tls_parameters(const struct store_settings *a,
  *
  * Never fails: a store that can't be reached answers REFUSED and keeps trying.
  */
-struct store *store_open(const struct store_env *env, const struct store_settings *settings,
-			 struct store_listener *listener);
+[[nodiscard]] struct store *store_open(const struct store_env *env,
+				       const struct store_settings *settings,
+				       struct store_listener *listener);
 
 #endif

@@ -72,7 +72,7 @@ enum { URL_SHOWN_NAME_MAX = 40 };
 /* True if url_parse() fails for an unknown parameter, whose @name cannot be part of a password. */
 bool url_find_unknown_parameter(const char *text, char name[URL_SHOWN_NAME_MAX + 1]);
 /* Return: the names of the parameters that have an effect, separated by spaces; to be freed. */
-char *url_parameter_names(void);
+[[nodiscard]] char *url_parameter_names(void);
 
 /* False for a host such as `$HOST`. url_parse() accepts it, but it is never looked up. */
 bool url_host_is_valid(const char *host);
@@ -100,7 +100,7 @@ static inline bool url_verifies(const struct url *url, bool setting_skips)
  *
  * Unknown parameters are hidden, too. Return: to be freed.
  */
-char *url_mask(const char *urls);
+[[nodiscard]] char *url_mask(const char *urls);
 /* Would url_mask() hide anything? */
 bool url_has_password(const char *urls);
 /*
@@ -109,7 +109,7 @@ bool url_has_password(const char *urls);
  * All spellings of the same servers and database give the same text, whatever the user, the
  * password and the order of hosts and urls. Return: to be freed.
  */
-char *urls_keyspace(const char *urls);
+[[nodiscard]] char *urls_keyspace(const char *urls);
 bool urls_have_invalid_host(const char *urls);
 /* True if so many hosts are invalid that no lock can ever be granted. */
 bool urls_are_unusable(const char *urls);

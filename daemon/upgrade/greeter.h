@@ -22,7 +22,7 @@ enum { GREETER_MUTEXES_MIN = 10000 };
  * @n_mutexes: about how many are saved or loaded.
  * Return: NULL if that is below GREETER_MUTEXES_MIN.
  */
-struct greeter *greeter_new(struct server *server, size_t n_mutexes);
+[[nodiscard]] struct greeter *greeter_new(struct server *server, size_t n_mutexes);
 void greeter_free(struct greeter *greeter); /* accepts NULL */
 /*
  * Accepts clients, and answers PING and HELLO. To be called every few milliseconds, but never

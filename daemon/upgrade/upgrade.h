@@ -56,7 +56,7 @@ int upgrade_check(const struct server_env *env, struct conf *conf, int fd);
  */
 int upgrade_journal(int fd, char **path);
 /* Return: the previous program's configuration as INI text, passwords included; to be freed. */
-char *upgrade_conf(int fd);
+[[nodiscard]] char *upgrade_conf(int fd);
 
 /*
  * upgrade_finish - continue where the previous program stopped

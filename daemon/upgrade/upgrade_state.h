@@ -32,7 +32,7 @@ void records_unmap(char *data, size_t len); /* accepts NULL */
  */
 
 /* Begins to save a server. @w: has written only the header; borrowed until saver_free() */
-struct saver *saver_new(struct server *server, struct record_writer *w);
+[[nodiscard]] struct saver *saver_new(struct server *server, struct record_writer *w);
 void saver_free(struct saver *saver); /* accepts NULL */
 /* Writes a batch of the quiet mutexes that have no up-to-date record. Return: more are left. */
 bool saver_presave(struct saver *saver);

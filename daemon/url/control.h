@@ -26,7 +26,7 @@ struct control {
 };
 
 /* Takes over the listening socket. Return: false if @fd is not one. */
-bool control_init(struct control *control, int fd);
+[[nodiscard]] bool control_init(struct control *control, int fd);
 /* Reads the request that the starter has sent in advance. Return: false if there is none. */
 bool control_read_first(struct control *control);
 /* Begins to accept further starters, and to send them notices about @login. */

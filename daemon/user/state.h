@@ -22,9 +22,9 @@ const struct user_files *user_state_files(void);
 /* The state file, unless the configuration names another one. */
 const char *user_state_file(void);
 /* The file of `redmutex slots`, which stays in the home even if that is full. To be freed. */
-char *user_state_slots_file(const struct conf *conf);
+[[nodiscard]] char *user_state_slots_file(const struct conf *conf);
 /* The file to write the slots to, whose directory this creates. To be freed. */
-char *user_state_prepare_slots_file(const struct conf *conf);
+[[nodiscard]] char *user_state_prepare_slots_file(const struct conf *conf);
 
 /* True if an earlier daemon may have left locks. Only for use before user_state_open(). */
 bool user_state_has_locks(const struct journal_now *now);
@@ -39,8 +39,8 @@ bool user_state_is_writable(void);
  *
  * Return: NULL if the daemon must not start. The reason is logged.
  */
-struct journal_file *user_state_open(struct conf *conf, const struct journal_now *now,
-				     char **warning);
+[[nodiscard]] struct journal_file *user_state_open(struct conf *conf, const struct journal_now *now,
+						   char **warning);
 /* After an upgrade: continues in the location of @journal. @conf, @warning: as above */
 void user_state_inherit(struct conf *conf, const struct journal_file *journal, char **warning);
 

@@ -11,7 +11,7 @@
  * Return: the file that the daemon would read if this process started it, to be freed, or NULL if
  * there is none.
  */
-char *user_config_preview(void);
+[[nodiscard]] char *user_config_preview(void);
 
 /*
  * user_config_load - load the configuration, and set the paths of the socket and the state file
@@ -20,7 +20,7 @@ char *user_config_preview(void);
  *
  * Return: the configuration, to be freed, or NULL after passing an error to @report.
  */
-struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg);
+[[nodiscard]] struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg);
 
 /* To be called when the daemon uses the user's file: records whether that names a Redis server. */
 void user_config_remember(const struct conf *conf);

@@ -7,11 +7,12 @@
  */
 #include <stddef.h>
 
-void *xcalloc(size_t n, size_t size) __attribute__((malloc, returns_nonnull));
-void *xrealloc(void *old, size_t n, size_t size) __attribute__((returns_nonnull));
-char *xstrdup(const char *text) __attribute__((malloc, returns_nonnull));
-char *xstrndup(const char *text, size_t len) __attribute__((malloc, returns_nonnull));
-char *xasprintf(const char *format, ...) __attribute__((format(printf, 1, 2), returns_nonnull));
+[[nodiscard]] void *xcalloc(size_t n, size_t size) __attribute__((malloc, returns_nonnull));
+[[nodiscard]] void *xrealloc(void *old, size_t n, size_t size) __attribute__((returns_nonnull));
+[[nodiscard]] char *xstrdup(const char *text) __attribute__((malloc, returns_nonnull));
+[[nodiscard]] char *xstrndup(const char *text, size_t len) __attribute__((malloc, returns_nonnull));
+[[nodiscard]] char *xasprintf(const char *format, ...)
+	__attribute__((format(printf, 1, 2), returns_nonnull));
 /* Overwrites a text that may contain a password, and frees it. Accepts NULL. */
 void secret_free(char *text);
 

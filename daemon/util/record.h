@@ -170,7 +170,7 @@ size_t record_numbers(const struct record *record, const char *key, uint64_t *va
  * Return: the decoded bytes and a NUL, to be freed. It is NULL if the field is missing or
  * malformed, or if memory runs out.
  */
-char *record_bytes(const struct record *record, const char *key, size_t *len);
+[[nodiscard]] char *record_bytes(const struct record *record, const char *key, size_t *len);
 /* As record_bytes(), but a value with a NUL byte in it is malformed. */
 char *record_text(const struct record *record, const char *key);
 /* Decodes a text into `out`, "" if it is missing. Return: false if it is malformed or too long. */

@@ -25,7 +25,7 @@ bool text_is_utf16(const char *text, size_t len);
  */
 const char *text_find_password(const char *text, const char *end);
 /* Copies [text, end), with `***` for such a password and all that follows. Return: to be freed. */
-char *text_hide_password(const char *text, const char *end);
+[[nodiscard]] char *text_hide_password(const char *text, const char *end);
 
 /* Is the text like 127.0.0.1:19121 or [::1]:19121? Host names are refused: they need a lookup. */
 bool address_valid(const char *text);

@@ -65,7 +65,8 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 struct owner *owner_find(struct server *server, pid_t pid, uint64_t born, uid_t uid);
 
 /* Makes an owner, and checks nothing. @pid: 0: not visible to the daemon. @pidfd: taken over */
-struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid, uint64_t born);
+[[nodiscard]] struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid,
+				      uint64_t born);
 
 void owner_add_call(struct owner *owner, struct call *call);
 void owner_remove_call(struct owner *owner, struct call *call);

@@ -16,7 +16,7 @@
 #include "core/clock.h"
 
 /* Return: the directory of the proofs that belong to this state file; to be freed. */
-char *proof_directory(const char *state_file);
+[[nodiscard]] char *proof_directory(const char *state_file);
 /* Creates that directory ahead of its use. After a failure, proof_open() tries again. */
 void proof_make_directory(const char *state_file);
 
@@ -28,8 +28,8 @@ void proof_make_directory(const char *state_file);
  *
  * Return: a read-only descriptor, or a negative errno.
  */
-int proof_open(const char *path, uid_t uid, size_t n_clients, struct entropy *entropy,
-	       uint64_t *proof);
+[[nodiscard]] int proof_open(const char *path, uid_t uid, size_t n_clients, struct entropy *entropy,
+			     uint64_t *proof);
 
 /* Return: HOLDER_UNSEEN if the proof's file is gone, cannot be opened, or is not the same. */
 enum liveness proof_check(const char *path, uid_t uid, uint64_t proof);

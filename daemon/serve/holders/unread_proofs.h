@@ -11,7 +11,7 @@
 #include "serve/state.h"
 
 /* Takes over the socket of a session that is being closed. Return: false if that is not needed. */
-bool unread_proof_keep(struct session *session);
+[[nodiscard]] bool unread_proof_keep(struct session *session);
 void unread_proofs_close(struct server *server);
 
 #endif

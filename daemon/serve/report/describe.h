@@ -54,8 +54,9 @@ bool describe_has_hosts(const struct mutex *mutex);
  *
  * Return: percent-encoded options as in a reply, to be freed.
  */
-char *describe_announce(struct session *session, const struct mutex *mutex, const char *note,
-			bool is_renewed, const struct holder *owner, pid_t guard);
+[[nodiscard]] char *describe_announce(struct session *session, const struct mutex *mutex,
+				      const char *note, bool is_renewed, const struct holder *owner,
+				      pid_t guard);
 
 enum { DESCRIBE_GUARD_SIZE = 128 };
 

@@ -19,7 +19,7 @@ enum key_kind {
 enum name_state { NAME_NEW, NAME_COUNTED, NAME_LISTED };
 
 /* @needs_hosts: skip the families whose waiters on other hosts can't be shown */
-struct key_walk *key_walk_new(bool needs_hosts);
+[[nodiscard]] struct key_walk *key_walk_new(bool needs_hosts);
 /* Accepts NULL. */
 void key_walk_free(struct key_walk *walk);
 /* Advances a name to this state, unless it is further already. Return: its state before. */
@@ -28,7 +28,7 @@ enum name_state key_walk_note(struct key_walk *walk, const char *name, enum name
  * The name for the next key of the batch.
  * Return: the name, to be freed, or NULL if the batch is used up.
  */
-char *key_walk_next(struct key_walk *walk, enum key_kind *kind);
+[[nodiscard]] char *key_walk_next(struct key_walk *walk, enum key_kind *kind);
 /*
  * key_walk_prepare - fill in the request for the next batch
  *

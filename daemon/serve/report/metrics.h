@@ -18,7 +18,8 @@ struct server;
  * metrics.
  * Return: never NULL.
  */
-struct metrics *metrics_open(struct server *server, const char *old_address, int old_fd);
+[[nodiscard]] struct metrics *metrics_open(struct server *server, const char *old_address,
+					   int old_fd);
 /* Serves the metrics at the address of the new configuration. */
 void metrics_reload(struct metrics *metrics);
 /* Return: the errno of the failure to listen at the configured address, or 0. Accepts NULL. */

@@ -11,7 +11,7 @@
 #include "serve/state.h"
 
 /* Return: a warning, to be freed, if a failover of the store can lose locks; otherwise NULL. */
-char *risk_of_failover(const struct server_store *store);
+[[nodiscard]] char *risk_of_failover(const struct server_store *store);
 
 /* The sections whose locks a dead host keeps for an hour, although nobody has chosen that. */
 struct long_leases {
@@ -22,7 +22,7 @@ struct long_leases {
 /* Counts the section, if it is one of those. */
 void long_leases_add(struct long_leases *leases, const struct section *section);
 /* Return: one warning for all of them, to be freed, or NULL if there are none. */
-char *risk_of_long_leases(const struct long_leases *leases);
+[[nodiscard]] char *risk_of_long_leases(const struct long_leases *leases);
 
 /* To be called when the table has got new sections. */
 void risks_review(struct server *server);

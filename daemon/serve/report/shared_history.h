@@ -12,7 +12,7 @@
 /* Each key pattern has a key for each part, so that the locks of libraries cannot displace jobs. */
 enum shared_history_part { SHARED_HISTORY_JOBS, SHARED_HISTORY_LOCKS, SHARED_HISTORY_SUCCESSES };
 
-struct shared_history *shared_history_new(struct server *server);
+[[nodiscard]] struct shared_history *shared_history_new(struct server *server);
 /* Drops the lines that are not sent yet. Call it after the stores are closed. */
 void shared_history_free(struct shared_history *log);
 

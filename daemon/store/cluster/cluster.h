@@ -23,8 +23,9 @@ enum { N_HASH_SLOTS = 16384 };
 unsigned hash_slot_of_key(const char *key);
 
 /* @url: a cluster's url; the store takes over its strings, and leaves it empty */
-struct store *cluster_open(const struct store_env *env, const struct store_settings *settings,
-			   struct url *url, struct store_listener *listener);
+[[nodiscard]] struct store *cluster_open(const struct store_env *env,
+					 const struct store_settings *settings, struct url *url,
+					 struct store_listener *listener);
 /* Puts a new cluster behind another store. See redis_cluster_fn for the parameters. */
 void cluster_set_front(struct store *store, struct store *front, bool unsettled);
 

@@ -146,7 +146,7 @@ void cluster_notify(struct cluster *cluster, enum store_event event);
 /* Finds the node at that address, or opens it. Return: NULL if there are too many. */
 struct node *cluster_node(struct cluster *cluster, const char *host, int port);
 /* Return: a host for messages, to be freed. Secrets are masked, unless the url names that host. */
-char *cluster_shown_host(const struct cluster *cluster, const char *host);
+[[nodiscard]] char *cluster_shown_host(const struct cluster *cluster, const char *host);
 
 /* ------------------------------------------------------------------ redirect.c */
 /* Parks all ops that are submitted for the hash slot from now on. */

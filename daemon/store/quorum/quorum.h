@@ -40,8 +40,8 @@ enum { QUORUM_MEMBERS_MAX = 15 };
  * @name: for messages; copied
  * @listener: gets the members' events; borrowed; may be NULL
  */
-struct store *quorum_new(const struct quorum_env *env, const char *name,
-			 struct store_listener *listener);
+[[nodiscard]] struct store *quorum_new(const struct quorum_env *env, const char *name,
+				       struct store_listener *listener);
 
 /* Return: the listener to pass when a member is opened. */
 struct store_listener *quorum_member_listener(struct store *quorum);

@@ -37,9 +37,10 @@ struct redis_owner {
  * @url: the url of one server; the store takes over its strings, and leaves it empty
  * @owner: copied; NULL: the store has only this server; all members NULL: it is one of a quorum
  */
-struct store *redis_open(const struct store_env *env, const struct store_settings *settings,
-			 struct url *url, struct store_listener *listener,
-			 const struct redis_owner *owner);
+[[nodiscard]] struct store *redis_open(const struct store_env *env,
+				       const struct store_settings *settings, struct url *url,
+				       struct store_listener *listener,
+				       const struct redis_owner *owner);
 /*
  * Opens the cluster of which the settings name one node.
  * @front: the store that the core knows; it gets the cluster's events, statistics and `refuses`

@@ -99,7 +99,7 @@ struct script_caller {
  * The name of a key's channel. All databases of a server share its channels, so the name ends with
  * the number of the database, unless that is 0. Return: to be freed.
  */
-char *script_channel(const struct store_key *key, int db);
+[[nodiscard]] char *script_channel(const struct store_key *key, int db);
 /* The same for the loss channel: see store_watch.is_for_loss. */
 char *script_loss_channel(const struct store_key *key, int db);
 

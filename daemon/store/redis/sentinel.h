@@ -29,7 +29,7 @@ struct sentinel_setup {
 };
 
 /* @setup: copied; the objects that it points to are borrowed until sentinel_free() */
-struct sentinel *sentinel_new(const struct sentinel_setup *setup);
+[[nodiscard]] struct sentinel *sentinel_new(const struct sentinel_setup *setup);
 void sentinel_free(struct sentinel *sentinel);
 
 /*

@@ -65,8 +65,9 @@ struct sentinel_peer {
 };
 
 /* @address: copied; its host is borrowed */
-struct sentinel_peer *peer_new(const struct peer_setup *setup, const struct conn_address *address,
-			       bool is_further, struct opinion *opinion);
+[[nodiscard]] struct sentinel_peer *peer_new(const struct peer_setup *setup,
+					     const struct conn_address *address, bool is_further,
+					     struct opinion *opinion);
 void peer_free(struct sentinel_peer *peer);
 /* Asks again, a moment after the last question. Does nothing while there is no connection. */
 void peer_ask_soon(struct sentinel_peer *peer);
