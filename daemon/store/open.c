@@ -168,7 +168,7 @@ static void url_list_deinit(struct url_list *list)
 bool store_settings_check(const struct store_settings *settings, char *why, size_t size)
 {
 	struct url_list list;
-	const bool good = url_list_init(&list, settings, why, size);
+	[[maybe_unused]] const bool good = url_list_init(&list, settings, why, size);
 
 	url_list_deinit(&list);
 	return good;
@@ -304,10 +304,9 @@ struct store *store_open(const struct store_env *env, const struct store_setting
 	struct url_list list;
 	struct store *store;
 	char why[256];
-	const bool good = url_list_init(&list, settings, why, sizeof(why));
+	[[maybe_unused]] const bool good = url_list_init(&list, settings, why, sizeof(why));
 
 	assert(good);
-	(void)good;
 	if (list.n > 1)
 		store = open_several(env, settings, &list, listener);
 	else if (list.urls->scheme == URL_LOCAL)

@@ -259,8 +259,6 @@ static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct upgrade *upgrade = arg;
 
-	(void)fd;
-	(void)what;
 	server_tick(upgrade->server);
 	if (pidfd_ended(upgrade->pidfd)) { /* the child has just ended, so use its result */
 		trial_exit_cb(fd, what, upgrade);
