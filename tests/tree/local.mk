@@ -11,6 +11,7 @@ tree_tests = \
 	tests/tree/check_jobs.py \
 	tests/tree/check_manuals.sh \
 	tests/tree/check_monitoring.py \
+	tests/tree/check_notice.py \
 	tests/tree/check_own_machine.py \
 	tests/tree/check_pages.sh \
 	tests/tree/check_pkg_config.sh \
