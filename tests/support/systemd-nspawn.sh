@@ -10,13 +10,13 @@
 #
 # The part `install` runs alone: it tests scripts/install, and so needs a container without redmutexd.
 #
-# The container has the Debian release of the host. mmdebstrap makes it once, which needs the network, and it
-# is kept in the build directory or in $NSPAWN_CACHE. That takes two minutes, and the test about five more,
-# so `make check` leaves it out. `make check-systemd` and .ci/run run it.
+# mmdebstrap makes the container once, which needs the network, and it is kept in the build directory or in
+# $NSPAWN_CACHE. That takes two minutes, and the test about five more, so `make check` leaves it out.
+# `make check-systemd` and .ci/run run it.
 #
-# $DEBS: a directory with Debian packages for the release $CODENAME, which are tested instead of the build:
-# see scripts/package. $DEBS_BEFORE: a directory with packages of an older release, for an upgrade and a
-# downgrade.
+# $CODENAME: the container's Debian release, which is the host's by default. A build of Debian 12 also runs on trixie.
+# $DEBS: a directory with Debian packages for that release, which are tested instead of the build: see scripts/package.
+# $DEBS_BEFORE: a directory with packages of an older release, for an upgrade and a downgrade.
 set -euo pipefail
 export LC_ALL=C
 
@@ -80,7 +80,8 @@ done
 [ -n "${DEBS:-}" ] || grep -q HAVE_LIBSYSTEMD\ 1 config.h 2>/dev/null ||
 	skip "built without libsystemd"
 # shellcheck disable=SC1091
-codename=${CODENAME:-$(. /etc/os-release && echo "${VERSION_CODENAME:-}")}
+host_codename=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
+codename=${CODENAME:-$host_codename}
 case $codename in
 bookworm | trixie) ;;
 *) skip "this is no Debian 12 or 13" ;;
@@ -101,18 +102,31 @@ runtime_packages()
 	done | sort -u | paste -sd,
 }
 
-# Prints the packages that scripts/install would download. They include the daemon's libraries.
+# Prints the packages that scripts/install would download.
 build_packages()
 {
 	bash -c '. "$1" && echo "$packages_build"' bash "$tests/../scripts/common.sh" | awk 'NF { print $1 }' | paste -sd,
+}
+
+# Debian 13 lacks the hiredis of Debian 12.
+copy_missing_libraries()
+{
+	local name path
+
+	while read -r name _ path _; do
+		[ -e "$root$path" ] || install -D -m 644 "$path" "$root/usr/local/lib/$name"
+	done < <(ldd "$root$daemon" | grep ' => /')
 }
 
 mkdir -p "$cache"
 packages=systemd,systemd-sysv,cron,procps,redis-server
 if [ -n "${DEBS:-}" ]; then
 	packages+=,socat,$(runtime_packages),needrestart
-else
+elif [ "$*" = install ]; then
 	packages+=,sudo,socat,python3,$(build_packages)
+else
+	# The packages of the daemon's libraries have other names in each release, but those of their headers don't.
+	packages+=,sudo,socat,python3,gcc,libc6-dev,libevent-dev,libhiredis-dev,libinih-dev
 fi
 # Another list of packages is another root.
 image=$cache/$codename-$(echo "$packages" | cksum | cut -d' ' -f1).tar
@@ -176,12 +190,15 @@ elif [ "$*" = install ]; then
 	daemon=/usr/local/sbin/redmutexd
 	redmutex=/usr/local/bin/redmutex
 else
-	make -s install DESTDIR="$root" >"$cache/install.log" 2>&1
+	# make would ask the host's Python for its directory.
+	[ "$codename" = "$host_codename" ] || any_python=pythondir=/usr/lib/python3/dist-packages
+	make -s install DESTDIR="$root" ${any_python:+"$any_python"} >"$cache/install.log" 2>&1
 	prefix=$(sed -n 's/^prefix = //p' Makefile)
 	unit=$(find "$root" -path "*/system/redmutexd.service" -print -quit)
 	conf=$(sed -n 's/^ExecStart=.* -c //p' "$unit")
 	daemon=$(sed -n 's/^ExecStart=\([^ ]*\) .*/\1/p' "$unit")
 	redmutex=$prefix/bin/redmutex
+	copy_missing_libraries
 	write_conf
 	systemd-sysusers --root="$root" "$root$prefix/lib/sysusers.d/redmutexd.conf" >/dev/null 2>&1
 fi
