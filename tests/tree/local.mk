@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # What holds for the tree as a whole.
 tree_tests = \
+	tests/tree/check_compiler.py \
 	tests/tree/check_completion.py \
 	tests/tree/check_dist.sh \
 	tests/tree/check_entries.sh \
