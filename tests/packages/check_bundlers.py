@@ -15,7 +15,6 @@ from project import PACKAGES, Project, documented
 
 MODULES = tools.from_npm("bundlers", "next@16", "react@19", "react-dom@19", "webpack@5", "esbuild@0.28")
 PYINSTALLER = tools.from_conda("pyinstaller", "python=3.12", "pyinstaller=6")
-NODE = tools.newest_node()
 
 ROUTE = """
 import { exists, lock } from "redmutex";
@@ -41,7 +40,6 @@ def setUpModule() -> None:
 class Node(Project):
     def setUp(self) -> None:
         super().setUp()
-        self.environment["PATH"] = f"{NODE}:/usr/bin:/bin"
         self.output_of(f"npm install --offline {PACKAGES}/npm/redmutex-*.tgz")
 
     def build_with_next(self, settings: str, options: str = "") -> None:

@@ -71,7 +71,7 @@ class Uv(WithVendor):
 class Images(WithVendor):
     @classmethod
     def setUpClass(cls) -> None:
-        node = tools.newest_node().parent
+        node = tools.separate_node()
         storage = tempfile.mkdtemp(dir="/var/tmp")
         cls.addClassCleanup(shutil.rmtree, storage)
         cls.command = [*IN_OWN_PID_NAMESPACE, "buildah", "--storage-driver=overlay"]
@@ -82,7 +82,7 @@ class Images(WithVendor):
         cls.buildah("commit", "--quiet", base, "debian:12-slim")
         cls.buildah("copy", base, node, "/usr/local")
         cls.buildah("config", "--env=OPENSSL_CONF=/dev/null", base)  # this Node.js looks for it in the cache
-        cls.buildah("commit", "--quiet", "--rm", base, "node:lts-slim")
+        cls.buildah("commit", "--quiet", "--rm", base, "node:26-slim")
 
     @classmethod
     def buildah(cls, *arguments: str | Path) -> str:

@@ -11,7 +11,7 @@ import world
 from project import PATH, Project, commit_source, documented
 
 UV = tools.from_conda("uv", "uv")
-NODE = tools.newest_node()
+NODE = tools.separate_node() / "bin"
 MODULES = tools.from_npm("node-installers", "npm@12", "@yarnpkg/cli-dist@4", "pnpm@12", "bun@1")
 
 
@@ -26,6 +26,7 @@ def setUpModule() -> None:
 class Installers(Project):
     def setUp(self) -> None:
         super().setUp()
+        # The default compiler of this PATH is Debian's, so the build has to find clang-22.
         self.environment.update(
             PATH=f"/usr/lib/ccache:{self.directory}/.venv/bin:{MODULES}/.bin:{NODE}:{UV}/bin:/usr/bin:/bin",
             CCACHE_DIR=f"{tools.CACHE}/ccache",

@@ -11,7 +11,7 @@ from project import PACKAGES, Project, commit_source
 
 tools.require("wine")
 # Python 3.12 calls CopyFile2(), which the Wine of Debian 12 lacks.
-WINDOWS = tools.from_conda("windows", "--platform=win-64", "python=3.11", "nodejs=20")
+WINDOWS = tools.from_conda("windows", "--platform=win-64", "python=3.11", "nodejs=26")
 
 
 def setUpModule() -> None:

@@ -46,6 +46,6 @@ def from_npm(name: str, *packages: str) -> Path:
     return install(name, "npm", "install", "--no-audit", "--no-fund", "--loglevel=error", *packages) / "node_modules"
 
 
-def newest_node() -> Path:
-    """Return a directory for PATH. npm 12 and Next.js don't run on Debian 12's Node.js."""
-    return from_conda("node", "nodejs=24") / "bin"
+def separate_node() -> Path:
+    """Return a prefix with Node.js. That of the system may have other programs beside it, such as GCC 16."""
+    return from_conda("node", "nodejs=26")

@@ -10,8 +10,8 @@ const { os, perfHooks } = require("./builtins.js");
 const RESOLUTION_MS = 10; // now() can miss a sleep that is shorter than this
 const CHECK_MS = 1000; // the wall clock can be set, so the offset is checked this often even without a jump
 
-// Fake timers must not stop this clock. They replace process.hrtime(), which performance.now() calls in Node.js 18, and
-// the global `performance`, which process.uptime() calls in Deno.
+// Fake timers must not stop this clock. They replace process.hrtime() and the global `performance`, which
+// process.uptime() calls in Deno.
 const processAge = process.uptime.bind(process);
 const monotonic = process.versions.deno
     ? perfHooks.performance.now.bind(perfHooks.performance)
