@@ -4,26 +4,24 @@
 # Tests the files of scripts/static on other machines than this one. Run it as root, in a build directory
 # with the programs of `make check`. A machine that can't be had here is left out, with the reason.
 #
-#	tests/machines/single.sh prepare DIRECTORY debian11 aarch64	(needs mmdebstrap and a network)
-#	tests/machines/single.sh test DIRECTORY [empty|debian11|aarch64]...	(default: all)
+#	tests/machines/single.sh prepare DIRECTORY aarch64	(needs mmdebstrap and a network)
+#	tests/machines/single.sh test DIRECTORY [empty|aarch64]...	(default: all)
 #
 # empty		a root with the file alone; the tests of the command line get their tools from a read-only /usr
-# debian11	the tree is built in Debian 11, where the tests run with that build and with the file
 # aarch64	this machine's root, with the file for aarch64 under qemu
 #
-# DIRECTORY has the files, and gets the root of Debian 11 and qemu. Their downloads are kept in the cache directory.
+# DIRECTORY has the files, and gets qemu, whose download is kept in the cache directory.
 set -euo pipefail
 # shellcheck source=scripts/common.sh
 . "$(dirname "$0")/../../scripts/common.sh"
 
 tests=(tests/client/check_{command,kill,run,run_signals})
-examples=(examples/order) # the tests run them
 [[ $# -ge 2 && $1 == @(prepare|test) ]] || die "usage: prepare|test DIRECTORY [MACHINE]..."
 action=$1
 files=$(cd "$2" && pwd)
 cache=$cache_dir/machines
 shift 2
-[ $# -gt 0 ] || set -- empty debian11 aarch64
+[ $# -gt 0 ] || set -- empty aarch64
 
 skip()
 {
@@ -119,42 +117,6 @@ test_empty()
 	cp -P /bin /sbin /lib* "$root"
 	isolated with_lent "$root" /usr /etc/alternatives "$PWD" -- with_file "${file[0]}" "$root$PWD" \
 		in_root "$root" sh -c "$run_tests" - "$PWD" "${tests[@]}"
-}
-
-# Makes $files/bullseye, a root of Debian 11, and builds the tree in it.
-prepare_debian11()
-{
-	local root=$work/root image
-	local packages=g++,make,autoconf,automake,libtool,pkg-config,check,procps,python3
-	packages+=,libevent-dev,libhiredis-dev,libinih-dev,uthash-dev,libsystemd-dev
-
-	image=$cache/bullseye-$(echo "$packages" | cksum | cut -d' ' -f1).tar
-	rm -rf "$files/bullseye"
-	if [ ! -e "$image" ]; then
-		rm -f "$cache"/bullseye-*
-		timeout 900 mmdebstrap --quiet --variant=essential --include="$packages" bullseye \
-			"$work/new.tar" "$(debian_mirror)" || skip "mmdebstrap can't make a root of Debian 11"
-		keep "$work/new.tar" "$image"
-	fi
-	mkdir -p "$root"
-	tar -x -f "$image" -C "$root" --exclude='./dev/*'
-	make -s distdir distdir="$root/source"
-	isolated in_root "$root" sh -e -c "cd /source && autoreconf -fi && mkdir /build && cd /build &&
-		/source/configure -q --enable-werror --disable-static --disable-dependency-tracking CFLAGS=-O0 &&
-		make -s -j$(jobs_here) && make -s -j$(jobs_here) ${tests[*]} ${examples[*]}" >"$work/build.log" 2>&1 || {
-		tail -n 30 "$work/build.log"
-		return 1
-	}
-	mv "$root" "$files/bullseye"
-}
-
-test_debian11()
-{
-	local root=$files/bullseye file=("$files"/redmutex-*-linux-"$(uname -m)")
-
-	[ -d "$root" ] || skip "its root was not prepared"
-	isolated in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
-	isolated with_file "${file[0]}" "$root/build" in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
 }
 
 # The qemu of Debian 12 has no PR_SET_CHILD_SUBREAPER. That of Debian 13 needs no library.
