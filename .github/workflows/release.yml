@@ -17,15 +17,18 @@ jobs:
     name: tarball, static files, Python and npm packages
     runs-on: ubuntu-24.04
     container:
-      image: debian:13
+      image: gcc:16-trixie
       # The test of the packages creates namespaces.
       options: --privileged
     timeout-minutes: 45
     steps:
       - run: >-
           apt-get update && apt-get install -y --no-install-recommends
-          git ca-certificates xz-utils python3-venv npm qemu-user redis-server iproute2
-      - uses: actions/checkout@v4
+          git ca-certificates xz-utils python3-venv qemu-user redis-server iproute2
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "26"
       - name: Check that the tag matches the version
         run: grep -Fx "__version__ = \"${GITHUB_REF_NAME#v}\"" client/python/redmutex/_version.py
       - name: Build the tarball
@@ -49,7 +52,7 @@ jobs:
         run: |
           mkdir dist
           cp build/redmutexd-*.tar.xz build/static/redmutex-* build/package/{sdist,wheel,npm}/* dist
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: files-portable
           path: dist/
@@ -71,7 +74,7 @@ jobs:
       - run: >-
           apt-get update && apt-get install -y --no-install-recommends
           git ca-certificates mmdebstrap iproute2 procps systemd-container
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: scripts/package ${{ matrix.codename }}
       - name: Collect the files
         # Both Debian releases produce the same file names.
@@ -80,7 +83,7 @@ jobs:
           for file in build/package/${{ matrix.codename }}/*.deb; do
             cp "$file" "dist/$(basename "$file" .deb).debian${{ matrix.release }}.deb"
           done
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: files-debian-${{ matrix.release }}
           path: dist/
@@ -96,8 +99,8 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: files-*
           path: dist
@@ -124,7 +127,7 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: files-portable
       - run: mkdir dist && mv redmutex-*.whl redmutex-*.tar.gz dist
@@ -139,11 +142,10 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: files-portable
-      # Trusted publishing needs npm 11.5.1 or later.
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
-          node-version: "24"
+          node-version: "26"
       - run: npm publish ./redmutex-*.tgz
