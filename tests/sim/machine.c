@@ -11,13 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/adopt.h"
 #include "core/resume.h"
 #include "core/upgrade/table_save.h"
 #include "proto/basics.h"
 #include "replay.h"
+#include "sim_journal.h"
 #include "store/memory.h"
 #include "util/alloc.h"
+#include "util/log.h"
 
 enum { N_STEPS = 1500, JOB_MS = 400, HOLD_MS = 200, COOLDOWN_SLACK_MS = 30 };
 /* Numbers in the records of an upgrade. Job i has the number FIRST_JOB_ID + i. */
@@ -67,9 +68,9 @@ struct mutex *machine_mutex(const struct machine *machine)
 	return table_find(machine->table, "m", 1);
 }
 
-bool mutex_is_at_other_key(const struct mutex *mutex)
+bool key_is_other(const char *key)
 {
-	return strcmp(mutex_key(mutex)->key, other_key) == 0;
+	return strcmp(key, other_key) == 0;
 }
 
 /* ------------------------------------------------------------------ the core's surroundings */
@@ -121,55 +122,6 @@ static void give_back(struct ledger *ledger, const struct credentials *, enum ch
 static bool add_cooldown(struct ledger *, const struct credentials *, bool, int64_t)
 {
 	return true;
-}
-
-static struct cell *cell_of(struct journal *journal, uint32_t number)
-{
-	return &container_of(journal, struct machine, journal)->cells[number - 1];
-}
-
-static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex, const char *value,
-			      bool)
-{
-	for (uint32_t number = 1; number <= MACHINE_CELLS; number++) {
-		struct cell *cell = cell_of(journal, number);
-
-		if (cell->is_used)
-			continue;
-		*cell = (struct cell){
-			.is_used = true,
-			.is_at_other_key = mutex_is_at_other_key(mutex),
-			.n_keys = mutex_n_keys(mutex),
-			.claim.journal_cell = number,
-		};
-		strcpy(cell->claim.value, value);
-		return number;
-	}
-	machine_fail(container_of(journal, struct machine, journal), "the journal fills up");
-}
-
-static bool journal_grant(struct journal *journal, uint32_t number, const struct lock *lock)
-{
-	struct cell *cell = cell_of(journal, number);
-
-	cell->is_granted = true;
-	cell->lock = *lock;
-	cell->lock.note = NULL;
-	cell->lock.placeholder = NULL;
-	if (lock->owner->kind == HOLDER_NOBODY)
-		cell->lock.owner = NULL; /* it is freed with its table */
-	cell->claim = *lock_claim(lock);
-	return true;
-}
-
-static void journal_drop(struct journal *journal, uint32_t number)
-{
-	cell_of(journal, number)->is_used = false;
-}
-
-static void journal_revoke(struct journal *journal, uint32_t number)
-{
-	cell_of(journal, number)->is_granted = false;
 }
 
 static void section_free(struct section *section)
@@ -299,7 +251,7 @@ static void job_answered(struct lock_request *request)
 		strcpy(job->token, request->lock->token);
 		job->slots = request->lock->slot_no ? lock_slot_mask(request->lock) : 1;
 		job->hold_until_us = request->lock->hold_until_us;
-		job->is_at_other_key = mutex_is_at_other_key(request->lock->mutex);
+		job->is_at_other_key = key_is_other(mutex_key(request->lock->mutex)->key);
 		job_continue(job, JOB_RUNNING, chance(machine, 300) ? 20 * JOB_MS : JOB_MS);
 	} else {
 		/* Some jobs stay away for longer than a reservation. */
@@ -320,7 +272,7 @@ static void job_prepare(struct job *job)
 		.acquirer = &job->holder,
 		.credentials.uid = job->uid,
 		.options.renew = true,
-		.options.reclaim = true,
+		.options.reclaim = job->holder.kind == HOLDER_PID,
 	};
 }
 
@@ -408,7 +360,7 @@ static void start_daemon(struct machine *machine)
 	const struct table_env env = {
 		.clock = &machine->clock,
 		.entropy = &machine->entropy,
-		.journal = &machine->journal,
+		.journal = &machine->journal->journal,
 		.ledger = &machine->ledger,
 		.batch_size = 1, /* so that even a few jobs make the table postpone work */
 	};
@@ -416,8 +368,11 @@ static void start_daemon(struct machine *machine)
 	machine->table = table_new(&env);
 	configure(machine);
 	for (unsigned i = 0; i < machine->n_jobs; i++) {
-		holder_init(&machine->jobs[i].holder, &job_class, HOLDER_CONNECTION);
-		machine->jobs[i].holder.pid = i % 2 == 1 ? (pid_t)i : 0;
+		const bool is_process = i % 2 == 1;
+
+		holder_init(&machine->jobs[i].holder, &job_class,
+			    is_process ? HOLDER_PID : HOLDER_CONNECTION);
+		machine->jobs[i].holder.pid = is_process ? (pid_t)i : 0;
 	}
 }
 
@@ -516,20 +471,15 @@ static void upgrade(struct machine *machine)
 	record_writer_deinit(&records);
 }
 
-/* Adopts the lock of an entry, or removes its value, as journal_recover() does. */
-static void recover(struct machine *machine, struct cell cell)
+static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 {
-	const unsigned n_keys = max_i64(cell.n_keys, cell.claim.slot_no);
-	struct mutex *mutex = table_recall(machine->table, "m", 1, machine->store,
-					   cell.is_at_other_key ? other_key : usual_key, n_keys);
+	struct machine *machine = arg;
 
-	if (!cell.lock.owner)
-		cell.lock.owner = table_nobody(machine->table);
-	cell.lock.acquirer = NULL;
-	if (!cell.is_granted)
-		table_remove_claim(machine->table, mutex, &cell.claim, 0);
-	else if (!table_adopt(machine->table, mutex, &cell.lock, &cell.claim))
-		machine_fail(machine, "a lock was not adopted");
+	for (struct job *job = machine->jobs; job < machine->jobs + machine->n_jobs; job++)
+		if (job->phase == JOB_RUNNING && strcmp(job->token, entry->lock.token) == 0)
+			return &job->holder;
+	/* A reservation that was recorded by mistake would be adopted as a detached lock. */
+	return entry->kind == HOLDER_NOBODY ? table_nobody(machine->table) : NULL;
 }
 
 static void job_reconnect(struct job *job)
@@ -557,10 +507,7 @@ static void crash(struct machine *machine)
 	machine->n_reserving = 0;
 	machine->was_idled = false;
 	start_daemon(machine);
-	for (int is_granted = false; is_granted <= true; is_granted++)
-		for (unsigned i = 0; i < MACHINE_CELLS; i++)
-			if (machine->cells[i].is_used && machine->cells[i].is_granted == is_granted)
-				recover(machine, machine->cells[i]);
+	journal_recover(machine->journal, machine->table, find_owner, machine);
 	for (unsigned i = 0; i < machine->n_jobs; i++)
 		if (machine->jobs[i].phase == JOB_RUNNING)
 			job_reconnect(&machine->jobs[i]);
@@ -618,12 +565,6 @@ static void machine_init(struct machine *machine)
 {
 	static const struct ledger_class ledger_class = {
 		.charge = charge, .give_back = give_back, .add_cooldown = add_cooldown};
-	static const struct journal_class journal_class = {
-		.claim = journal_claim,
-		.grant = journal_grant,
-		.drop = journal_drop,
-		.revoke = journal_revoke,
-	};
 
 	random_seed(&machine->random, machine->seed);
 	machine->now_us = 1000 * SECOND_US;
@@ -648,7 +589,7 @@ static void machine_init(struct machine *machine)
 	machine->settings.turns = chance(machine, 4000) ? TURNS_USERS : TURNS_NONE;
 	machine->clock.now_us = read_clock;
 	machine->entropy.fill = fill;
-	machine->journal.class = &journal_class;
+	machine->journal = sim_journal_open(&machine->clock);
 	machine->ledger.class = &ledger_class;
 	machine->store_env.clock = &machine->clock;
 	machine->store = memory_open(&machine->store_env, NULL);
@@ -708,6 +649,7 @@ static void run(struct machine *machine)
 	}
 	end_daemon(machine);
 	store_free(machine->store);
+	journal_close(machine->journal);
 }
 
 int main(int argc, char **argv)
@@ -733,6 +675,7 @@ int main(int argc, char **argv)
 		fputs("usage: machine [--seeds A-B] [--trace]\n", stderr);
 		return 64;
 	}
+	log_set_level(LOG_LEVEL_ERROR);
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	for (uint64_t seed = from; seed <= to; seed++) {
 		struct machine machine = {.seed = seed, .verbose = verbose};

@@ -8,10 +8,11 @@
  */
 #include "core/placeholder.h"
 #include "core/table.h"
+#include "journal/journal.h"
 #include "random.h"
 #include "store/env.h"
 
-enum { MACHINE_JOBS_MAX = 14, MACHINE_USERS = 4, MACHINE_SLOTS_MAX = 6, MACHINE_CELLS = 64 };
+enum { MACHINE_JOBS_MAX = 14, MACHINE_USERS = 4, MACHINE_SLOTS_MAX = 6 };
 
 enum job_phase { JOB_IDLE, JOB_WAITING, JOB_RUNNING, JOB_RELEASING };
 
@@ -38,15 +39,6 @@ struct job {
 	unsigned passed_by[MACHINE_USERS]; /* grants to other users while it was its user's first */
 };
 
-/* An entry of the journal. */
-struct cell {
-	bool is_used, is_granted;
-	bool is_at_other_key;
-	unsigned n_keys;
-	struct claim claim;
-	struct lock lock; /* the last one that was granted */
-};
-
 struct machine {
 	uint64_t seed;
 	bool verbose;
@@ -61,8 +53,7 @@ struct machine {
 
 	struct clock clock;
 	struct entropy entropy;
-	struct journal journal;
-	struct cell cells[MACHINE_CELLS];
+	struct journal_file *journal;
 	struct ledger ledger;
 	struct store_env store_env;
 	struct store *store;
@@ -84,7 +75,7 @@ struct machine {
 [[noreturn]] void machine_fail(const struct machine *machine, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 struct mutex *machine_mutex(const struct machine *machine);
-bool mutex_is_at_other_key(const struct mutex *mutex);
+bool key_is_other(const char *key);
 
 /* machine_checks.c: each function calls machine_fail() if a promise is broken. */
 /* Called before the job's request is handed to the core. */
