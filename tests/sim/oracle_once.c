@@ -162,7 +162,10 @@ void oracle_check_once_waiters(struct daemon *daemon)
 
 	TAILQ_FOREACH (request, &daemon->requests, entry) {
 		const struct sim_key *key = &world->server.keys[request->key];
-		const int64_t since_us = max_i64(request->arrived_us, key->mark.written_us);
+		/* A drain that ends between two looks puts off the next. It counts as trouble. */
+		const int64_t asked_us =
+			max_i64(request->arrived_us, request->met_drain ? daemon->trouble_us : 0);
+		const int64_t since_us = max_i64(asked_us, key->mark.written_us);
 		/*
 		 * During another host's turn, a quorum's advisor does not report the mark. A
 		 * drained daemon looks for it once a second, and one that leaves a gap only
