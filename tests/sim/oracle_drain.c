@@ -149,6 +149,9 @@ void oracle_drain_submitted(struct daemon *daemon, const struct store_op *op, in
 	/* A quorum sends the rounds of an earlier command to its servers later. */
 	if (!is_drained(daemon) || daemon->world->traits.n_nodes || has_served_request(daemon, key))
 		return;
+	/* The oracle does not follow the tries of jobs, which are served as usual. */
+	if (daemon->world->nested)
+		return;
 	/* The requests of an upgrade are in no list while its table is loaded. */
 	if (daemon->upgraded_us == daemon->world->now_us)
 		return;
