@@ -18,7 +18,7 @@ struct store_settings {
 	char *sentinel_password_file; /* as password_file */
 	/*
 	 * The replicas that must have a lock before it is granted. 0 stands for "auto" unless
-	 * never_waits is set, so that the stores of an upgrade's older records get the default.
+	 * never_waits is set, so that settings which are all zeros have the default.
 	 */
 	unsigned wait_replicas;
 	bool never_waits;

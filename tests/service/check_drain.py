@@ -23,7 +23,7 @@ LOCAL = "[mutex local-*]\nurl = local:\nkey = local:{name}\n"
 
 
 def old_program(path: str) -> str:
-    return f"{releases.prefix('1.0.8')}/{path}"
+    return f"{releases.prefix(releases.last())}/{path}"
 
 
 def restart(daemon: Any) -> None:
@@ -404,11 +404,6 @@ class Survival(DrainCase):
 
 
 class Releases(DrainCase):
-    def test_an_older_daemon_is_reported(self) -> None:
-        self.here = world.Daemon(section(), program=old_program("sbin/redmutexd"))
-        for options in ((), ("--undo",)):
-            self.assertIn("too old to be drained\nhint: upgrade it", self.drain(*options, status=70).stderr)
-
     def test_an_older_command_waits_or_finds_the_lock_busy(self) -> None:
         program = old_program("bin/redmutex")
         self.drain()

@@ -97,19 +97,19 @@ class Waiting(PlainCase):
         self.take_locks()
         self.assertEqual(self.n_calls("wait"), 1)
 
-    def test_held_lock_is_confirmed_after_an_upgrade_from_1_0_8(self) -> None:
+    def test_held_lock_is_confirmed_after_an_upgrade_from_the_last_release(self) -> None:
         self.add_replica()
         installed = Path(world.Process().directory, "redmutexd")
-        shutil.copy(f"{releases.prefix('1.0.8')}/sbin/redmutexd", installed)
+        shutil.copy(f"{releases.prefix(releases.last())}/sbin/redmutexd", installed)
         service = self.service(program=str(installed))
         token = self.client.ok("ACQUIRE a").split()[1]
-        self.assertEqual(self.n_calls("wait"), 0)
         installed.unlink()
         shutil.copy(DAEMON, installed)
         service.signal(signal.SIGUSR2)
         service.until_it_logs("took over")
+        n_waits = self.n_calls("wait")
         self.client.ok(f"EXTEND a {token}")
-        self.assertGreater(self.n_calls("wait"), 0)
+        self.assertGreater(self.n_calls("wait"), n_waits)
 
 
 class NoWaiting(PlainCase):

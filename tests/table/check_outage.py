@@ -20,7 +20,6 @@ from url_case import (
     world,
 )
 
-import releases
 from connection import Connection
 from daemon_clock import CLIENT_VARIABLES, DaemonClock
 from table_daemons import Service
@@ -171,9 +170,9 @@ class Rule(OutageCase):
 class Survival(OutageCase):
     """The margin in which a holder can stop is added to the key, and not taken from the lease of 60 s."""
 
-    def assert_lock_survives_57_s(self, program: str) -> None:
+    def test_lock_survives_an_outage_of_almost_its_lease(self) -> None:
         on_test_clock = ["env", *(f"{name}={value}" for name, value in CLIENT_VARIABLES.items())]
-        client = Connection(Service(URL, on_test_clock, program).server.path, skips_events=True)
+        client = Connection(Service(URL, on_test_clock, world.DAEMON).server.path, skips_events=True)
         self.addCleanup(client.close)
 
         def pass_tenths(n_tenths: int) -> None:
@@ -193,12 +192,6 @@ class Survival(OutageCase):
         world.until("the renewal", is_renewed)
         pass_tenths(100)
         client.ok(f"RELEASE a {token}")
-
-    def test_lock_survives_an_outage_of_almost_its_lease(self) -> None:
-        self.assert_lock_survives_57_s(world.DAEMON)
-
-    def test_lock_of_1_0_8_survives_the_same_outage(self) -> None:
-        self.assert_lock_survives_57_s(f"{releases.prefix('1.0.8')}/sbin/redmutexd")
 
 
 @default_timeouts

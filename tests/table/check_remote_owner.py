@@ -114,7 +114,7 @@ class Detached(OwnerCase):
 
     def test_the_last_release_still_shows_the_holder(self) -> None:
         self.reserve()
-        self.start_other_host(f"{releases.prefix('1.0.8')}/sbin/redmutexd")
+        self.start_other_host(f"{releases.prefix(releases.last())}/sbin/redmutexd")
         lock = self.shown_json("info a")
         self.assertEqual((lock["holder"], lock["user"], lock["note"]), ("elsewhere", "me", "change freeze"))
 

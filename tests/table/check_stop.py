@@ -6,43 +6,17 @@ from __future__ import annotations
 import glob
 import os
 import select
-import shutil
 import signal
 import socket
-import subprocess
 from pathlib import Path
 
 from url_case import LIBRARIES, URL, Holder, for_clients, not_with, own_machine, url_only, world
 
-import releases
 from bad_days import BadDayCase
 from shared_clock import SharedClock
 
 LONG_LEASE = f"{URL}?host_timeout_seconds=3600"
 NO_DAEMON = "no daemon is running, so the lock stays until one starts or its lease ends"
-# Takes the lock "a", and checks it for each line of input. At the end of the input, it releases the lock.
-OLD_HOLDER = """
-#include <stdio.h>
-#include <redmutex.h>
-
-int main(void)
-{
-    struct redmutex_connect_options connection = REDMUTEX_CONNECT_OPTIONS_INIT;
-    struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
-    struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-    redmutex_t *rm;
-
-    connection.reconnect_ms = REDMUTEX_FOREVER;
-    options.wait_ms = REDMUTEX_FOREVER;
-    if (redmutex_connect(&rm, NULL, &connection) < 0 || redmutex_acquire(rm, "a", &options, &lock) < 0)
-        return 1;
-    while (getchar() != EOF) {
-        puts(redmutex_check(rm, lock.lock, NULL) == 0 ? "ok" : redmutex_error_text(rm));
-        fflush(stdout);
-    }
-    return redmutex_release(rm, "a", lock.lock) < 0;
-}
-"""
 
 
 class StopCase(BadDayCase):
@@ -211,34 +185,3 @@ class WithoutDaemon(StopCase):
             listener.accept()[0].close()
             clock.advance(1)
         holder.expect("ok")
-
-
-class OldLibrary(StopCase):
-    def start_old_holder(self) -> Holder:
-        libraries = f"{releases.prefix('1.0.8')}/lib"
-        if not shutil.which("cc"):
-            self.skipTest("cc is not installed")
-        self.start_daemon(LONG_LEASE)
-        source, program = (Path(self.service.directory, name) for name in ("holder.c", "holder"))
-        source.write_text(OLD_HOLDER)
-        options = [f"-I{world.SRCDIR}/tests/data/redmutex-1.0.8", f"-Wl,-rpath,{libraries}"]
-        subprocess.run(["cc", *options, "-o", program, source, f"{libraries}/libredmutex.so.0"], check=True)
-        return self.start(str(program))
-
-    def test_check_of_1_0_8_starts_a_stopped_service(self) -> None:
-        holder = self.start_old_holder()
-        self.assertEqual(holder.ask(""), "ok")
-        listener = self.play_systemd()
-
-        def has_connected() -> bool:
-            return bool(select.select([listener], [], [], 0)[0])
-
-        self.assertFalse(has_connected())
-        # The library may pause before it reconnects.
-        world.until("the connection", lambda: holder.ask("") == "ok" and has_connected())
-        listener.close()
-        self.service.start()
-        self.assertEqual(holder.ask(""), "ok")
-        self.assertTrue(self.is_held("a"))
-        holder.exit()
-        self.until_free()

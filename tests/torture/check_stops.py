@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Records who holds each lock while the daemon is stopped, restarted and killed at random. No two holders may overlap.
 
-A client holds a lock from its grant until it has finished its work, or until one of its checks fails. The same run on
-1.0.8, with that release's clients, must show overlaps. For a long run:
+A client holds a lock from its grant until it has finished its work, or until one of its checks fails. Local locks must
+show overlaps if each fault also costs the daemon its state file. For a long run:
 
     FAULTS=300 pytest tests/torture/check_stops.py
 
@@ -17,11 +17,8 @@ import contextlib
 import json
 import os
 import random
-import shutil
 import signal
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 import unittest
@@ -29,7 +26,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-import releases
 import world
 from holders import WAIT_MS, Holder
 from versions import NO_NODE, has_node
@@ -46,28 +42,19 @@ key = {{name}}
 url = {url}
 key = {{name}}
 """
-TEMPTATION_S = 1.5  # how long slow work outlasts a fault; 1.0.8 frees locks a second after a crash
+TEMPTATION_S = 1.5  # how long slow work outlasts a fault; a daemon frees a dead holder's locks after a second
 TESTS = Path(world.SRCDIR, "tests")
 IN_THREAD = "process.stdin.pipe(new worker_threads.Worker(process.argv[1], { stdin: true }).stdin)"
+HOLDERS = {
+    "plain": [sys.executable, "-IS", f"{TESTS}/torture/plain_holder.py"],
+    "c": [f"{world.BUILD}/tests/torture/default_holder"],
+    "python": [sys.executable, f"{TESTS}/table/holder.py", "sync"],
+    "node": ["node", f"{TESTS}/table/holder.js"],
+    "thread": ["node", "-e", IN_THREAD, f"{TESTS}/table/holder.js"],  # there, the connection owns the locks
+}
+CLIENTS = Path(world.SRCDIR, "client")
 
 world.limit(300 + 10 * N_FAULTS)
-
-
-class Release(NamedTuple):
-    """The programs of one version."""
-
-    daemon: str
-    c_holder: str
-    clients: str  # the directory that contains python/ and node/
-
-    def holders(self) -> dict[str, list[str]]:
-        return {
-            "plain": [sys.executable, "-IS", f"{TESTS}/torture/plain_holder.py"],
-            "c": [self.c_holder],
-            "python": [sys.executable, f"{TESTS}/table/holder.py", "sync"],
-            "node": ["node", f"{TESTS}/table/holder.js"],
-            "thread": ["node", "-e", IN_THREAD, f"{TESTS}/table/holder.js"],  # there, the connection owns the locks
-        }
 
 
 class Grant(NamedTuple):
@@ -105,7 +92,7 @@ class Worker(threading.Thread):
         self.lock = lock
         self.role = role
         self.chance = random.Random(f"{SEED} {self.name}")
-        self.argv = run.release.holders()[kind]
+        self.argv = HOLDERS[kind]
         self.variables = {**run.variables, "REDMUTEX_SOCKET": daemon.path}
         self.holder = Holder(self.argv, self.variables)
         self.round = -1  # of its last grant
@@ -168,20 +155,20 @@ class Run:
     Each lock also has a rival. For a lock in Redis, the rival uses a second daemon, which has no faults.
     """
 
-    def __init__(self, release: Release, stack: contextlib.ExitStack) -> None:
+    def __init__(self, stores: tuple[str, ...], stack: contextlib.ExitStack) -> None:
         sections = SECTIONS.format(url=stack.enter_context(world.Redis()).url)
-        self.daemon = stack.enter_context(world.Daemon(sections, program=release.daemon))
-        other_daemon = stack.enter_context(world.Daemon(sections, program=release.daemon))
-        os.symlink(f"{release.clients}/node", f"{self.daemon.directory}/redmutex")
-        self.release = release
-        self.variables = {**os.environ, "PYTHONPATH": f"{release.clients}/python", "NODE_PATH": self.daemon.directory}
+        self.daemon = stack.enter_context(world.Daemon(sections))
+        other_daemon = stack.enter_context(world.Daemon(sections))
+        os.symlink(f"{CLIENTS}/node", f"{self.daemon.directory}/redmutex")
+        self.variables = {**os.environ, "PYTHONPATH": f"{CLIENTS}/python", "NODE_PATH": self.daemon.directory}
         self.round = 0  # the number of faults that are over
         self.grants: list[Grant] = []
         self.workers: list[Worker] = []
         stack.callback(self.end_holders)
-        for store, rivals_daemon in zip(STORES, (self.daemon, other_daemon)):
+        for store in stores:
+            rivals_daemon = self.daemon if store == "local" else other_daemon
             self.workers.append(Worker(self, "c", f"{store}-all", rivals_daemon, "rival"))
-            for kind in release.holders():
+            for kind in HOLDERS:
                 self.workers.append(Worker(self, kind, f"{store}-all", self.daemon, "quick holder"))
                 self.workers.append(Worker(self, kind, f"{store}-{kind}", self.daemon, "slow holder"))
                 self.workers.append(Worker(self, "c", f"{store}-{kind}", rivals_daemon, "rival"))
@@ -190,7 +177,7 @@ class Run:
         for worker in self.workers:
             worker.end_holder()
 
-    def record(self) -> list[Grant]:
+    def record(self, loses_state: bool) -> list[Grant]:
         chance = random.Random(SEED)
         faults = [FAULTS[i % len(FAULTS)] for i in range(N_FAULTS)]
         chance.shuffle(faults)
@@ -203,6 +190,8 @@ class Run:
             time.sleep(chance.uniform(0, 0.5))
             self.daemon.signal(fault)
             self.daemon.wait()
+            if loses_state:
+                os.unlink(f"{self.daemon.path}.held")
             time.sleep(chance.choice((0, 0.5)) * chance.random())
             self.daemon.start()
             time.sleep(TEMPTATION_S)
@@ -216,10 +205,10 @@ class Run:
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 @unittest.skipUnless(has_node(), NO_NODE)
 class Stops(unittest.TestCase):
-    def record(self, release: Release, file_name: str) -> list[Grant]:
+    def record(self, file_name: str, stores: tuple[str, ...], loses_state: bool = False) -> list[Grant]:
         print(f"SEED={SEED}", flush=True)
         with contextlib.ExitStack() as stack:
-            grants = Run(release, stack).record()
+            grants = Run(stores, stack).record(loses_state)
         if directory := os.environ.get("OPERATIONS"):
             lines = (f"{json.dumps(operation)}\n" for grant in grants for operation in grant.operations())
             Path(directory, file_name).write_text("".join(lines), "utf-8")
@@ -227,24 +216,11 @@ class Stops(unittest.TestCase):
         print(f"{len(grants)} grants, {N_FAULTS} faults, overlaps: {dict(sorted(counts.items())) or 'none'}")
         return grants
 
-    def build_c_holder(self, library: str) -> str:
-        if not shutil.which("cc"):
-            self.skipTest("cc is not installed")
-        directory = tempfile.mkdtemp(prefix="rmx")
-        self.addCleanup(shutil.rmtree, directory)
-        source, program = f"{TESTS}/torture/default_holder.c", f"{directory}/holder"
-        options = [f"-I{TESTS}/data/redmutex-1.0.8", f"-Wl,-rpath,{os.path.dirname(library)}"]
-        subprocess.run(["cc", *options, "-o", program, source, library], check=True)
-        return program
-
     def test_holders_never_overlap(self) -> None:
-        release = Release(world.DAEMON, f"{world.BUILD}/tests/torture/default_holder", f"{world.SRCDIR}/client")
-        grants = self.record(release, "stops.1")
+        grants = self.record("stops.1", STORES)
         self.assertEqual(list(overlaps(grants)), [])
         self.assertEqual([grant for grant in grants if grant.was_lost and not grant.who.startswith("plain")], [])
 
-    def test_holders_of_1_0_8_overlap_in_each_store(self) -> None:
-        prefix = releases.prefix("1.0.8")
-        release = Release(f"{prefix}/sbin/redmutexd", self.build_c_holder(f"{prefix}/lib/libredmutex.so.0"), prefix)
-        grants = self.record(release, "stops.2")
-        self.assertEqual({earlier.lock.partition("-")[0] for earlier, _ in overlaps(grants)}, set(STORES))
+    def test_holders_of_local_locks_overlap_without_the_state_file(self) -> None:
+        grants = self.record("stops.2", ("local",), loses_state=True)
+        self.assertNotEqual(list(overlaps(grants)), [])

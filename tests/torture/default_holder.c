@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A holder whose connection has default options. It takes the lines `lock`, `check` and `release`
- * of url_case.py. check_stops.py also builds it for 1.0.8, so it uses only that release's header.
+ * of url_case.py.
  */
 #include <stdio.h>
 #include <stdlib.h>

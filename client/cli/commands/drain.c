@@ -340,7 +340,6 @@ static int drain_main(struct invocation *inv)
 		OPT_BOOL(0, "undo", &undo, "End the drain now"),
 		OPT_JSON(&json),
 	};
-	int status;
 
 	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	if (undo && (ttl_ms != 0 || wait.wait_ms >= 0))
@@ -349,12 +348,7 @@ static int drain_main(struct invocation *inv)
 		usage_error(inv, "cannot drain with a URL: each job starts a daemon of its own" HINT
 				 "stop the timers or cron jobs that use the URL instead");
 	connection_open_checked(&inv->conn);
-	status = undo ? undo_drain(&inv->conn, &snapshot, json) : drain_host(&wait, ttl_ms, json);
-	if (status == REDMUTEX_EUNKNOWN_COMMAND)
-		return report_error(inv->conn.user, NULL, REDMUTEX_EUNSUPPORTED,
-				    "the running daemon is too old to be drained" PROTO_TEXT_HINT
-				    "upgrade it; see UPGRADE in redmutexd(8)");
-	return status;
+	return undo ? undo_drain(&inv->conn, &snapshot, json) : drain_host(&wait, ttl_ms, json);
 }
 
 const struct subcommand drain_subcommand = {

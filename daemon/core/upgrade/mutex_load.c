@@ -275,12 +275,8 @@ bool mutex_load_begin(struct table_loader *load)
 {
 	struct table *table = load->table;
 	char name[PROTO_NAME_MAX + 1];
-	/* 1.0.8 writes the other two for unusual names, and for locks with several slots. */
-	const char *field = record_has(load->record, "name")	   ? "name"
-			    : record_has(load->record, "any_name") ? "any_name"
-								   : "name_0_5";
 	const size_t len =
-		record_copy_text(load->record, field, name, sizeof(name)) ? strlen(name) : 0;
+		record_copy_text(load->record, "name", name, sizeof(name)) ? strlen(name) : 0;
 	struct section *covers = len ? table_section(table, name, len) : NULL;
 	struct section *section = covers ? covers : get_section(load, "section");
 	const int state = record_has(load->record, "state") ? get_state(load, "state") : -1;
@@ -392,8 +388,7 @@ static bool load_lock(struct table_loader *load)
 		return loader_refuse(load, "lock record has no lease");
 	if (loader_flag(load, "ended"))
 		nest_restore_ended(lock, loader_number(load, "keep_until_us", TIME_MAX));
-	/* 1.0.8 gives no entry to the shared lock of a connection without a proof. */
-	if (!has_cells(load) || (lock->shared && !lock->journal_cell))
+	if (!has_cells(load))
 		lock_journal(lock);
 	lock_rearm_timer(lock);
 	return !load->is_from_backlog || mutex_load_unlink_lock(load);
