@@ -55,6 +55,7 @@ SETUPS = {
     "old_packages_without_program": Setup(client=True, packages=False, daemon=True),
     "upgrade": Setup(client=False, packages=False, daemon=False, upgrade=True),
 }
+RECORDS = "REDMUTEX_RECORD" in os.environ
 ALWAYS_RUN = {"c_library", "json", "node_locks", "python_locks", "statuses", "stored_files", "url_jobs"}
 
 
@@ -195,7 +196,7 @@ def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) ->
     if status == world.SKIPPED:
         test.skipTest("only root can play another user")
     output = program.with_suffix(".out")
-    if "REDMUTEX_RECORD" in os.environ and setup == SETUPS["own_release"] and output.stat().st_size == 0:
+    if RECORDS and setup == SETUPS["own_release"] and output.stat().st_size == 0:
         output.write_text("".join(f"{line}\n" for line in lines), "utf-8")
     expected = output.read_text("utf-8").splitlines()
     if status != 0 or len(lines) != len(expected) or not all(map(is_same_line, lines, expected)):
@@ -210,6 +211,8 @@ def read_exceptions() -> set[tuple[str, str]]:
 
 
 def makes_a_difference(setup: str, program: Path) -> bool:
+    if setup == "own_release":  # it has no part of this release, and only serves to record an output
+        return RECORDS
     if setup == "upgrade":
         return "machine upgrade" in program.read_text("utf-8")
     return not setup.startswith("old_packages") or program.name.startswith(("python_", "node_"))
