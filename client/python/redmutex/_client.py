@@ -261,11 +261,11 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
         return self.lock_all(*names, **options).acquire()
 
     def release(self, name: str, string: str, *, rest: bool = True) -> None:
-        """Release a lock by its token (`string`), even if another client acquired it."""
+        """Release a lock, even if another client acquired it. Pass its `Lock.token` as `string`."""
         run_blocking(verbs.release(self._channel(), name, string, rest))
 
     def extend(self, name: str, string: str, ttl: Optional[Seconds] = None) -> float:
-        """Extend a lock, given its token (`string`), to `ttl` seconds from now. Return the remaining time."""
+        """Extend a lock to `ttl` seconds from now, and return the remaining time. Pass its `Lock.token` as `string`."""
         return run_blocking(verbs.extend(self._channel(), name, string, ttl))
 
     def exists(self, name: str) -> bool:
