@@ -109,10 +109,10 @@ typedef struct holder *journal_owner_fn(void *arg, const struct journal_entry *e
  * @file, @table: the table is configured, and has this journal
  * @find_owner: called for each lock that was granted and not released
  *
- * Locks whose holder still exists are adopted. All other locks are removed from the stores. The
- * lock of a connection without a proof is removed only after a second, so that its client notices
- * the loss before others get the lock. The table reads most entries later, so @file and @arg have
- * to outlive the table. To be called once, before the table takes requests.
+ * Locks whose holder may still exist are adopted, including those of orphans. All other locks are
+ * removed from the stores, once their holders have had time to stop. The table reads most entries
+ * later, so @file and @arg have to outlive the table. To be called once, before the table takes
+ * requests.
  */
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
 		     void *arg);

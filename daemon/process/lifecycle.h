@@ -7,7 +7,7 @@
 
 /* Serves until the daemon stops. @conf: taken over. Return: the exit status. */
 int lifecycle_run(struct program *program, struct conf *conf);
-/* --upgrade-check. @conf: taken over. Return: the status for _exit(2), since nothing is freed. */
+/* --handover-check. @conf: taken over. Return: the status for _exit(2), since nothing is freed. */
 int lifecycle_check_upgrade(const struct program *program, struct conf *conf);
 
 #endif

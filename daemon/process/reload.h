@@ -20,7 +20,7 @@ void report_conf_warnings(const struct conf *conf, conf_message_fn *report);
  * load_config_for_start - load the configuration for a start or an upgrade
  * @before: in an upgrade, the previous program's configuration; else NULL
  *
- * The file may have become invalid since --upgrade-check. Exiting would lose the locks, so the
+ * The file may have become invalid since --handover-check. Exiting would lose the locks, so the
  * daemon then uses @before. Return: NULL after logging an error.
  */
 struct conf *load_config_for_start(struct program *program, const char *before);

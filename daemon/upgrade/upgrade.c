@@ -270,7 +270,7 @@ static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
 	trial_fail(upgrade);
 }
 
-/* Inserts --upgrade-check into argv. Return: to be freed. */
+/* Inserts --handover-check into argv. Return: to be freed. */
 static char **trial_argv(char *const *argv)
 {
 	static char option[] = "--" UPGRADE_OPTION;

@@ -6,7 +6,7 @@
  *
  * 1. While it serves clients, the daemon writes its state to a memfd, in batches: it "writes
  *    ahead". It begins with the quiet mutexes: those without an open request or command.
- * 2. A child runs the new program with --upgrade-check, and reports whether it can read the state.
+ * 2. A child runs the new program with --handover-check, and reports whether it can read the state.
  * 3. The daemon rewrites the mutexes that have changed meanwhile.
  * 4. It stops reading requests, waits a moment for open store commands, and completes the state.
  * 5. It executes the new program in the same process, with the same descriptors.

@@ -41,7 +41,7 @@ size_t saver_n_batches(const struct saver *saver);
 
 /*
  * saver_finish - write the rest of the state, and its end
- * @since_us: when the daemon stopped reading requests. 0: the state is only for --upgrade-check;
+ * @since_us: when the daemon stopped reading requests. 0: the state is only for --handover-check;
  * then it lacks unread output and the content of stores, and no socket is touched
  *
  * Call it at the end of a tick, when all answers of the core are delivered. If
@@ -51,7 +51,7 @@ void saver_finish(struct saver *saver, int64_t since_us);
 /* Keeps the descriptors that the finished state names open over execve(2), and no others. */
 void saver_pass_fds(const struct saver *saver);
 /*
- * Undoes saver_finish() after --upgrade-check, so that more can be written ahead. From then until
+ * Undoes saver_finish() after --handover-check, so that more can be written ahead. From then until
  * saver_free(), the sockets of clients may lack FD_CLOEXEC.
  * Return: false if the state can't be continued, and has to be begun anew.
  */
