@@ -135,9 +135,11 @@ void background_ready(void)
 		return;
 	log_to_journal();
 	null = open("/dev/null", O_RDWR | O_CLOEXEC);
+	/* The caller may wait for the end of these streams. Without /dev/null, our pipe will do. */
 	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		dup2(null, fd);
-	close(null);
+		dup2(null >= 0 ? null : ready_fd, fd);
+	if (null >= 0)
+		close(null);
 	if (write(ready_fd, "", 1) < 0)
 		log_warning("the command that started the daemon has exited");
 	close(ready_fd);
