@@ -30,7 +30,7 @@ static char *property(const char *name, char value[VALUE_SIZE])
 
 	snprintf(value, VALUE_SIZE,
 		 "systemctl show --property=%s --value redmutexd.service 2>/dev/null", name);
-	answer = popen(value, "r");
+	answer = popen(value, "r"); /* NOLINT(bugprone-command-processor): @name is a constant */
 	if (!answer || !fgets(value, VALUE_SIZE, answer))
 		value[0] = '\0';
 	if (answer)

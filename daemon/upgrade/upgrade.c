@@ -353,7 +353,7 @@ struct trial_setup {
  */
 static pid_t trial_vfork(const struct trial_setup *start)
 {
-	const pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
+	const pid_t pid = vfork(); /* NOLINT(bugprone-unsafe-functions) */
 
 	if (pid == 0)
 		trial_exec(start); /* NOLINT(clang-analyzer-unix.Vfork) */

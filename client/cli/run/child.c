@@ -143,7 +143,8 @@ int child_start(struct run *run)
 		print_notice("executing %s", without_secrets(run->argv[0]).s);
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, run->witness_fds) < 0)
 		run->witness_fds[0] = -1; /* the command runs without a witness */
-	pid = vfork();			  /* fork(2) would take a tenth of the time of `run` */
+	/* NOLINTNEXTLINE(bugprone-unsafe-functions): fork(2) would take a tenth of run's time */
+	pid = vfork();
 	if (pid == 0) {
 		if (run->group != 0)
 			setpgid(0, run->group);
