@@ -10,7 +10,7 @@ tests_libharness_a_SOURCES = \
 
 # Without the user's flags, which may include a sanitizer: scripts that the daemon starts load it too.
 tests/test_clock_preload.so: tests/support/test_clock_preload.c tests/support/test_clock.h
-	$(AM_V_CCLD)$(MKDIR_P) tests && $(CC) -I. -I$(top_srcdir) -O1 -Wall -Wextra -shared -fPIC \
+	$(AM_V_CCLD)$(MKDIR_P) tests && $(CC) -std=gnu23 -I. -I$(top_srcdir) -O1 -Wall -Wextra -shared -fPIC \
 		-o $@ $(top_srcdir)/tests/support/test_clock_preload.c
 EXTRA_tests_libharness_a_DEPENDENCIES = tests/test_clock_preload.so
 EXTRA_DIST += tests/support/test_clock_preload.c
