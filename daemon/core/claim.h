@@ -31,6 +31,7 @@ struct claim {
 	bool is_done; /* the holder has reported success, so the cooldown is a mark: see once.h */
 	/* It was made under another url, and this store has not confirmed it: see adopt.h. */
 	bool is_guess;
+	bool is_armed; /* a comparison has armed the fence counter: see grace.h */
 	/* Number of the slot, from 1 on; 0: the mutex has no slots, or the number is not known. */
 	unsigned slot_no;
 	uint32_t journal_cell; /* journal entry of the value, see env.h; 0: none */

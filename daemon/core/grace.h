@@ -12,6 +12,9 @@
  *  - A client of this daemon has just lost the lock.
  *  - This daemon has waited for a holder, and then the store has changed and lacks the counter.
  *
+ * A deleted or evicted key leaves no sign by itself. So the holder's daemon arms the fence counter
+ * once it listens (store_fence.arms), and disarms it with the release.
+ *
  * The ACQUIRE takes the key in any case, which keeps all other hosts out. It is sent again when the
  * period is over, so the lock gets its whole lease. A request that can get the lock then waits for
  * that, even if it is a try, since a refusal could leave its work undone. All this only delays
@@ -25,6 +28,16 @@ static inline bool grace_uses_counter(const struct slot *slot)
 	const struct mutex_settings *settings = &slot->mutex->section->settings;
 
 	return settings->listen_for_loss && settings->fence && !slot->key_set->store->in_process;
+}
+
+/*
+ * Does the counter tell about this claim alone? Slots and shared locks have several holders. At a
+ * quorum, a counter from an old grant could be too low, and would look valid.
+ */
+static inline bool grace_owns_counter(const struct slot *slot)
+{
+	return grace_uses_counter(slot) && !slot->claim.shared && slot->key_set->n_keys == 1 &&
+	       !store_is_quorum(slot->key_set->store);
 }
 
 /* Has the open attempt got the key, so that only a grace period has kept it from a grant? */
@@ -47,6 +60,8 @@ static inline bool grace_needs_claim(const struct slot *slot)
 	return wait->attempt == slot && mutex_now_us(slot->mutex) < wait->grace_until_us;
 }
 
+/* Must the next comparison of this held claim arm the counter? */
+bool grace_must_arm(const struct slot *slot);
 /* Notes the answer to the slot's ACQUIRE. Return: true if the ACQUIRE will be repeated later. */
 bool grace_delays(struct slot *slot);
 /* After grace_has_begun(): may the request get a lock when the period is over? */

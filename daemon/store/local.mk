@@ -62,6 +62,7 @@ lua_scripts = \
 	daemon/store/redis/lua/acquire_slot.lua \
 	daemon/store/redis/lua/acquire_writer.lua \
 	daemon/store/redis/lua/advise.lua \
+	daemon/store/redis/lua/arm.lua \
 	daemon/store/redis/lua/break.lua \
 	daemon/store/redis/lua/cooldown.lua \
 	daemon/store/redis/lua/extend.lua \
@@ -82,6 +83,7 @@ lua_functions = \
 	daemon/store/redis/lua/functions/describe_queue.lua \
 	daemon/store/redis/lua/functions/describe_rival.lua \
 	daemon/store/redis/lua/functions/describe_sharer.lua \
+	daemon/store/redis/lua/functions/disarm_counter.lua \
 	daemon/store/redis/lua/functions/enter_or_publish.lua \
 	daemon/store/redis/lua/functions/enter_queue.lua \
 	daemon/store/redis/lua/functions/fence.lua \

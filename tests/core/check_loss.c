@@ -115,6 +115,60 @@ START_TEST(listener_stays_two_seconds_after_a_loss_unless_disconnected)
 }
 END_TEST
 
+/* ------------------------------------------------------------------ the armed counter */
+static void subscribe(void)
+{
+	struct store_watch *watch = &world_mutex()->listener->watch;
+
+	watch->is_ready = true;
+	watch->ready(watch);
+	world_pass_ms(0);
+}
+
+static void expect_check(bool arms, enum store_status status)
+{
+	struct store_op *op = world_expect(STORE_CHECK);
+
+	ck_assert_int_eq(op->fence.arms, arms);
+	world_answer(op, status);
+}
+
+START_TEST(each_subscription_arms_the_counter_once)
+{
+	hold_and_listen();
+	for (int i = 0; i < 2; i++) {
+		subscribe();
+		expect_check(true, STORE_OK);
+		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		world_pass_ms(0);
+		expect_check(false, STORE_OK);
+	}
+}
+END_TEST
+
+START_TEST(arming_is_repeated_after_a_failure)
+{
+	hold_and_listen();
+	subscribe();
+	expect_check(true, STORE_UNKNOWN);
+	world_pass_ms(500);
+	expect_check(true, STORE_OK);
+}
+END_TEST
+
+START_TEST(counter_of_a_quorum_or_of_slots_is_not_armed)
+{
+	if (_i == 0)
+		world_be_several(false);
+	else
+		world_settings.n_slots = 2;
+	world_reload("key");
+	hold_and_listen();
+	subscribe();
+	expect_check(false, STORE_OK);
+}
+END_TEST
+
 /* ------------------------------------------------------------------ the grace period */
 START_TEST(the_first_use_of_a_store_is_not_delayed)
 {
@@ -403,6 +457,9 @@ int main(void)
 	tcase_add_loop_test(tc, listening_needs_the_setting_a_client_and_a_server, 0, 3);
 	tcase_add_loop_test(tc, listener_stays_two_seconds_after_a_loss_unless_disconnected, 0, 2);
 	tcase_add_test(tc, a_holder_with_a_fixed_lease_hears_of_a_loss);
+	tcase_add_test(tc, each_subscription_arms_the_counter_once);
+	tcase_add_test(tc, arming_is_repeated_after_a_failure);
+	tcase_add_loop_test(tc, counter_of_a_quorum_or_of_slots_is_not_armed, 0, 2);
 	tcase_add_test(tc, the_first_use_of_a_store_is_not_delayed);
 	tcase_add_test(tc, forgotten_lock_is_granted_in_full_after_two_seconds);
 	tcase_add_test(tc, second_flush_does_not_prolong_the_grace_period);

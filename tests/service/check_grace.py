@@ -42,6 +42,9 @@ class GraceCase(UrlCase):
     def await_listener(self, count: int = 1) -> None:
         world.until("the listener", lambda: self.redis.ask("PUBSUB", "NUMSUB", f"{{{KEY}}}:lost")[1] == count)
 
+    def await_armed(self) -> None:
+        world.until("the armed counter", lambda: self.redis.ask("GET", COUNTER).startswith(b"00"))
+
     def start_job(self, url: str = URL, *options: str, mode: str = "-x") -> subprocess.Popen[bytes]:
         argv = ["redmutex", "run", *options, "a", "--", "sh", "-c", SLOW_JOB, self.redis.directory, mode]
         job = subprocess.Popen(argv, env=environment(url), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
@@ -170,12 +173,61 @@ class Deletion(GraceCase):
         self.redis.ask("DEL", KEY)
         self.assert_try_follows(job, f"{OTHER_HOST}?slots.a=2")
 
-    def test_key_of_a_hung_host_that_expires_delays_nobody(self) -> None:
-        hung = service("announce = yes")
-        self.connect(hung).ok("ACQUIRE a ttl=2000")
-        self.await_listener()
+    def test_deleted_key_that_is_not_announced(self) -> None:
+        job = self.start_job(f"{URL}?announce=no")
+        self.await_armed()
+        self.redis.ask("DEL", KEY)
+        self.assert_try_follows(job, f"{OTHER_HOST}?announce=no")
+
+    def test_eviction_of_the_lock_and_its_announcement(self) -> None:
+        job = self.start_job()
+        self.await_armed()
+        self.redis.ask("CONFIG", "SET", "maxmemory-policy", "volatile-ttl")
+        self.redis.ask("CONFIG", "SET", "maxmemory-samples", 64)
+        self.redis.ask("CONFIG", "SET", "maxmemory", 4 << 20)
+        for i in range(4000):  # these keys outlive the lock, but not its counter
+            self.redis.ask("SET", f"cache:{i}", "x" * 20000, "EX", 600)
+            if not self.redis.ask("EXISTS", KEY, f"{{{KEY}}}:holder"):
+                break
+        self.redis.ask("CONFIG", "SET", "maxmemory", 0)
+        self.assertTrue(self.redis.ask("EXISTS", COUNTER))
+        self.assert_try_follows(job)
+
+    def test_waiter_whose_attempt_is_a_bare_set(self) -> None:
+        holder, other = self.connect(service()), self.connect(service())
+        other.ok(f"RELEASE a {other.ok('ACQUIRE a').split()[1]}")
+        holder.ok("ACQUIRE a")
+        self.await_armed()
+        self.redis.ask("DEL", KEY)
+        self.ask_in_grace(other)
+
+    def test_each_orderly_end_disarms_the_counter(self) -> None:
+        holder, other = self.connect(service()), self.connect(service())
+        for options, releaser in ("", holder), (" hold=60000", holder), ("", other):
+            self.redis.ask("DEL", KEY)
+            token = holder.ok(f"ACQUIRE a{options}").split()[1]
+            self.await_armed()
+            releaser.ok(f"RELEASE a {token}")
+            self.assertRegex(self.redis.ask("GET", COUNTER), b"^[1-9]")
+            self.assertGreater(self.redis.ask("PTTL", COUNTER), 0)
+        self.assert_try_is_prompt()
+
+    def test_key_of_a_hung_host_passes_on_after_a_grace_period(self) -> None:
+        hung = service()
+        self.connect(hung).ok("ACQUIRE a ttl=600000")
+        self.await_armed()
         hung.signal(signal.SIGSTOP)
-        world.until("the expiry", lambda: not self.redis.ask("EXISTS", KEY, f"{{{KEY}}}:holder"))
+        self.redis.ask("PEXPIRE", KEY, 1)
+        world.until("the expiry", lambda: not self.is_held("a"))
+        self.ask_in_grace(self.connect(service()))
+
+    def test_key_of_a_dead_daemon_delays_nobody(self) -> None:
+        daemon = service()
+        self.connect(daemon).ok("ACQUIRE a")
+        self.await_armed()
+        daemon.kill()
+        self.await_listener(0)
+        self.redis.ask("DEL", KEY)
         self.assert_try_is_prompt()
 
 
@@ -370,6 +422,17 @@ class Mixed(GraceCase):
         self.assertRegex(flagged, b"^0")
         old.ok("ACQUIRE a")
         self.assertGreater(int(self.redis.ask("GET", COUNTER)), int(flagged))
+
+    def test_earlier_release_takes_a_higher_fence_from_an_armed_counter(self) -> None:
+        old, holder = self.connect(old_service()), self.connect(service())
+        old.ok(f"RELEASE a {old.ok('ACQUIRE a').split()[1]}")
+        holder.ok("ACQUIRE a")
+        self.await_armed()
+        armed = self.redis.ask("GET", COUNTER)
+        self.assertRegex(old.ask("ACQUIRE a"), "^ERR already_locked")
+        self.redis.ask("DEL", KEY)
+        old.ok("ACQUIRE a")
+        self.assertGreater(int(self.redis.ask("GET", COUNTER)), int(armed))
 
     def test_holder_of_an_earlier_release_gets_its_time(self) -> None:
         holder, other = self.connect(old_service()), self.connect(service())

@@ -247,7 +247,7 @@ class NoDelay(LossCase):
 
     def test_job_that_has_outlasted_its_counter(self) -> None:
         holder = self.listener()
-        fence = self.redis.ask("GET", COUNTER)
+        fence = self.redis.ask("GET", COUNTER).lstrip(b"0")
         self.redis.ask("DEL", COUNTER)
         holder.ask(f"RELEASE a {self.token}")
         self.assertEqual(self.redis.ask("GET", COUNTER), fence)

@@ -223,7 +223,7 @@ static void count(struct sim_server *server, struct server_call *call)
 
 	if (!call->fenced)
 		return;
-	if (key->is_flagged) {
+	if (key->prefix != PREFIX_NONE) {
 		/* INCR refuses the counter. */
 		if (call->counts_on && call->plain)
 			return;
@@ -238,15 +238,17 @@ static void count(struct sim_server *server, struct server_call *call)
 	}
 	call->plain = false;
 	call->fence = key->fence + 1;
-	call->was_flagged =
-		call->seeks_listener && key->is_flagged && clock < call->fence + FLAG_US;
+	call->was_flagged = call->seeks_listener && key->prefix == PREFIX_FLAGGED &&
+			    clock < call->fence + FLAG_US;
 	if (call->fence < clock && !call->was_flagged)
 		call->fence = clock;
 	if (call->fence < call->floor + 1)
 		call->fence = call->floor + 1;
 	call->fence_is_new = key->fence < (call->seeks_listener ? COUNTER_MIN : 1);
-	call->has_listener = call->seeks_listener && (call->fence_is_new || call->was_flagged) &&
-			     server->keys[loss_channel(call->key)].subscribers;
+	call->has_listener =
+		call->seeks_listener &&
+		(call->fence_is_new || call->was_flagged || key->prefix == PREFIX_ARMED) &&
+		server->keys[loss_channel(call->key)].subscribers;
 }
 
 static void set_counter(struct sim_server *server, const struct server_call *call)
@@ -256,7 +258,23 @@ static void set_counter(struct sim_server *server, const struct server_call *cal
 	if (!call->fence || (call->proposed && call->fence_is_new))
 		return;
 	key->fence = call->fence;
-	key->is_flagged = false;
+	key->prefix = PREFIX_NONE;
+}
+
+static void arm_counter(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_key *key = &server->keys[key_base(call->key)];
+
+	if (call->arms && key->fence >= COUNTER_MIN)
+		key->prefix = PREFIX_ARMED;
+}
+
+static void disarm_counter(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_key *key = &server->keys[key_base(call->key)];
+
+	if (key->prefix == PREFIX_ARMED)
+		key->prefix = PREFIX_NONE;
 }
 
 /* Return: whether a holder's daemon listens. */
@@ -266,8 +284,10 @@ static bool flag_counter(struct sim_server *server, const struct server_call *ca
 
 	if (!server->keys[loss_channel(call->key)].subscribers)
 		return false;
-	key->is_flagged = key->fence >= COUNTER_MIN;
-	if (key->is_flagged && !call->was_flagged)
+	if (key->fence < COUNTER_MIN)
+		return true;
+	key->prefix = PREFIX_FLAGGED;
+	if (!call->was_flagged)
 		key->fence = max_i64(key->fence, server_us(server, server->world->now_us));
 	return true;
 }
@@ -309,8 +329,8 @@ static void publish_loss(struct sim_server *server, struct server_call *call)
 
 	if (call->has_listener || (call->was_deleted && call->seeks_listener))
 		call->has_listener = flag_counter(server, call);
-	if (call->had_holder)
-		flag_counter(server, call);
+	if (call->had_holder && !flag_counter(server, call))
+		disarm_counter(server, call);
 	if (call->verb == STORE_BREAK)
 		server_publish(server, channel, STORE_MESSAGE_BROKEN, -1);
 	else if (call->has_listener)
@@ -470,7 +490,7 @@ static void replace(struct sim_server *server, struct server_call *call, struct 
 
 static void remove_announcement(const struct server_call *call, struct sim_key *key)
 {
-	if (!call->unannounced)
+	if (!call->unannounced || call->released_fence)
 		key->announced_until_ms = 0;
 }
 
@@ -481,6 +501,8 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 		server_remove(server, call->key, REMOVED_REPLACED, server->world->now_us);
 		server_set(server, call->key, call->next, call->ttl_ms, false);
 		remove_announcement(call, key);
+		if (call->released_fence)
+			disarm_counter(server, call);
 		if (store_kind(call->next) == STORE_KIND_DONE) {
 			oracle_marked(server->world, call->key, call->value, call->ttl_ms,
 				      token_period(call->next));
@@ -500,6 +522,12 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 
 static void release(struct sim_server *server, struct server_call *call, int index)
 {
+	struct sim_key *base = &server->keys[key_base(index)];
+
+	if (call->released_fence || call->foreign)
+		disarm_counter(server, call);
+	if (call->released_fence && base->fence < COUNTER_MIN)
+		base->fence = call->released_fence;
 	oracle_found(server->world, call->daemon, call->value);
 	server_remove(server, index, REMOVED_RELEASED, server->world->now_us);
 	remove_announcement(call, &server->keys[index]);
@@ -587,8 +615,10 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 		}
 		break;
 	case STORE_CHECK:
-		if (same)
+		if (same) {
+			arm_counter(server, call);
 			call->status = STORE_OK;
+		}
 		break;
 	case STORE_LOOK:
 		if (key->stands) {
@@ -618,7 +648,7 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 	case STORE_RAISE:
 		key = &server->keys[key_base(call->key)];
 		if (key->fence < call->floor)
-			key->is_flagged = call->keeps_flag;
+			key->prefix = call->keeps_flag ? PREFIX_FLAGGED : PREFIX_NONE;
 		nodes_raise(server, key_base(call->key), call->daemon, call->floor);
 		call->status = STORE_OK;
 		break;
@@ -688,7 +718,7 @@ static void acquire_slot(struct sim_server *server, struct server_call *call)
 
 		if (key_is(key, call->value))
 			at = i;
-		if (call->fence_is_new && key->stands && *key->value != '~')
+		if (!call->was_flagged && key->stands && *key->value != '~')
 			call->has_listener = false;
 	}
 	if (!at && (at = choose_slot(server, call)))

@@ -28,6 +28,8 @@ void server_call_init(struct server_call *call, const struct store_op *op)
 	call->foreign = op->release.foreign;
 	call->seeks_listener = op->acquire.seeks_listener;
 	call->keeps_flag = op->fence.is_flagged;
+	call->arms = op->fence.arms;
+	call->released_fence = op->release.fence;
 	call->unannounced = op->unannounced;
 	call->shared = op->shared;
 	call->writer_ms = op->writer_ms;

@@ -183,7 +183,7 @@ static void foreigner(struct world *world, struct event *event)
 	if (key->stands && key->foreign && chance(world, 5000)) {
 		server_remove(&world->server, index, REMOVED_RELEASED, world->now_us);
 	} else if (key->stands && traits->rude && chance(world, 300)) {
-		if (*key->announce && !key_is_shared(key))
+		if (!key_is_shared(key))
 			oracle_deleting(world, index);
 		server_remove(&world->server, index, REMOVED_VANISHED, world->now_us);
 	} else if (!key->stands) {

@@ -90,7 +90,9 @@ static void lock_prepare(struct lock *lock, const struct command *command)
 	if (options & FENCED) {
 		op->fence.wanted = takes_lock;
 		op->fence.keep = verb == STORE_EXTEND;
-		op->release.fence = verb == STORE_RELEASE ? FIRST_FLOOR : 0;
+		op->fence.arms = verb == STORE_CHECK;
+		op->release.fence =
+			verb == STORE_RELEASE || verb == STORE_COOLDOWN ? FIRST_FLOOR : 0;
 	}
 	if (options & SLOTS)
 		op->slots = (struct store_slots){N_SLOTS, N_SLOTS, (1U << N_SLOTS) - 1};
@@ -180,6 +182,8 @@ static const struct row {
 	{"replace", held, {STORE_REPLACE, 'a', USUAL}, STORE_OK},
 	{"unannounced replace", held, {STORE_REPLACE, 'a', FENCED}, STORE_OK},
 	{"check", held, {STORE_CHECK, 'a', 0}, STORE_OK},
+	{"arming check", held, {STORE_CHECK, 'a', FENCED}, STORE_OK},
+	{"disarming cooldown", held, {STORE_COOLDOWN, 'a', USUAL}, STORE_OK},
 	{"extend", held, {STORE_EXTEND, 'a', USUAL}, STORE_OK},
 	{"raise", held, {STORE_RAISE, 'a', 0}, STORE_OK},
 	{"release", held, {STORE_RELEASE, 'a', USUAL}, STORE_OK},

@@ -50,10 +50,12 @@ static void print_command(FILE *out, int daemon, const struct store_op *op)
 	PRINT(fence.floor);
 	PRINT(fence.origin);
 	PRINT(fence.proposed);
+	PRINT(fence.arms);
 	PRINT(acquire.plain);
 	PRINT(acquire.seeks_listener);
 	PRINT(release.quiet);
 	PRINT(release.foreign);
+	PRINT(release.fence);
 	PRINT(queuing.on);
 	PRINT(queuing.waited_us);
 	PRINT(queuing.leave);

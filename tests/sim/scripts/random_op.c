@@ -119,6 +119,13 @@ static void make_acquire(struct op_source *source, int daemon, struct store_op *
 		op->acquire.plain = op_source_chance(source, 50);
 }
 
+/* The holder's daemon has listened for the loss of its lock. */
+static void choose_disarming(struct op_source *source, struct store_op *op)
+{
+	if (!op->shared && !op->slots.n && !op->release.foreign && op_source_chance(source, 40))
+		op->release.fence = source->fence;
+}
+
 static void make_release(struct op_source *source, int daemon, struct store_op *op)
 {
 	choose_holder(source, op, true);
@@ -175,7 +182,7 @@ static enum store_verb choose_verb(struct op_source *source)
 {
 	static const enum store_verb others[] = {
 		STORE_REPLACE, STORE_EXTEND, STORE_EXTEND,   STORE_CHECK, STORE_LOOK,
-		STORE_BREAK,   STORE_RAISE,  STORE_COOLDOWN, STORE_SERVE,
+		STORE_BREAK,   STORE_RAISE,  STORE_COOLDOWN, STORE_SERVE, STORE_CHECK,
 	};
 
 	if (source->is_quorum && op_source_chance(source, 40))
@@ -203,12 +210,15 @@ void op_source_next(struct op_source *source, int daemon, struct store_op *op)
 		break;
 	case STORE_RELEASE:
 		make_release(source, daemon, op);
+		choose_disarming(source, op);
 		break;
 	case STORE_EXTEND:
 	case STORE_CHECK:
 		choose_holder(source, op, true);
 		if (op->shared && op_source_chance(source, 20))
 			op->writer_ms = PICK(source, ttls_ms);
+		op->fence.arms =
+			op->verb == STORE_CHECK && !op->shared && op_source_chance(source, 80);
 		break;
 	case STORE_LOOK:
 	case STORE_BREAK:
@@ -221,6 +231,7 @@ void op_source_next(struct op_source *source, int daemon, struct store_op *op)
 		break;
 	case STORE_COOLDOWN:
 		make_cooldown(source, op);
+		choose_disarming(source, op);
 		break;
 	default:
 		make_serve(source, daemon, op);

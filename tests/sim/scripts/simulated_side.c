@@ -115,7 +115,7 @@ static void set_listening(int daemon, bool is_for_loss, bool listens)
 static void lose_counter(void)
 {
 	first_key->fence = 0;
-	first_key->is_flagged = false;
+	first_key->prefix = PREFIX_NONE;
 }
 
 static void lose_key(void)
@@ -173,6 +173,8 @@ static void print_queue(FILE *out, const struct sim_queue *queue)
 
 static void print_keys(FILE *out)
 {
+	static const char *const prefixes[] = {
+		[PREFIX_NONE] = "", [PREFIX_FLAGGED] = "0", [PREFIX_ARMED] = "00"};
 	const struct sim_member *member;
 	char text[32];
 
@@ -190,7 +192,7 @@ static void print_keys(FILE *out)
 	for (member = next_member(""); member; member = next_member(member->value))
 		print_expiring(out, "member", member->value, member->expire_ms);
 	print_queue(out, &first_key->queue);
-	fprintf(out, " counter=%s%" PRId64, first_key->is_flagged ? "0" : "", first_key->fence);
+	fprintf(out, " counter=%s%" PRId64, prefixes[first_key->prefix], first_key->fence);
 }
 
 const struct side simulated_side = {reset,    set_clock, set_listening, lose_counter,

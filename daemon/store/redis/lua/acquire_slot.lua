@@ -75,7 +75,7 @@ if slot_no then
   local was_deleted =
     holder_key and announce(holder_key, value, ttl_ms, announcement, fence.time, is_new)
   -- After a flush, no slot has a lock. If one has, its holder has only outlasted the counter.
-  for i = 1, fence.has_listener and fence.is_new and n_slots or 0 do
+  for i = 1, fence.has_listener and not fence.is_flagged and n_slots or 0 do
     if values[i] and not string.find(tostring(values[i]), '^~') then fence.has_listener = false end
   end
   local has_listener

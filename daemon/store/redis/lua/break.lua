@@ -8,7 +8,8 @@
 --   n_slots, mask     the slots to free
 --   force             '1': also remove data, if it is a string that expires
 --   marker
---   counter_key       flagged if a holder listens. Not a declared key, since it may be missing
+--   counter_key       flagged if a holder listens, or else disarmed. Not a declared key, since it
+--                     may be missing
 --   loss_channel      tells the holders
 --   channel, message  optional: published if a lock was removed
 -- Replies:
@@ -18,6 +19,7 @@
 local n_slots, mask, force, marker, counter_key, loss_channel, channel, message = unpack(ARGV)
 n_slots = tonumber(n_slots)
 
+--include disarm_counter
 --include find_data
 --include flag_counter
 --include publish
@@ -41,7 +43,7 @@ for i = 1, n_slots do
 end
 if not first_removed then return refusal or {SCRIPT_GONE} end
 
-if had_holder then flag_counter(counter_key, loss_channel) end
+if had_holder and not flag_counter(counter_key, loss_channel) then disarm_counter(counter_key) end
 redis.pcall('PUBLISH', loss_channel, 'broken -')
 publish(channel, message)
 return {SCRIPT_DONE, type(first_removed) == 'string' and first_removed or ''}

@@ -14,8 +14,10 @@ local PTTL_MISSING = -2
 local OTHER_TYPE = true
 -- The first byte of a negative argument.
 local BYTE_MINUS = 45
--- The first byte of a fence counter that flag_counter() has flagged.
+-- The first byte of a fence counter that is flagged or armed. INCR refuses such a number.
 local BYTE_ZERO = 48
+-- The beginning of an armed counter: see store_fence.arms. A flag is a single zero.
+local ARMED_PREFIX = '00'
 
 -- The values of a wish: the writer waits outside the queue of hosts, or in it.
 local WISH = '~wish'

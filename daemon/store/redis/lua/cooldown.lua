@@ -2,7 +2,8 @@
 --
 -- Keys:
 --   lock_key
---   holder_key             only if the lock was announced
+--   holder_key             only if the lock was announced, or with counter_key
+--   counter_key            optional: disarmed
 -- Arguments:
 --   value                  the lock
 --   new_value, ttl_ms      the cooldown, which may be a mark
@@ -11,7 +12,7 @@
 -- Replies:
 --   {SCRIPT_DONE}          perhaps inside SCRIPT_QUEUED; also if the key had new_value already
 --   {SCRIPT_HELD}, {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
-local lock_key, holder_key = unpack(KEYS)
+local lock_key, holder_key, counter_key = unpack(KEYS)
 local value, new_value, ttl_ms, channel, message, queue_flags, queue_key, daemon_id, waited_us,
   details = unpack(ARGV)
 
@@ -34,6 +35,10 @@ if current ~= value then return {SCRIPT_HELD} end
 local has_written = holder_key and tonumber(redis.pcall('DEL', holder_key))
 if not has_written then redis.pcall('PEXPIRE', lock_key, ttl_ms) end
 redis.call('SET', lock_key, new_value, 'PX', ttl_ms)
+if counter_key then
+  --include disarm_counter
+  disarm_counter(counter_key)
+end
 
 -- A mark ends the wait on all hosts, whatever their position in the queue.
 if string.find(new_value, '^~done%.') then publish(channel, message, queue_flags, queue_key) end

@@ -3,7 +3,7 @@
 -- Keys:
 --   lock_key
 --   holder_key             only if the lock was announced, or with counter_key
---   counter_key            optional: restored if it has expired
+--   counter_key            optional: disarmed, or restored if it has expired
 -- Arguments:
 --   value                  the lock
 --   channel, message       optional: published if the lock becomes free
@@ -23,8 +23,11 @@ local current, refusal = read_lock(lock_key)
 if refusal then return refusal end
 if current ~= value then return {current and SCRIPT_HELD or SCRIPT_GONE} end
 
-if counter_key and #(redis.pcall('GET', counter_key) or '') < FENCE_MIN_DIGITS then
-  redis.pcall('SET', counter_key, fence, 'PX', counter_ttl_ms)
+if counter_key then
+  --include disarm_counter
+  if #disarm_counter(counter_key) < FENCE_MIN_DIGITS then
+    redis.pcall('SET', counter_key, fence, 'PX', counter_ttl_ms)
+  end
 end
 -- If no host is expected, one command removes both keys. That may fail while a hash slot moves.
 local is_uncontended = queue_flags == '' or queue_flags == 'cluster,'

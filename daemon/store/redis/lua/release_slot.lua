@@ -7,10 +7,12 @@
 --   n_slots, value
 --   loss_channel                 tells the holder, if that is another daemon; otherwise ''
 --   channel, message             optional: published if the value was removed
+--   counter_key                  only with a loss_channel, and always the last: disarmed
 -- Replies:
 --   n_receivers                  removed
 --   {SCRIPT_HELD}                only other values were found
 --   {SCRIPT_GONE}                all slots are free
+local counter_key = ARGV[3] ~= '' and table.remove(ARGV)
 local n_slots, value, loss_channel, channel, message = unpack(ARGV)
 n_slots = tonumber(n_slots)
 
@@ -31,5 +33,9 @@ for i = 1, n_slots do
 end
 if not is_removed then return {is_taken and SCRIPT_HELD or SCRIPT_GONE} end
 
-if loss_channel ~= '' then redis.pcall('PUBLISH', loss_channel, 'free -') end
+if counter_key then
+  --include disarm_counter
+  disarm_counter(counter_key)
+  redis.pcall('PUBLISH', loss_channel, 'free -')
+end
 return publish(channel, message)

@@ -11,9 +11,9 @@ local FLAG_US = 2000000
 -- A negative floor says that the counter was compared with the clock a moment ago. Then the counter
 -- plus one is enough.
 --
--- Without a counter, the server may have forgotten the lock. Then, or if the counter is flagged,
--- fence.has_listener tells whether a holder's daemon listens on `loss_channel`, unless that is ''.
--- While a flag counts, fence.is_flagged is set, and the fence does not follow the clock.
+-- Without a counter, the server may have forgotten the lock. Then, or if the counter is flagged or
+-- armed, fence.has_listener tells whether a holder's daemon listens on `loss_channel`, unless that
+-- is ''. While a flag counts, fence.is_flagged is set, and the fence does not follow the clock.
 --
 -- Fails if the clock may not be read, or the counter is out of range.
 local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
@@ -51,10 +51,11 @@ local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
     redis.pcall('PEXPIRE', counter_key, math.abs(counter_ttl_ms))
   end
   local value, next_count = time[1] * 1000000 + time[2], (count and tonumber(count) or 0) + 1
-  if loss_channel ~= '' and count and string.byte(count) == BYTE_ZERO and
-    value < next_count + FLAG_US then
+  local has_sign = loss_channel ~= '' and count and string.byte(count) == BYTE_ZERO
+  if has_sign and string.sub(count, 1, #ARMED_PREFIX) ~= ARMED_PREFIX then
+    has_sign = value < next_count + FLAG_US
     -- The counter was the clock a moment ago, and has to keep showing the age of its flag.
-    fence.is_flagged, value = true, next_count
+    if has_sign then fence.is_flagged, value = true, next_count end
   end
   if value <= floor then value = floor + 1 end
   if value < next_count then value = next_count end
@@ -68,14 +69,14 @@ local function next_fence(counter_key, floor, counter_ttl_ms, loss_channel)
 
   if loss_channel == '' then return fence end
   fence.is_new = #fence.old_count < FENCE_MIN_DIGITS
-  if fence.is_new or fence.is_flagged then
+  if fence.is_new or has_sign then
     local n_listeners = tonumber(redis.pcall('PUBSUB', 'NUMSUB', loss_channel)[2]) or 0
     if n_listeners > 0 then fence.has_listener = true end
   end
   return fence
 end
 
--- Writes the fence to the counter, unless an INCR has done so. That removes a flag.
+-- Writes the fence to the counter, unless an INCR has done so. That removes its prefix.
 local function save_fence(fence, counter_key, counter_ttl_ms)
   if not fence.old_count then return end
 
