@@ -241,7 +241,7 @@ class Restart(GraceCase):
         job = self.start_job()
         self.command("acquire", "--detach", "other", url=OTHER_HOST)  # keeps the daemon
         self.crash()
-        self.assertRegex(self.assert_try_follows(job), f"{NOTICE}: Redis has restarted.*hint: .*listen_for_loss=no")
+        self.assertRegex(self.assert_try_follows(job), f"{NOTICE}: Redis has just started.*hint: .*listen_for_loss=no")
 
     def test_snapshot_with_the_counter_and_a_new_daemon(self) -> None:
         if b"rdb_last_load_keys_loaded" not in self.redis.ask("INFO"):

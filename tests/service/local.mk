@@ -9,6 +9,7 @@ TESTS += \
 	tests/service/check_log.py \
 	tests/service/check_loss.py \
 	tests/service/check_max_age.py \
+	tests/service/check_new_server.py \
 	tests/service/check_new_url.py \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \

@@ -327,6 +327,28 @@ static void set_tcp_options(int fd)
 	set_socket_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
+bool conn_is_remote(const struct conn *conn)
+{
+	const struct in_addr *v4 = &((const struct sockaddr_in *)&conn->peer)->sin_addr;
+	const struct in6_addr *v6 = &((const struct sockaddr_in6 *)&conn->peer)->sin6_addr;
+
+	if (conn->context->connection_type != REDIS_CONN_TCP)
+		return false;
+	if (conn->peer.ss_family == AF_INET)
+		return ntohl(v4->s_addr) >> IN_CLASSA_NSHIFT != IN_LOOPBACKNET;
+	return !IN6_IS_ADDR_LOOPBACK(v6);
+}
+
+/* A dead peer is still found after 30 s, as with set_tcp_options(). */
+void conn_probe_each_second(struct conn *conn)
+{
+	if (!conn_is_remote(conn))
+		return;
+	set_socket_option(conn->context->fd, IPPROTO_TCP, TCP_KEEPIDLE, 1);
+	set_socket_option(conn->context->fd, IPPROTO_TCP, TCP_KEEPCNT, 29);
+	set_socket_option(conn->context->fd, IPPROTO_TCP, TCP_KEEPINTVL, 1);
+}
+
 /* Keeps the hiredis context of a new socket, and sets up its events. Return: 0, or an errno. */
 static int conn_take_context(struct conn *conn, redisContext *context)
 {

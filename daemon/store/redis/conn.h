@@ -141,6 +141,10 @@ void conn_deinit(struct conn *conn);
 void conn_open(struct conn *conn, const struct conn_address *address, int64_t timeout_ms);
 /* To be called when the owner's handshake is over. Stops the timeout of conn_open(). */
 void conn_established(struct conn *conn);
+/* Does the open connection lead to a TCP address other than loopback? */
+bool conn_is_remote(const struct conn *conn);
+/* Makes the open connection fail within a second if another machine takes the server's address. */
+void conn_probe_each_second(struct conn *conn);
 /* Says which step of an open attempt to connect has exceeded the timeout. */
 void conn_describe_timeout(const struct conn *conn, char *text, size_t size);
 /* Writes conn->out, with one write(2) if the kernel takes all of it. May call closed(). */

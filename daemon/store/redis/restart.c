@@ -36,8 +36,10 @@ static int64_t doubt_s(const struct restart_facts *facts)
 		return strcmp(facts->last->run_id, shake->run_id) != 0 ? DOUBT_S : 0;
 	if (facts->has_failed)
 		return shake->uptime_s < YOUNG_S ? DOUBT_S : 0;
-	/* A server without data from disk is probably new, as in a test. */
-	return shake->has_loaded ? DOUBT_S - max_i64(shake->uptime_s - 1, 0) : 0;
+	/* A local server without data from disk is probably new, as in a test. */
+	if (!facts->is_remote && !shake->has_loaded)
+		return 0;
+	return DOUBT_S - max_i64(shake->uptime_s - 1, 0);
 }
 
 void restart_note_connection(struct restart *restart, const struct restart_facts *facts)

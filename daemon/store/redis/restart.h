@@ -18,6 +18,7 @@ struct restart_facts {
 	const struct handshake *shake;
 	const struct handshake *last; /* of the connection before; NULL: this is the first */
 	bool has_failed;	      /* an attempt to connect has failed before this one */
+	bool is_remote;		      /* see conn_is_remote() */
 	bool may_lack_writes; /* locks are granted even if the replicas have not confirmed them */
 	int64_t established_us;
 };

@@ -428,6 +428,7 @@ static void watcher_set_up(struct watcher *watcher)
 
 static void watcher_opened(struct conn *conn)
 {
+	conn_probe_each_second(conn); /* a holder must hear of a restart within the grace period */
 	watcher_ask(watcher_of(conn), REPLY_SETNAME, "CLIENT SETNAME redmutexd-watch", NULL);
 }
 
