@@ -55,6 +55,9 @@ else
 	ok "package: installing it gives a service that runs"
 fi
 
+inside zcat /usr/share/doc/redmutexd/NEWS.Debian.gz | grep '^redmutexd (' >/dev/null || fail "the package has no NEWS"
+ok "package: it has the upgrade steps for apt-listchanges"
+
 # A library and redmutex(1) are other files now. needrestart(1) restarts whatever uses those before.
 begin_job backup
 job_pid=$(inside systemctl show --value --property=MainPID "$job")

@@ -3,6 +3,7 @@
 tree_tests = \
 	tests/tree/check_compiler.py \
 	tests/tree/check_completion.py \
+	tests/tree/check_debian_news.py \
 	tests/tree/check_dist.sh \
 	tests/tree/check_entries.sh \
 	tests/tree/check_examples.py \
