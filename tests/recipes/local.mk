@@ -2,6 +2,7 @@
 TESTS += \
 	tests/recipes/check_c_recipes.py \
 	tests/recipes/check_connection_lock.py \
+	tests/recipes/check_containers.py \
 	tests/recipes/check_counting.py \
 	tests/recipes/check_fences.py \
 	tests/recipes/check_from_filelock.py \
