@@ -12,19 +12,21 @@ EXTRA_DIST += \
 	systemd/redmutexd-tunnel@.target \
 	systemd/redmutexd.service.in \
 	systemd/redmutexd.socket.in \
+	systemd/service-hook \
 	$(systemd_snippets)
 CLEANFILES += $(systemd_units)
 
 $(systemd_units): Makefile
 	$(AM_V_GEN)$(MKDIR_P) systemd && \
 	sed -e 's|[@]bindir[@]|$(bindir)|g' -e 's|[@]sbindir[@]|$(sbindir)|g' \
-		-e 's|[@]sysconfdir[@]|$(sysconfdir)|g' \
+		-e 's|[@]sysconfdir[@]|$(sysconfdir)|g' -e 's|[@]pkglibexecdir[@]|$(pkglibexecdir)|g' \
 		$(srcdir)/$@.in > $@.tmp && mv $@.tmp $@
 systemd/redmutexd.service: $(srcdir)/systemd/redmutexd.service.in
 systemd/redmutexd.socket: $(srcdir)/systemd/redmutexd.socket.in
 
 if INSTALL_UNITS
 systemdsystemunit_DATA = $(systemd_units) systemd/redmutexd-tunnel@.target
+pkglibexec_SCRIPTS = systemd/service-hook
 wg_quick_dir = $(systemdsystemunitdir)/wg-quick@.service.d
 
 # Each snippet is installed as redmutexd.conf.

@@ -20,12 +20,17 @@ has_other_pid()
 	[ "$(property MainPID)" != "$1" ] && is_state redmutexd.service active
 }
 
+kill_daemon()
+{
+	inside systemctl kill --kill-who=main --signal=KILL redmutexd.service
+}
+
 crash()
 {
 	local pid
 
 	pid=$(property MainPID)
-	inside systemctl kill --kill-who=main --signal=KILL redmutexd.service
+	kill_daemon
 	await "the restart after a crash" has_other_pid "$pid"
 }
 
@@ -59,11 +64,12 @@ done
 has_journal "stopping for a restart" || fail "systemd did not send RestartKillSignal="
 ok "restart and crash: jobs continue, and waiters keep their order"
 
+slow_stop='ExecStop=sh -c "until rm /run/slow.end 2>/dev/null; do sleep 0.1; done"'
+
 # begin_slow_stop UNIT...: stops them together with a unit that has the advised After=, and lasts until end_slow_stop
 begin_slow_stop()
 {
-	inside systemd-run --quiet --collect --unit=slow --property=After=redmutexd.service \
-		--property='ExecStop=sh -c "until rm /run/slow.end 2>/dev/null; do sleep 0.1; done"' sleep 300
+	inside systemd-run --quiet --collect --unit=slow --property=After=redmutexd.service --property="$slow_stop" sleep 300
 	inside systemctl stop --no-block slow.service "$@" 2>/dev/null
 	await "the unit begins to stop" is_state slow.service deactivating
 }
@@ -82,10 +88,32 @@ has_no_jobs()
 # kill_for_good WHEN
 kill_for_good()
 {
-	inside systemctl kill --kill-who=main --signal=KILL redmutexd.service
+	kill_daemon
 	end_slow_stop
 	await "systemd has finished" has_no_jobs
 	[ "$(property MainPID)" = 0 ] || fail "$1: a crash has started the daemon"
+}
+
+# override SETTING...: starts the service with these lines in a drop-in, and without those of the last call
+override()
+{
+	local drop_in=$root/etc/systemd/system/redmutexd.service.d/restart.conf
+
+	mkdir -p "${drop_in%/*}"
+	printf '%s\n' '[Service]' "$@" >"$drop_in"
+	[ $# != 0 ] || rm "$drop_in"
+	inside systemctl daemon-reload
+	inside systemctl start redmutexd.service || fail "start"
+}
+
+is_between_runs()
+{
+	[ "$(property SubState)" = auto-restart ]
+}
+
+has_no_watcher()
+{
+	! inside pgrep --exact service-hook >/dev/null
 }
 
 begin_job redis
@@ -99,16 +127,53 @@ ok "crash: the restart does not wait for a unit that is stopping"
 
 begin_slow_stop redmutexd.service
 kill_for_good "before its stop"
-mkdir -p "$root/etc/systemd/system/redmutexd.service.d"
-printf '[Service]\nRestart=no\n' >"$root/etc/systemd/system/redmutexd.service.d/restart.conf"
-inside systemctl daemon-reload
-inside systemctl start redmutexd.service || fail "start"
+override Restart=no
 begin_slow_stop
 kill_for_good "with Restart=no"
-rm "$root/etc/systemd/system/redmutexd.service.d/restart.conf"
-inside systemctl daemon-reload
-inside systemctl start redmutexd.service || fail "start"
 ok "crash: it neither cancels a stop nor overrides Restart=no"
+
+# A start job could replace a stop job. Since systemd 254, it also ends the pause.
+override RestartSec=1h
+begin_slow_stop
+kill_daemon
+await "the pause before the restart" is_between_runs
+end_slow_stop
+{ is_between_runs && [ -z "$(property Job)" ]; } || fail "a crash has queued a start before RestartSec= was over"
+inside systemctl stop redmutexd.service 2>/dev/null || fail "stop during the pause"
+await "the watcher ends with the stop" has_no_watcher
+ok "crash: nothing starts the daemon before RestartSec= is over"
+
+override RestartSec=3s
+pid=$(property MainPID)
+kill_daemon
+await "the pause before the restart" is_between_runs
+begin_slow_stop
+await "the restart beside a stop that has begun after the crash" has_other_pid "$pid"
+end_slow_stop
+ok "crash: the restart does not wait for a unit that begins to stop during the pause"
+
+# The restart of the daemon restarts this unit too.
+override
+inside systemd-run --quiet --collect --unit=slow --property={After,Requires}=redmutexd.service \
+	--property="$slow_stop" sleep 300
+crash
+inside systemctl stop --no-block slow.service
+end_slow_stop
+await "the watcher ends with the restart" has_no_watcher
+ok "crash: the restart does not wait for a unit that requires the service"
+
+inside systemctl stop redmutexd.service 2>/dev/null
+# shellcheck disable=SC2016 # systemd makes $$ of this
+override Type=simple ExecStart= 'ExecStart=/bin/sh -c "kill -KILL $$$$"' RestartSec=10ms
+for round in $(seq 40); do
+	inside systemctl start --no-block redmutexd.service
+	sleep "0.0$((round % 10))" # to meet each phase of the loop
+	inside systemctl stop redmutexd.service 2>/dev/null || fail "a crash loop has cancelled stop $round"
+	[ -z "$(property Job)" ] || fail "a crash loop continues after stop $round"
+done
+await "the watchers end with the loop" has_no_watcher
+override
+ok "crash: each stop ends a crash loop"
 
 # With -u, socat never reads from the socket.
 begin_plain_client()

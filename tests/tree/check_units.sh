@@ -21,7 +21,7 @@ trap 'rm -rf "$tmp"' EXIT
 
 for unit in redmutexd.service redmutexd.socket; do
 	sed -e "s|@bindir@|$PWD/client|g" -e "s|@sbindir@|$PWD/daemon|g" -e "s|@sysconfdir@|/etc|g" \
-		"$srcdir/systemd/$unit.in" >"$tmp/$unit"
+		-e "s|@pkglibexecdir@|$(realpath "$srcdir/systemd")|g" "$srcdir/systemd/$unit.in" >"$tmp/$unit"
 done
 mkdir "$tmp/user"
 for unit in redmutexd.service redmutexd.socket; do
