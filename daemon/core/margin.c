@@ -6,23 +6,28 @@
 
 #include "proto/basics.h"
 
-/* In the daemon's own memory, no outage can end a renewed lease. */
-static bool needs_margin(bool is_renewed, bool is_job, const struct store *store)
+static bool needs_margin(bool is_renewed, bool is_job)
 {
-	return is_renewed && !is_job && !store->in_process;
+	return is_renewed && !is_job;
+}
+
+/* In the daemon's own memory, no outage can end a renewed lease. */
+static bool has_margins(const struct store *store)
+{
+	return !store->in_process;
 }
 
 bool request_needs_margin(const struct lock_request *request, const struct store *store)
 {
 	const bool has_owner = !request->owner || request->owner->kind != HOLDER_NOBODY;
 
-	return !request->is_exiting &&
-	       needs_margin(request->options.renew && has_owner, request->options.job, store);
+	return has_margins(store) && !request->is_exiting &&
+	       needs_margin(request->options.renew && has_owner, request->options.job);
 }
 
 bool lock_needs_margin(const struct lock *lock, const struct store *store)
 {
-	return needs_margin(lock->renew, lock->job, store);
+	return has_margins(store) && needs_margin(lock->renew, lock->job);
 }
 
 void margin_note_grant(struct slot *slot, const struct lock_request *request)
@@ -63,15 +68,15 @@ void margin_start(struct lock *lock)
 		slot->claim.hold_until_us = max_i64(slot->claim.hold_until_us, until_us);
 }
 
-int64_t margin_end_after_crash_us(const struct mutex *mutex, const struct lock *lock,
-				  const struct lease *claim_lease)
+int64_t margin_end_after_crash_us(const struct lock *lock, const struct lease *claim_lease,
+				  int64_t now_us)
 {
 	const int64_t end_us = min_i64(lock->lease.end_us, claim_lease->end_us);
 	const int64_t margin_us = lease_notice_us(&lock->lease);
 	/* A library counts from its request, so it may have given up shortly before end_us. */
-	const bool may_have_given_up = mutex_now_us(mutex) >= end_us - margin_us;
+	const bool may_have_given_up = now_us >= end_us - margin_us;
 
-	if (!lock_needs_margin(lock, mutex->key_set->store) || !may_have_given_up)
+	if (!needs_margin(lock->renew, lock->job) || !may_have_given_up)
 		return 0;
 	return end_us + margin_us;
 }

@@ -20,11 +20,11 @@ int64_t lock_margin_us(const struct lock *lock);
 /* Keeps others out for the margin, since the holder has found its lease over before the daemon. */
 void margin_start(struct lock *lock);
 /*
- * For a lock of the previous daemon that is not adopted: its lease may have ended a moment ago.
+ * For a lock at a server that the next daemon does not adopt: its lease may have just ended.
  * Return: when the claim may be removed; 0: at once.
  */
-int64_t margin_end_after_crash_us(const struct mutex *mutex, const struct lock *lock,
-				  const struct lease *claim_lease);
+int64_t margin_end_after_crash_us(const struct lock *lock, const struct lease *claim_lease,
+				  int64_t now_us);
 /* Keeps an adopted shared value until that time, even if its other holders end sooner. */
 void margin_keep_value(struct mutex *mutex, const char *value, int64_t until_us);
 
