@@ -60,4 +60,14 @@ void table_remove_later(struct table *table, struct backlog *removals,
 struct lock *table_adopt(struct table *table, struct mutex *mutex, const struct lock *lock,
 			 const struct claim *claim);
 
+/*
+ * mutex_adopt_margin - keep an adopted shared value for a former holder that may be stopping
+ * @journal_cell: the entry of that holder
+ * @until_us: the end of its margin
+ *
+ * Return: true if the claim has taken over the entry, which is no longer needed otherwise.
+ */
+bool mutex_adopt_margin(struct mutex *mutex, const char *value, uint32_t journal_cell,
+			int64_t until_us);
+
 #endif

@@ -82,7 +82,8 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 	struct slot *slot = lock->slot;
 	struct claim *claim = &slot->claim;
 	const int64_t free_us = lock->lease.from_us + lock->lease.ttl_us;
-	const int64_t stopped_us = free_us + lock_margin_us(lock);
+	const int64_t claim_free_us = claim->lease.from_us + claim->lease.ttl_us;
+	const int64_t stopped_us = min_i64(free_us, claim_free_us) + lock_margin_us(lock);
 
 	nest_lose_children(lock, reason);
 	if (lock->parent) {
@@ -96,8 +97,8 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 		claim->prolonged = true;
 	}
 	lock_notify_lost(lock, reason);
+	margin_keep_until(lock, stopped_us);
 	slot_end_lock(lock);
-	slot->blocked_us = max_i64(slot->blocked_us, stopped_us);
 	if (slot->n_locks == 0)
 		outlive_holder(slot);
 }

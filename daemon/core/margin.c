@@ -53,19 +53,30 @@ int64_t lock_margin_us(const struct lock *lock)
 	return lease_notice_us(&lock->lease);
 }
 
-void margin_start(struct lock *lock)
+void margin_keep_until(struct lock *lock, int64_t until_us)
 {
 	struct slot *slot = lock->slot;
+
+	slot->blocked_us = max_i64(slot->blocked_us, until_us);
+	if (lock_margin_us(lock))
+		lock->hold_until_us = max_i64(lock->hold_until_us, until_us);
+}
+
+void margin_start(struct lock *lock)
+{
+	struct claim *claim = &lock->slot->claim;
 	const int64_t margin_us = lock_margin_us(lock);
 	const int64_t until_us = mutex_now_us(lock->mutex) + margin_us;
 
 	if (!margin_us)
 		return;
 	/* An internal claim can wait without a holder. Any other becomes a cooldown. */
-	if (slot->claim.internal)
-		slot->blocked_us = max_i64(slot->blocked_us, until_us);
-	else
-		slot->claim.hold_until_us = max_i64(slot->claim.hold_until_us, until_us);
+	if (claim->internal) {
+		margin_keep_until(lock, until_us);
+	} else {
+		claim->hold_until_us = max_i64(claim->hold_until_us, until_us);
+		lock->hold_until_us = claim->hold_until_us;
+	}
 }
 
 int64_t margin_end_after_crash_us(const struct lock *lock, const struct lease *claim_lease,
@@ -79,12 +90,4 @@ int64_t margin_end_after_crash_us(const struct lock *lock, const struct lease *c
 	if (!needs_margin(lock->renew, lock->job) || !may_have_given_up)
 		return 0;
 	return end_us + margin_us;
-}
-
-void margin_keep_value(struct mutex *mutex, const char *value, int64_t until_us)
-{
-	struct slot *slot = mutex_find_slot(mutex, value);
-
-	if (slot && slot->n_locks > 0 && until_us > mutex_now_us(mutex))
-		slot->blocked_us = max_i64(slot->blocked_us, until_us);
 }

@@ -6,6 +6,8 @@
  * So its value outlasts the lease in the store by a margin, and the daemon does not remove the
  * value sooner. No holder may rely on the margin: it only delays the next one.
  *
+ * Once a margin has begun, the journal has its end as the lock's hold_until_us.
+ *
  * A job needs no margin, since `redmutex run` stops it as long before the end of the lease.
  */
 #include "core/state.h"
@@ -17,6 +19,8 @@ bool lock_needs_margin(const struct lock *lock, const struct store *store);
 void margin_note_grant(struct slot *slot, const struct lock_request *request);
 /* The time that the holder of a lock gets to stop after its lease has ended; 0: none. */
 int64_t lock_margin_us(const struct lock *lock);
+/* Keeps others out until then, after a lock that is about to end. Its margin is included. */
+void margin_keep_until(struct lock *lock, int64_t until_us);
 /* Keeps others out for the margin, since the holder has found its lease over before the daemon. */
 void margin_start(struct lock *lock);
 /*
@@ -25,7 +29,5 @@ void margin_start(struct lock *lock);
  */
 int64_t margin_end_after_crash_us(const struct lock *lock, const struct lease *claim_lease,
 				  int64_t now_us);
-/* Keeps an adopted shared value until that time, even if its other holders end sooner. */
-void margin_keep_value(struct mutex *mutex, const char *value, int64_t until_us);
 
 #endif

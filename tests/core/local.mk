@@ -26,6 +26,7 @@ core_tests = \
 	tests/core/check_primitives \
 	tests/core/check_batches \
 	tests/core/check_queue \
+	tests/core/check_recovery \
 	tests/core/check_reload \
 	tests/core/check_renew \
 	tests/core/check_replicas \
@@ -58,6 +59,7 @@ tests_core_check_order_LDADD = $(core_world_libs)
 tests_core_check_primitives_LDADD = $(core_world_libs)
 tests_core_check_batches_LDADD = $(core_world_libs)
 tests_core_check_queue_LDADD = $(core_world_libs)
+tests_core_check_recovery_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_core_check_reload_LDADD = $(core_world_libs)
 tests_core_check_renew_LDADD = $(core_world_libs)
 tests_core_check_replicas_LDADD = $(core_world_libs)

@@ -58,8 +58,6 @@ static struct sim_stopping stopping_from(const struct sim_lock *held, int64_t fr
 		.from_us = from_us,
 		.until_us = held->margin_us > 0 ? from_us + held->margin_us : 0,
 		.shared = held->shared,
-		.daemon = held->known ? held->daemon : NULL,
-		.born = held->daemon->n_born,
 	};
 
 	strcpy(stopping.value, held->value);
@@ -99,9 +97,6 @@ static void check_stopped(const struct sim_lock *held, const struct sim_stopping
 		return;
 	/* The margin may be a cooldown, which has a value of its own. */
 	if (world->server.keys[held->at_key].last_vanished_us >= last->from_us)
-		return;
-	/* The state file does not list a lock whose loss was reported. */
-	if (last->daemon && last->daemon->n_born != last->born)
 		return;
 	world_fail(world, "d%d: k%d was granted %lld us before the margin of %.6s is over",
 		   held->daemon->index, held->at_key, (long long)(last->until_us - world->now_us),

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: MIT */
+/* What a holder is still owed after the daemon has been restarted, with a real state file. */
+#include "config.h"
+
+#include <string.h>
+
+#include "core/state.h"
+#include "core_world.h"
+#include "tests/sim/sim_journal.h"
+#include "tests/support/suite.h"
+#include "util/log.h"
+
+static struct journal_file *file;
+static char survivor[TOKEN_SIZE]; /* the lock of client b, which outlives each daemon */
+
+static int64_t now_us(struct clock *)
+{
+	return world_now_us;
+}
+
+static void setup(void)
+{
+	static struct clock clock = {.now_us = now_us};
+
+	log_set_level(LOG_LEVEL_WARNING);
+	file = sim_journal_open(&clock);
+	world_journal = &file->journal;
+	*survivor = '\0';
+	world_begin();
+}
+
+static void teardown(void)
+{
+	world_forget();
+	world_end();
+	journal_close(file);
+}
+
+static struct holder *find_owner(void *, const struct journal_entry *entry)
+{
+	return strcmp(entry->lock.token, survivor) == 0 ? &b.holder : NULL;
+}
+
+/* The open commands never arrive. */
+static void crash(void)
+{
+	const int64_t crashed_us = world_now_us;
+
+	world_forget();
+	world_end();
+	world_begin();
+	world_now_us = crashed_us;
+	journal_recover(file, table, find_owner, NULL);
+	ck_assert_int_eq(mutex_lock_of(world_mutex(), survivor) != NULL, *survivor != '\0');
+}
+
+/* Confirms each renewal. Return: when the key becomes free. */
+static int64_t await_removal_us(void)
+{
+	for (int ms = 0; ms < 60000; ms++) {
+		for (struct store_op *op; (op = world_first()); world_answer(op, STORE_OK)) {
+			if (op->verb == STORE_RELEASE)
+				return world_now_us;
+			if (op->verb == STORE_COOLDOWN)
+				return world_now_us + op->ttl_ms * MS_US;
+		}
+		world_pass_ms(1);
+	}
+	return CLOCK_NEVER;
+}
+
+enum company { ALONE, SHARER, CHILD };
+
+static const struct loss {
+	bool shared;
+	enum handoff handoff;
+	enum company company;
+	bool by_lease; /* the daemon finds the lease over; otherwise the holder reports it */
+} losses[] = {
+	{.shared = true},
+	{.shared = true, .company = SHARER},
+	{.shared = true, .company = SHARER, .by_lease = true},
+	{.shared = true, .company = CHILD},
+	{.handoff = HANDOFF_STORE},
+	{.handoff = HANDOFF_STORE, .company = CHILD},
+	{.handoff = HANDOFF_LOCAL},
+	{.handoff = HANDOFF_LOCAL, .company = CHILD},
+};
+
+static void add_company(const struct loss *loss)
+{
+	const struct enclosing_locks enclosing = {
+		.policy = NEST_ALWAYS,
+		.n = 1,
+		.locks = {{mutex_lock_of(world_mutex(), acquire_a.token), true}},
+	};
+
+	world_acquire_as(
+		&acquire_b, &b,
+		(struct lock_request){
+			.enclosing = loss->company == CHILD ? &enclosing : NULL,
+			.options = {.ttl_ms = 60000, .renew = true, .shared = loss->shared},
+		});
+	if (!acquire_b.done) {
+		world_pass_ms(0);
+		world_reply(STORE_EXTEND, STORE_OK);
+	}
+	OUTCOME(acquire_b, OUTCOME_OK);
+	strcpy(survivor, acquire_b.token);
+}
+
+START_TEST(restarts_do_not_cut_a_margin)
+{
+	const struct loss *loss = &losses[_i / 2];
+	const int n_restarts = 1 + _i % 2;
+	int64_t lost_us, free_us;
+
+	world_settings.handoff = loss->handoff;
+	world_reload("key");
+	world_acquire_as(
+		&acquire_a, &a,
+		(struct lock_request){
+			.options = {.ttl_ms = 30000, .renew = true, .shared = loss->shared}});
+	world_answer_ok(STORE_ACQUIRE, 7);
+	if (loss->company != ALONE)
+		add_company(loss);
+	if (loss->by_lease) {
+		world_jump_ms(30000);
+	} else {
+		release.request = (struct lock_request){.is_lost = true};
+		strcpy(release.request.token, acquire_a.token);
+		world_request(&release, REQUEST_RELEASE);
+	}
+	ck_assert_uint_eq(a.n_lost, 1);
+	lost_us = world_now_us;
+	for (int i = 0; i < n_restarts; i++)
+		crash();
+	table_drop_holder(table, &b.holder);
+	free_us = await_removal_us();
+	ck_assert_int_ge(free_us - lost_us, 5000 * MS_US);
+	ck_assert_int_le(free_us - lost_us, 5100 * MS_US);
+}
+END_TEST
+
+/* The holder has ended without a word, and may have left work behind that is stopping. */
+START_TEST(second_restart_keeps_the_margin_that_the_first_has_found)
+{
+	const struct loss loss = {.shared = true, .company = _i ? SHARER : ALONE};
+	const int64_t granted_us = world_now_us;
+
+	world_acquire_as(
+		&acquire_a, &a,
+		(struct lock_request){.options = {.ttl_ms = 30000, .renew = true, .shared = true}});
+	world_answer_ok(STORE_ACQUIRE, 7);
+	if (loss.company != ALONE)
+		add_company(&loss);
+	world_now_us += 30 * SECOND_US;
+	crash();
+	crash();
+	table_drop_holder(table, &b.holder);
+	ck_assert_int_eq(await_removal_us() - granted_us, (29698 + 5000) * MS_US);
+}
+END_TEST
+
+START_TEST(released_lock_gets_no_margin_from_a_restart)
+{
+	world_hold_ttl(&acquire_a, &a, 30000, true);
+	world_release(&release, acquire_a.token);
+	world_now_us += 29 * SECOND_US;
+	crash();
+	world_expect(STORE_RELEASE);
+}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("core/recovery");
+	TCase *tc = tcase_create("recovery");
+
+	tcase_add_checked_fixture(tc, setup, teardown);
+	tcase_add_loop_test(tc, restarts_do_not_cut_a_margin, 0, 2 * ARRAY_SIZE(losses));
+	tcase_add_loop_test(tc, second_restart_keeps_the_margin_that_the_first_has_found, 0, 2);
+	tcase_add_test(tc, released_lock_gets_no_margin_from_a_restart);
+	suite_add_tcase(suite, tc);
+	return suite_run(suite);
+}
