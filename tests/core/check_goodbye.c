@@ -105,6 +105,20 @@ START_TEST(a_later_request_gets_a_short_lease_that_covers_its_hold)
 }
 END_TEST
 
+START_TEST(shutdown_shortens_a_claim_that_outlasts_its_lock)
+{
+	world_settings.handoff = HANDOFF_LOCAL;
+	world_reload("key");
+	world_hold_ttl(&acquire_a, &a, 3600000, true);
+	world_acquire_ttl(&acquire_b, &b, CLOCK_NEVER, 60000, true);
+	world_release(&release, acquire_a.token);
+	OUTCOME(acquire_b, OUTCOME_OK);
+	table_expect_shutdown(table);
+	ck_assert_int_eq(world_expect(STORE_EXTEND)->ttl_ms, 60000);
+	world_reply(STORE_EXTEND, STORE_OK);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/goodbye");
@@ -115,6 +129,7 @@ int main(void)
 	tcase_add_test(tc, a_handoff_may_leave_either_value);
 	tcase_add_test(tc, a_lost_acquire_is_a_stray_while_it_can_still_arrive);
 	tcase_add_loop_test(tc, a_later_request_gets_a_short_lease_that_covers_its_hold, 0, 3);
+	tcase_add_test(tc, shutdown_shortens_a_claim_that_outlasts_its_lock);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

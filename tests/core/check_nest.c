@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "core/goodbye.h"
 #include "core/job.h"
 #include "core/nest.h"
 #include "core/resume.h"
@@ -362,6 +363,46 @@ START_TEST(an_ended_parent_is_renewed_with_the_lease_of_its_children)
 }
 END_TEST
 
+/* Client 0 holds a lock for an hour, and client 1 holds a child of it. */
+static void nest_for_an_hour(void)
+{
+	world_hold_ttl(call_of(0), client_of(0), 3600000, true);
+	NEST(1, 0, .options = {.ttl_ms = 3600000, .renew = true});
+	expect_done(1, OUTCOME_OK);
+}
+
+START_TEST(shutdown_shortens_the_key_of_an_ended_parent)
+{
+	const bool ends_first = _i;
+
+	nest_for_an_hour();
+	if (ends_first)
+		release_lock(0);
+	table_expect_shutdown(table);
+	if (!ends_first)
+		release_lock(0);
+	for (int i = 0; i < 2; i++) {
+		ck_assert_int_eq(world_expect(STORE_EXTEND)->ttl_ms, SHUTDOWN_TTL_MS);
+		world_reply(STORE_EXTEND, STORE_OK);
+		world_jump_ms(SHUTDOWN_TTL_MS / 3);
+	}
+	ck_assert_uint_eq(client_of(1)->n_lost, 0);
+	world_forget();
+}
+END_TEST
+
+START_TEST(shutdown_spares_the_parent_of_a_detached_lock)
+{
+	client_of(1)->holder.kind = HOLDER_NOBODY;
+	nest_for_an_hour();
+	if (_i)
+		release_lock(0);
+	table_expect_shutdown(table);
+	ck_assert_uint_eq(world_n_open(), 0);
+	ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 3500 * SECOND_US);
+}
+END_TEST
+
 START_TEST(long_hold_keeps_a_lock_through_an_outage)
 {
 	const struct lock_options options = {.renew = true, .stoppable = true, .hold_ms = 20000};
@@ -443,6 +484,8 @@ int main(void)
 	tcase_add_test(tc, later_of_two_mutually_waiting_jobs_deadlocks);
 	tcase_add_loop_test(tc, siblings_return_from_a_restart_in_their_order, 0, 2);
 	tcase_add_test(tc, an_ended_parent_is_renewed_with_the_lease_of_its_children);
+	tcase_add_loop_test(tc, shutdown_shortens_the_key_of_an_ended_parent, 0, 2);
+	tcase_add_loop_test(tc, shutdown_spares_the_parent_of_a_detached_lock, 0, 2);
 	tcase_add_test(tc, long_hold_keeps_a_lock_through_an_outage);
 	tcase_add_test(tc, only_the_locks_of_a_job_remember_its_command);
 	tcase_add_test(tc, child_expires_only_with_an_unrenewed_lease);
