@@ -111,6 +111,15 @@ START_TEST(a_longer_shared_request_extends_the_claim_first)
 }
 END_TEST
 
+/* The store answers, but cannot rule out that the lost renewal still arrives. */
+static void confirm_unsettled(void)
+{
+	struct store_op *op = world_expect(STORE_EXTEND);
+
+	op->settled = false;
+	world_answer(op, STORE_OK);
+}
+
 START_TEST(a_lost_shorter_extension_causes_no_busy_loop)
 {
 	struct store_op *op;
@@ -122,9 +131,7 @@ START_TEST(a_lost_shorter_extension_causes_no_busy_loop)
 	world_share(&acquire_b, &b, 5000, 60000);
 	for (int i = 0; i < 3; i++) {
 		world_pass_ms(100);
-		op = world_expect(STORE_EXTEND);
-		op->settled = false;
-		world_answer(op, STORE_OK);
+		confirm_unsettled();
 		world_pass_ms(0);
 		ck_assert_uint_eq(world_n_open(), 0);
 	}
@@ -134,6 +141,32 @@ START_TEST(a_lost_shorter_extension_causes_no_busy_loop)
 	op->settled = true;
 	world_answer(op, STORE_OK);
 	OUTCOME(acquire_b, OUTCOME_OK);
+	let_go_beside_others(acquire_a.token);
+	leave(acquire_b.token);
+	world_end();
+}
+END_TEST
+
+START_TEST(lost_renewal_keeps_no_reader_out)
+{
+	const int64_t late_ms = 1000 * _i;
+
+	world_settings.renew = true;
+	world_begin();
+	join(&acquire_a, &a, 60000);
+	world_jump_ms(21000);
+	world_reply(STORE_EXTEND, STORE_UNKNOWN);
+	world_pass_ms(100);
+	confirm_unsettled();
+	world_pass_ms(late_ms);
+	world_share(&acquire_b, &b, 0, 60000);
+	if (late_ms > 0) {
+		world_pass_ms(1);
+		confirm_unsettled();
+	}
+	OUTCOME(acquire_b, OUTCOME_OK);
+	ck_assert_int_ge(lock_left_us(acquire_b.request.lock), 58800 * MS_US);
+	ck_assert_int_le(lock_left_us(acquire_b.request.lock), 59398 * MS_US);
 	let_go_beside_others(acquire_a.token);
 	leave(acquire_b.token);
 	world_end();
@@ -1205,6 +1238,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, try_blocked_until_its_deadline_finds_it_locked);
 	tcase_add_test(tc, try_after_the_last_release_finds_a_hung_store_unavailable);
 	tcase_add_test(tc, a_lost_shorter_extension_causes_no_busy_loop);
+	tcase_add_loop_test(tc, lost_renewal_keeps_no_reader_out, 0, 2);
 	tcase_add_test(tc, late_extension_does_not_shorten_a_newer_shared_lease);
 	tcase_add_test(tc, marker_of_a_broken_shared_lock_spares_the_next_one);
 	return suite;

@@ -293,6 +293,7 @@ static void choose_traits(struct world *world)
 		t->cut = (unsigned)PICK(world, 0, 10, 100);
 		t->sub_cut = PICK(world, 0, 1);
 		t->late_us = PICK(world, 100, 10 * MS, SECOND);
+		t->forbids_kill = world->seed % 7 < 2;
 		t->server_faults = chance(world, 4000);
 		t->data_loss = t->server_faults && chance(world, 4000);
 		t->crashes = chance(world, 4000);
@@ -456,8 +457,9 @@ static void come_to_rest(struct world *world)
 	until = world->now_us + 12 * SECOND + 6 * traits->timeout_ms * MS + 2 * traits->late_us;
 	if (traits->order == ORDER_KEEP) /* the lock of a stand-in outlives its daemon */
 		until += 35 * SECOND;
-	/* For a minute, commands of the process before may arrive late. */
-	if (traits->upgrades || traits->crashes || traits->stops || traits->n_nodes)
+	/* For a minute, a command of the previous process or of a lost connection may arrive. */
+	if (traits->upgrades || traits->crashes || traits->stops || traits->n_nodes ||
+	    traits->forbids_kill)
 		until += 70 * SECOND;
 	while (world->now_us < look || !oracle_at_rest(world, &why) || !jobs_at_rest(world)) {
 		if (world->now_us >= until)
