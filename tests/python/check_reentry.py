@@ -105,6 +105,7 @@ class Finalizers(Base):
     def test_interrupted_call_never_holds_up_another_connection(self) -> None:
         other = self.stack.enter_context(redmutex.Client(self.daemon.path))
         held = self.client._pool.current().process.locks
+        key = self.daemon.path, "a"
 
         def share() -> None:
             other.acquire("a", shared=True).release()
@@ -112,10 +113,10 @@ class Finalizers(Base):
         def interrupted() -> None:
             with at_each_step(lambda: self.pool.submit(share).result(WAIT_S)):
                 with self.client.lock("a", shared=True) as lock:
-                    self.assertEqual([*held["a"]], [lock.token])
+                    self.assertEqual([state.token for state in held.get(key)], [lock.token])
 
         self.pool.submit(interrupted).result()  # the main thread would leave its reading to another one
-        self.assertNotIn("a", held)
+        self.assertNotIn(key, held._groups)
 
     def test_exit_waits_for_a_thread_that_has_not_run_yet(self) -> None:
         program = """

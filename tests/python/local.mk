@@ -9,6 +9,7 @@ python_tests = \
 	tests/python/check_broker_cases.py \
 	tests/python/check_bytecode.py \
 	tests/python/check_cancel.py \
+	tests/python/check_crowds.py \
 	tests/python/check_deadlock.py \
 	tests/python/check_events.py \
 	tests/python/check_exit.py \

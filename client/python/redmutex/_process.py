@@ -10,6 +10,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Iterator, Optional
 
 from ._address import Url
+from ._index import Index
 
 if TYPE_CHECKING:
     from ._protocol.lock_state import LockState
@@ -29,22 +30,10 @@ class ProcessState:
     def __init__(self) -> None:
         self.test_url = _test_url  # if set, all clients use it
         self.pid = os.getpid()
-        self.locks: dict[str, dict[str, LockState]] = {}  # by name and token; this keeps their clients alive
+        self.locks: Index[LockState] = Index()  # by LockState.key; this keeps their clients alive
+        self.blocks: Index[LockState] = Index()  # those in a `with` block, by LockState.key and holder_keys()
+        self.resumable: Index[LockState] = Index()  # only with the user daemon: by name and connection
         self.mutex: Any = threading.RLock()  # protects the brokers in memory
-
-    # These take no mutex. A finalizer could interrupt its holder, and wait for a connection whose reader needs it.
-
-    def add(self, lock: LockState) -> None:
-        while lock.token not in self.locks.get(lock.name, ()):  # discard() may drop the name at the same time
-            self.locks.setdefault(lock.name, {lock.token: lock})[lock.token] = lock
-
-    def discard(self, lock: LockState) -> None:
-        same_name = self.locks.get(lock.name, {})
-        if same_name.pop(lock.token, None) and not same_name:
-            for added_meanwhile in [*self.locks.pop(lock.name, {}).values()]:
-                self.add(added_meanwhile)
-                if added_meanwhile.gone is not None:
-                    self.discard(added_meanwhile)
 
 
 _processes: dict[int, ProcessState] = {}  # by pid, because uWSGI forks without calling Python's hooks

@@ -10,7 +10,7 @@ import threading
 from types import FrameType
 from typing import Any, Callable, Optional, Sequence, Union
 
-from .._callers import Caller, is_destroying_modules, is_stuck, running_frames
+from .._callers import Caller, is_destroying_modules, is_stuck, running_frames, waiter_keys
 from .._clock import monotonic
 from .._connection.channel import Channel, Request, time_left
 from .._errors import AlreadyDone, AlreadyLocked, Closed, Deadlock, Denied, Error
@@ -107,7 +107,7 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     connection = channel.connection
     name = request.wanted.name
     own = None
-    if name in connection.process.locks and how is not How.TIMED and request.wait != 0:
+    if how is not How.TIMED and request.wait != 0 and channel.n_held_by_process(name):
         own = await own_lock(channel, name, request.caller, request.wanted.take)
     if own:
         request.wait = 0  # still try once, because both locks may be shared
@@ -171,11 +171,22 @@ async def wait_until_free(channel: Channel, name: str, timeout: Optional[Seconds
         return False
 
 
+def locks_that_may_be_stuck(channel: Channel, name: str, me: Caller) -> list[LockState]:
+    """Oldest first. Thousands of other tasks or threads may share the lock, so this leaves out theirs."""
+    if me.at_prompt:
+        return channel.held_by_process(name)
+    connection = channel.connection
+    lock_key = channel.address(), name
+    keys = waiter_keys(me, connection.blocks_thread)
+    locks = [lock for key in keys for lock in connection.process.blocks.get((lock_key, key))]
+    return sorted(locks, key=lambda lock: lock.granted_ns)
+
+
 async def own_lock(channel: Channel, name: str, me: Caller, take: Union[int, str] = 1) -> Optional[LockState]:
     """Return a lock of the caller's that cannot end while the caller waits for the same name."""
     own = [
         lock
-        for lock in channel.held_by_process(name)
+        for lock in locks_that_may_be_stuck(channel, name, me)
         if is_stuck(lock.caller, lock.block, me, channel.connection.blocks_thread) and lock.left() > 0
     ]
     if own and own[0].slots and not own[0].is_nested and isinstance(take, int):

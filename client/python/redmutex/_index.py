@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: MIT
+"""Finds the locks that share a key, without looking at any others."""
+
+from __future__ import annotations
+
+from typing import Generic, Hashable, Protocol, TypeVar
+
+
+class Member(Protocol):
+    @property
+    def gone(self) -> object:
+        """True before the member is discarded for the last time."""
+
+
+M = TypeVar("M", bound=Member)
+
+
+class Index(Generic[M]):
+    """This takes no mutex. A finalizer could interrupt its holder, and wait for a connection whose reader needs it."""
+
+    def __init__(self) -> None:
+        self._groups: dict[Hashable, dict[M, None]] = {}
+
+    def get(self, key: Hashable) -> list[M]:
+        """A copy, oldest first."""
+        return [*self._groups.get(key, ())]
+
+    def count(self, key: Hashable) -> int:
+        return len(self._groups.get(key, ()))
+
+    def add(self, key: Hashable, member: M) -> None:
+        while member not in self._groups.get(key, ()):  # discard() may drop the key at the same time
+            self._groups.setdefault(key, {member: None})[member] = None
+
+    def discard(self, key: Hashable, member: M) -> None:
+        group = self._groups.get(key, {})
+        if group.pop(member, True) is None and not group:
+            for added_meanwhile in [*self._groups.pop(key, ())]:
+                self.add(key, added_meanwhile)
+                if added_meanwhile.gone:
+                    self.discard(key, added_meanwhile)
