@@ -9,8 +9,15 @@ const { alarm } = require("./time.js");
 
 const LONG_WAIT_MS = 10_000;
 
-/** @type {Table<string, Set<{ socket: string, warned: boolean }>>} The locks of all clients, by name. */
+/** @type {Table<string, Set<{ number: number, warned: boolean }>>} The locks of all clients, by keyOf(). */
 const held = new Table();
+let lastNumber = 0;
+
+/**
+ * @param {string} socket
+ * @param {string} name
+ */
+const keyOf = (socket, name) => `${socket}\0${name}`;
 
 /**
  * Records a lock. Returns a function to call when it has ended.
@@ -18,12 +25,13 @@ const held = new Table();
  * @param {string} name
  */
 function addHeldLock(socket, name) {
-    const lock = { socket, warned: false };
-    const locks = held.get(name) ?? new Set();
-    held.set(name, locks.add(lock));
+    const key = keyOf(socket, name);
+    const lock = { number: ++lastNumber, warned: false };
+    const locks = held.get(key) ?? new Set();
+    held.set(key, locks.add(lock));
     return () => {
         if (locks.delete(lock) && locks.size === 0) {
-            held.delete(name);
+            held.delete(key);
         }
     };
 }
@@ -34,11 +42,11 @@ function addHeldLock(socket, name) {
  * @param {string} name
  */
 function watchForDeadlock(socket, name) {
-    const locks = held.get(name);
-    const lock = locks && [...locks].filter((each) => each.socket === socket).at(-1);
-    if (!lock) {
+    const locks = held.get(keyOf(socket, name));
+    if (!locks) {
         return undefined;
     }
+    const newestNumber = lastNumber;
     // Created now, so that --trace-warnings shows the caller.
     const warning = new Error(
         `possible deadlock: waited ${LONG_WAIT_MS / 1000}s for lock '${name}', which this process holds\n` +
@@ -46,8 +54,9 @@ function watchForDeadlock(socket, name) {
     );
     warning.name = "RedmutexWarning";
     return alarm(now() + LONG_WAIT_MS, () => {
-        if (locks.has(lock) && !lock.warned) {
-            lock.warned = true;
+        const [oldest] = locks;
+        if (oldest && oldest.number <= newestNumber && !oldest.warned) {
+            oldest.warned = true;
             process.emitWarning(warning);
         }
     });
