@@ -234,7 +234,7 @@ export interface LockEvent {
  */
 export function subscribe(listener: (event: LockEvent) => unknown): () => void;
 
-/** Closes the client that the module-level functions share. The next call opens a new one. */
+/** Closes the connections of the module-level functions. The next call opens a new one. */
 export function close(): Promise<void>;
 
 export interface ClientOptions {

@@ -3,14 +3,9 @@
 "use strict";
 
 const { Client } = require("./lib/client.js");
+const { closeDefaultClients, defaultClient: client } = require("./lib/default-client.js");
 const { subscribe } = require("./lib/events.js");
 const { RedmutexError } = require("./lib/protocol.js");
-
-/** @type {Client | undefined} */
-let shared;
-
-// Created at first use, so that a program can set REDMUTEX_SOCKET after its imports.
-const client = () => (shared ??= new Client());
 
 /**
  * @template T
@@ -32,7 +27,7 @@ const lockAll = (names, options, callback) => client().lockAll(names, options, c
 const acquire = (name, options) => client().acquire(name, options);
 
 /** @type {typeof import("./index.js").release} */
-const release = (name, token) => client().release(name, token);
+const release = (name, token) => client(token).release(name, token);
 
 /** @type {typeof import("./index.js").exists} */
 const exists = (name) => client().exists(name);
@@ -50,11 +45,7 @@ const list = (pattern, options) => client().list(pattern, options);
 const queue = (name, options) => client().queue(name, options);
 
 /** @type {typeof import("./index.js").close} */
-async function close() {
-    const closing = shared;
-    shared = undefined;
-    await closing?.close();
-}
+const close = () => closeDefaultClients();
 
 module.exports = {
     lock, lockAll, acquire, release, exists, setSlots, info, list, queue, subscribe, close, Client, RedmutexError,

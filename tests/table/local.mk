@@ -21,6 +21,7 @@ TESTS += \
 	tests/table/check_limits.py \
 	tests/table/check_margin.py \
 	tests/table/check_marks.py \
+	tests/table/check_new_daemon.py \
 	tests/table/check_new_socket.py \
 	tests/table/check_old_daemon.py \
 	tests/table/check_outage.py \

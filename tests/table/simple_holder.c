@@ -68,7 +68,7 @@ static int handle_sigterm(void (*handler)(int))
 
 static int handle_line(redmutex_simple_t **lock, const char *line)
 {
-	char word[REDMUTEX_NAME_SIZE];
+	char word[REDMUTEX_NAME_SIZE], value[256];
 	long long number;
 
 	if (sscanf(line, "lock %255s %lld", word, &number) == 2)
@@ -77,6 +77,8 @@ static int handle_line(redmutex_simple_t **lock, const char *line)
 		return lock_in_scope(word);
 	if (sscanf(line, "setuid %lld", &number) == 1)
 		return setuid((uid_t)number);
+	if (sscanf(line, "setenv %255s %255s", word, value) == 2)
+		return setenv(word, value, 1);
 	if (sscanf(line, "chroot %255s", word) == 1)
 		return chroot(word);
 	if (sscanf(line, "open %255s", word) == 1)

@@ -43,8 +43,12 @@ def is_expected(connection: Connection) -> bool:
 
 def keep_until_exit(connection: Connection) -> None:
     """The daemon has to clean up after a request. Say goodbye even if the program drops the client."""
-    if is_expected(connection) and connection not in _kept.copy():
+    if is_expected(connection) and not is_kept(connection):
         _kept.append(connection)
+
+
+def is_kept(connection: Connection) -> bool:
+    return connection.session.ended is None and connection in _kept.copy()
 
 
 async def ask(connection: Connection, wait: Wait, verb: str, options: Mapping[str, str], timeout: float) -> Call:

@@ -35,8 +35,8 @@ class LoopConnection(Connection):
     blocks_thread = False
     loop: asyncio.AbstractEventLoop
 
-    def __init__(self, process: ProcessState) -> None:
-        super().__init__(process)
+    def __init__(self, process: ProcessState, address: str) -> None:
+        super().__init__(process, address)
         self.attempts: dict[object, asyncio.Task[Optional[Failure]]] = {}
         self.loop = asyncio.get_running_loop()
         self.timer: Optional[asyncio.TimerHandle] = None
@@ -100,8 +100,8 @@ class LoopConnection(Connection):
         locks = [lock for lock in self.session.locks.values() if lock.block is None and not lock.is_releasing]
         return weakref.WeakSet(lock.handle for lock in locks if lock.options.ends_with_client)
 
-    def open(self, transport: Transport, address: str) -> None:
-        super().open(transport, address)
+    def open(self, transport: Transport) -> None:
+        super().open(transport)
         transport.add_reader(self.loop, self.tick)
 
     def tick(self) -> bool:

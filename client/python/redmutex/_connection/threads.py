@@ -49,8 +49,8 @@ class ThreadConnection(Connection):
     blocks_thread = True
     has_lost_threads = False
 
-    def __init__(self, process: ProcessState) -> None:
-        super().__init__(process)
+    def __init__(self, process: ProcessState, address: str) -> None:
+        super().__init__(process, address)
         self.attempts: dict[object, Outcome] = {}
         self.waiting: set[int] = set()  # the threads that are in wait()
         self.leader: Optional[Bell] = None
@@ -273,7 +273,7 @@ class ThreadConnection(Connection):
     def or_spare(self) -> Connection:
         if not self.is_reentered():
             return self
-        self.spare = self.spare or ThreadConnection(self.process)
+        self.spare = self.spare or ThreadConnection(self.process, self.address)
         self.spare.closed = self.closed
         return self.spare if self.process.mutex._is_owned() else self.spare.or_spare()
 

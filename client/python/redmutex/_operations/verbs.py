@@ -17,12 +17,14 @@ if TYPE_CHECKING:
 
 
 async def release(channel: Channel, name: str, token: str, rest: bool) -> None:
-    await channel.send(Request("RELEASE", [checked_name(name), checked_token(token)], {} if rest else {"rest": "no"}))
+    request = Request("RELEASE", [checked_name(name), checked_token(token)], {} if rest else {"rest": "no"})
+    await channel.for_token(token).send(request)
 
 
 async def extend(channel: Channel, name: str, token: str, ttl: Optional[Seconds]) -> float:
     options = {} if ttl is None else {"ttl": milliseconds("ttl", ttl, TTL_MIN_MS)}
-    call = await channel.send(Request("EXTEND", [checked_name(name), checked_token(token)], options))
+    request = Request("EXTEND", [checked_name(name), checked_token(token)], options)
+    call = await channel.for_token(token).send(request)
     return call.reply.seconds("ttl") or 0.0
 
 
