@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 TESTS += \
+	tests/url/check_abandoned_login.py \
 	tests/url/check_fleet.py \
 	tests/url/check_full_redis.py \
 	tests/url/check_hosted.py \

@@ -2,10 +2,14 @@
 /* redmutex url-socket: the starter, for clients in other languages. PROTOCOL.md describes it. */
 #include "config.h"
 
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -31,6 +35,30 @@ static void reap_daemon(void)
 		usleep(1000);
 }
 
+static void exit_if_unread(int)
+{
+	struct pollfd output = {.fd = STDOUT_FILENO};
+	const int saved = errno;
+
+	if (poll(&output, 1, 0) > 0 && (output.revents & (POLLHUP | POLLERR)) != 0)
+		_exit(EXIT_FAILURE);
+	errno = saved;
+}
+
+/* A login can take minutes, and must not outlive its caller, however that process ends. */
+static void watch_caller(void)
+{
+	const struct timeval interval = {.tv_usec = URL_DAEMON_NOTICE_MS * 1000};
+	const struct sigaction action = {.sa_handler = exit_if_unread, .sa_flags = SA_RESTART};
+	sigset_t timer;
+
+	sigemptyset(&timer);
+	sigaddset(&timer, SIGALRM);
+	sigaction(SIGALRM, &action, NULL);
+	sigprocmask(SIG_UNBLOCK, &timer, NULL);
+	setitimer(ITIMER_REAL, &(struct itimerval){interval, interval}, NULL);
+}
+
 static int url_socket_main(struct invocation *inv)
 {
 	/* One byte more than the longest URL, so that a longer one is refused rather than cut. */
@@ -51,6 +79,7 @@ static int url_socket_main(struct invocation *inv)
 	 * Where this call is refused, a zombie is the only harm.
 	 */
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+	watch_caller();
 	error = rm_connect_private(&inv->conn.rm, NULL, &options, print_warning);
 	if (error < 0) {
 		printf("error %s %s\n", redmutex_error_name(error),

@@ -86,6 +86,8 @@ async def close(connection: Connection, reason: str) -> None:
     """End a connection, its waiters and its locks at the program's request."""
     session = connection.session
     waiters = connection.withdraw_waiters()
+    for login in connection.logins.copy():
+        login.abandon()
     try:
         # A lock that is granted to a cancelled request must be released, if it would outlive the connection.
         await connection.wait(lambda: all("owner" not in call.options for call in [*session.abandoned]), CLOSE_TIMEOUT)

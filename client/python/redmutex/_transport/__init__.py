@@ -25,6 +25,18 @@ class Output(bytearray):
         self.sent: list[int] = []  # how many bytes each system call has sent
 
 
+class Login:
+    """The wait for a URL daemon's first login, which can take minutes. Any other thread or task can end it."""
+
+    is_abandoned = False
+    wake: Optional[Callable[[], object]] = None  #: set by the waiter before it checks `is_abandoned`
+
+    def abandon(self) -> None:
+        self.is_abandoned = True
+        if (wake := self.wake) is not None:
+            wake()
+
+
 class Transport(ABC):
     """Only `wait_for_input()` blocks. The connection serializes all other calls.
 

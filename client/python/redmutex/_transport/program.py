@@ -5,15 +5,17 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import functools
 import os
 import socket
 import sys
 from collections import deque
 from typing import Iterable, Iterator, Mapping, Optional
 
-from .._errors import ConnectFailed, Denied, Invalid, LoginFailed, Unsupported
+from .._errors import Closed, ConnectFailed, Denied, Invalid, LoginFailed, Unsupported
 from .._log import logger, warn_later
 from .._threads import start_bare_thread
+from . import Login
 
 assert sys.platform == "linux"
 
@@ -86,7 +88,14 @@ def warn_of_long_login(line: str) -> None:
     start_bare_thread(lambda: logger().warning("%s", message))
 
 
-def communicate(argv: list[str], request: Optional[str], variables: Mapping[str, str]) -> tuple[int, list[str]]:
+def hang_up(sock: socket.socket) -> None:
+    with contextlib.suppress(OSError):  # it is closed already
+        sock.shutdown(socket.SHUT_RDWR)
+
+
+def communicate(
+    argv: list[str], request: Optional[str], variables: Mapping[str, str], login: Login
+) -> tuple[int, list[str]]:
     """Return the exit status, and the lines of standard error and of the answer to a request.
 
     Importing subprocess would double the time.
@@ -102,6 +111,9 @@ def communicate(argv: list[str], request: Optional[str], variables: Mapping[str,
         pid = os.posix_spawn(argv[0], argv, {**os.environ, **variables}, file_actions=[*streams, *discard])
         try:
             theirs.close()
+            login.wake = functools.partial(hang_up, ours)
+            if login.is_abandoned:
+                hang_up(ours)
             with contextlib.suppress(ConnectionError):  # the program may exit without reading
                 ours.sendall(os.fsencode(request or ""), socket.MSG_NOSIGNAL)
             ours.shutdown(socket.SHUT_WR)
@@ -111,23 +123,30 @@ def communicate(argv: list[str], request: Optional[str], variables: Mapping[str,
                         warn_of_long_login(line)
                     else:
                         lines.append(line)
+            if login.is_abandoned:
+                raise Closed("the client was closed")
         except BaseException:  # the caller was interrupted, and a login can take minutes
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, SIGKILL)
             raise
         finally:
+            login.wake = None
             with contextlib.suppress(ChildProcessError):  # the application may reap all of its children
                 status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
     return status, lines
 
 
 def run_program(
-    daemon: str, arguments: list[str], request: Optional[str] = None, variables: Mapping[str, str] = {}
+    daemon: str,
+    arguments: list[str],
+    request: Optional[str] = None,
+    variables: Mapping[str, str] = {},
+    login: Optional[Login] = None,
 ) -> tuple[str, int, list[str]]:
     """Return the program, its exit status and its output. Raise ConnectFailed if it could not run."""
     program = find_program() or BUNDLED  # then exec tells what is wrong with the package's program
     try:
-        status, lines = communicate([program, *arguments], request, variables)
+        status, lines = communicate([program, *arguments], request, variables, login or Login())
     except OSError as error:
         raise ConnectFailed(f"cannot start {daemon}: {explain_exec_error(program, error)}") from None
     if status < 0:
@@ -172,10 +191,11 @@ def log_login_failure(message: str) -> None:
         warn_later("%s", message)
 
 
-def start_url_daemon(url: str, wait: Optional[float]) -> str:
+def start_url_daemon(url: str, wait: Optional[float], login: Login) -> str:
     """Return the path of the socket, once the daemon has logged in to the server."""
     wait_ms = -1 if wait is None else round(wait * 1000)
-    program, status, lines = run_program("the URL daemon", ["url-socket"], url, {"REDMUTEX_WAIT_MS": str(wait_ms)})
+    variables = {"REDMUTEX_WAIT_MS": str(wait_ms)}
+    program, status, lines = run_program("the URL daemon", ["url-socket"], url, variables, login)
     for line in lines:
         word, _, text = line.partition(" ")
         if word == "socket":
