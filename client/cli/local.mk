@@ -45,6 +45,7 @@ command_sources = \
 	client/cli/run/schedule.c \
 	client/cli/run/schedule_option.c \
 	client/cli/run/servers.c \
+	client/cli/run/sessions.c \
 	client/cli/run/slot_env.c \
 	client/cli/signals.c \
 	client/cli/subcommand.c \

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Sequence
 
 from once_per_case import OncePerCase
-from url_case import URL, Holder, environment, own_machine, world
+from url_case import URL, own_machine, world
 
 # These work until the test opens the gate. `checkpoint` does so only after SIGTERM, and `stubborn` ignores that signal.
 BEGIN = "#!/bin/sh\nexec 8<gate 9>>work\nflock -s 9\n"
@@ -233,15 +233,17 @@ class Interrupts(FailedJobCase):
         self.assert_finishes("b", 3)
 
 
-class OtherUsers(FailedJobCase):
+class SuCase(FailedJobCase):
     def setUp(self) -> None:
         self.require_root()
         super().setUp()
         # The real machine's logins don't know our user.
-        own_machine.replace_in_etc(
-            "pam.d/su", "".join(f"{each} required pam_permit.so\n" for each in ("auth", "account", "session"))
-        )
+        rules = "".join(f"{each} required pam_permit.so\n" for each in ("auth", "account", "session"))
+        for program in ("su", "runuser"):
+            own_machine.replace_in_etc(f"pam.d/{program}", rules)
 
+
+class OtherUsers(SuCase):
     def test_timeout_before_su(self) -> None:
         self.start("timeout 4h su alice -c './step a; true'", "a")
         self.time_out()
@@ -268,16 +270,6 @@ class OtherUsers(FailedJobCase):
         self.time_out()
         for server in "abc":
             self.assert_spared(server, 124)
-
-    def test_the_step_of_su_does_not_block_a_plain_run(self) -> None:
-        """Nothing would ever stop that step, although it has overrun its time limit."""
-        argv = ["redmutex", "run", "a", "timeout", "4h", "su", "alice", "-c", "./step a; true"]
-        self.first = Holder(argv, environment(URL), start_new_session=True)
-        self.holders.append(self.first)
-        self.pid_of("a")
-        self.time_out()
-        self.assert_exits(self.first, 124)
-        self.assertEqual((self.is_held("a"), self.lives("a")), (False, True))
 
     def test_a_step_that_cannot_be_killed_keeps_the_lock(self) -> None:
         """As with `timeout sudo`: the job's user may become another one, but may not signal that one's processes."""

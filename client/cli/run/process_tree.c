@@ -18,6 +18,7 @@
 
 #include "client/cli/message.h"
 #include "client/cli/run/servers.h"
+#include "client/cli/run/sessions.h"
 #include "client/cli/text.h"
 #include "common/url_control.h"
 #include "common/user_client.h"
@@ -27,7 +28,6 @@ enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
 	DETACH_MS = 500, /* most processes that detach do so within this time */
 	PAUSE_MAX_MS = 500,
-	KILLED_MAX = 64,     /* how many of the last killed session leaders are remembered */
 	LARGE_TREE = 100,    /* from this many processes, finding and killing them takes a while */
 	PID_LIMIT = 1 << 22, /* PID_MAX_LIMIT of Linux */
 };
@@ -40,17 +40,15 @@ static int64_t fresh_until_us;
 static unsigned char seen[PID_LIMIT / CHAR_BIT]; /* a bit for each pid in `members` */
 
 /* The processes that searches skip; see tree_leave(). */
-static struct {
+static struct exempt {
 	pid_t pid;
 	bool is_detached;
-	pid_t session; /* if it is detached only because it is in this session; otherwise 0 */
+	pid_t session;	 /* if it is detached only because it is in this session; otherwise 0 */
+	bool was_let_go; /* it became an orphan while the leader of that session was running */
 } left[LEFT_MAX];
 static size_t n_left;
 
-/* See tree_note_failure(). */
-static pid_t killed_leaders[KILLED_MAX];
-static size_t n_killed;
-static bool has_failed;
+static bool has_failed; /* see tree_note_failure() */
 
 unsigned long long tree_tick_ago(int64_t age_ms)
 {
@@ -204,19 +202,17 @@ size_t tree_find(const struct process **processes)
 	return living_members(processes);
 }
 
-static void leave(pid_t pid, bool as_detached, pid_t session)
+static void leave(struct exempt process)
 {
-	if (pid <= 0 || n_left == LEFT_MAX)
+	if (process.pid <= 0 || n_left == LEFT_MAX)
 		return;
 	fresh_until_us = 0;
-	left[n_left].pid = pid;
-	left[n_left].session = session;
-	left[n_left++].is_detached = as_detached;
+	left[n_left++] = process;
 }
 
 void tree_leave(pid_t pid)
 {
-	leave(pid, false, 0);
+	leave((struct exempt){.pid = pid});
 }
 
 void tree_leave_children(void)
@@ -229,33 +225,43 @@ void tree_leave_children(void)
 		tree_leave(members[i].pid);
 }
 
-static bool is_killed_leader(pid_t pid)
-{
-	for (size_t i = 0; i < n_killed && i < KILLED_MAX; i++)
-		if (killed_leaders[i] == pid)
-			return true;
-	return false;
-}
-
+/* A leader that had detached itself is a server, and its end changes nothing. */
 static void note_killed_leader(pid_t pid)
 {
-	if (!is_left(pid) && !is_killed_leader(pid))
-		killed_leaders[n_killed++ % KILLED_MAX] = pid;
+	if (!is_left(pid))
+		session_note_killed(pid);
 }
 
-/* Makes the members of killed sessions part of the job again, from the next search on. */
-static void reclaim_killed_sessions(void)
+static bool is_interrupted_step(const struct exempt *process)
 {
-	size_t n = 0;
+	return session_is_interrupted(process->session) && (has_failed || !process->was_let_go);
+}
+
+/*
+ * Makes the steps of interrupted sessions part of the job again, from the next search on.
+ * Return: true if there are any.
+ */
+static bool reclaim_interrupted_steps(void)
+{
+	const size_t n_before = n_left;
 
 	/* A leader may still be dying, or be a zombie whose parent has not exited yet. */
 	for (const struct process *process = members; process < members + n_members; process++)
 		if (process->killed && process->session == process->pid)
 			note_killed_leader(process->pid);
-	for (size_t i = 0; i < n_left; i++)
-		if (!is_killed_leader(left[i].session))
-			left[n++] = left[i];
-	n_left = n;
+	n_left = 0;
+	for (size_t i = 0; i < n_before; i++)
+		if (!is_interrupted_step(&left[i]))
+			left[n_left++] = left[i];
+	if (n_left == n_before)
+		return false;
+	fresh_until_us = 0;
+	return true;
+}
+
+static void leave_as_detached(pid_t pid)
+{
+	leave((struct exempt){.pid = pid, .is_detached = true});
 }
 
 static void leave_if_detached(const struct process *process)
@@ -269,40 +275,55 @@ static void leave_if_detached(const struct process *process)
 	had_terminal |= guard.has_terminal;
 	guard.has_terminal = had_terminal;
 	if (process_is_under_nohup(process, &guard))
-		leave(process->pid, true, 0);
+		leave_as_detached(process->pid);
 	else if (process_is_detached(process, &guard))
-		leave(process->pid, true, process->session);
+		leave((struct exempt){
+			.pid = process->pid,
+			.is_detached = true,
+			.session = process->session,
+			.was_let_go = session_inspect(process->session),
+		});
 }
 
-static void leave_helpers(pid_t server, pid_t command)
+/* Where leave_servers() searches. */
+enum server_scope { IN_JOB, IN_INTERRUPTED_SESSIONS };
+
+static bool may_be_spared(const struct process *process, pid_t command, enum server_scope scope)
+{
+	if (process->pid == command || is_left(process->pid))
+		return false;
+	return scope == IN_JOB || session_is_interrupted(process->session);
+}
+
+static void leave_helpers(pid_t server, pid_t command, enum server_scope scope)
 {
 	struct server_pipes of_server, of_helper;
 
 	server_find_pipes(server, &of_server);
 	for (size_t i = 0; i < n_members && of_server.n > 0; i++) {
-		if (members[i].pid == command || is_left(members[i].pid))
+		if (!may_be_spared(&members[i], command, scope))
 			continue;
 		server_find_pipes(members[i].pid, &of_helper);
 		if (server_needs(&of_server, &of_helper))
-			leave(members[i].pid, true, 0);
+			leave_as_detached(members[i].pid);
 	}
 }
 
 /* Leaves the members that are servers, and those that a detached process needs. */
-static void leave_servers(pid_t command)
+static void leave_servers(pid_t command, enum server_scope scope)
 {
 	struct process guard;
 
 	if (!process_read(getpid(), &guard))
 		return;
 	for (const struct process *process = members; process < members + n_members; process++)
-		if (process->pid != command && !process->killed && !is_left(process->pid) &&
+		if (!process->killed && may_be_spared(process, command, scope) &&
 		    server_is_launched(process, &guard, command))
-			leave(process->pid, true, 0);
+			leave_as_detached(process->pid);
 	/* The list grows meanwhile, so this also finds the helpers of helpers. */
 	for (size_t i = 0; i < n_left; i++)
 		if (left[i].is_detached)
-			leave_helpers(left[i].pid, command);
+			leave_helpers(left[i].pid, command, scope);
 }
 
 void tree_leave_detached(pid_t command, enum tree_look look)
@@ -320,10 +341,8 @@ void tree_leave_detached(pid_t command, enum tree_look look)
 		if (process->pid != command && !process->killed && !is_new_orphan)
 			leave_if_detached(process);
 	}
-	if (has_failed) {
-		reclaim_killed_sessions();
-		leave_servers(command);
-	}
+	if (reclaim_interrupted_steps() || has_failed)
+		leave_servers(command, has_failed ? IN_JOB : IN_INTERRUPTED_SESSIONS);
 }
 
 pid_t tree_reap(int *status)
@@ -336,6 +355,7 @@ pid_t tree_reap(int *status)
 		return 0;
 	if (info.si_code != CLD_EXITED && getsid(info.si_pid) == info.si_pid)
 		note_killed_leader(info.si_pid);
+	session_note_reaped(info.si_pid);
 	return waitpid(info.si_pid, status, 0);
 }
 
@@ -435,7 +455,7 @@ void tree_terminate(pid_t command)
 
 	search(true);
 	if (is_known && !process_survives(&first, SIGTERM))
-		leave_servers(command);
+		leave_servers(command, IN_JOB);
 	if (kill(command, SIGTERM) == 0 && is_known)
 		terminate_children(&first, &guard);
 }

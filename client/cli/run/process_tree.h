@@ -9,7 +9,7 @@
  * a session of its own.
  *
  * A lock does not cover detached processes: see process_is_detached(). Everything else that a
- * command has started is its work.
+ * command has started is its work, and so is the step of an interrupted session: see sessions.h.
  */
 #include <stdint.h>
 #include <sys/types.h>
@@ -34,16 +34,13 @@ void tree_leave_children(void);
 /* tree_leave_detached - tree_leave() for all detached processes. @command never counts as one.
  * Call this before the first signal: the end of a parent makes its children look detached. */
 void tree_leave_detached(pid_t command, enum tree_look look);
-/* tree_reap - waitpid(2) for any child, without blocking. Notes a killed session leader. */
+/* tree_reap - waitpid(2) for any child, without blocking. Notes the end of a session. */
 pid_t tree_reap(int *status);
 /*
  * tree_note_failure - the job has failed, and the rest of its work will be stopped
  *
- * From now on, tree_leave_detached() also leaves the processes that servers.h recognizes.
- *
- * And a session whose leader was killed is not detached, unless that leader had detached itself
- * before. That is what an interrupted `su -c` leaves: it starts a shell in a new session, and kills
- * only that shell. The shell's current step may hang, so it counts only where it will be stopped.
+ * From now on, tree_leave_detached() also leaves the processes that servers.h recognizes. Of an
+ * interrupted session, it leaves only those, however long the others have been orphans.
  */
 void tree_note_failure(void);
 /* tree_find_detached - count the living processes that tree_leave_detached() has found

@@ -2,8 +2,9 @@
 #ifndef REDMUTEX_CLI_RUN_SERVERS_H
 #define REDMUTEX_CLI_RUN_SERVERS_H
 /*
- * Recognizes the servers of a failed --once-per job, and the processes that they need. The rest of
- * such a job is stopped, so these tests accept more than process_is_detached() does.
+ * Recognizes the servers of a failed --once-per job or of an interrupted session, and the processes
+ * that they need. The rest is stopped or keeps the lock, so these tests accept more than
+ * process_is_under_nohup() does.
  */
 #include "common/process.h"
 

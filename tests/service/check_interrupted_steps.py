@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: MIT
+"""A step in a session of its own keeps the lock of a plain `run` when its parent is killed, and a server does not."""
+
+from __future__ import annotations
+
+import os
+import signal
+from typing import Sequence
+
+from check_failed_jobs import NEXT, SuCase
+from url_case import URL, Holder, environment, world
+
+STEP = "alice -c './step a; true'"
+DETACH_S = 1.1  # a younger process may have meant to detach itself
+
+
+class PlainRun(SuCase):
+    def run_job(self, *command: str, steps: Sequence[str] = "a") -> None:
+        self.first = Holder(["redmutex", "run", "a", *command], environment(URL), start_new_session=True)
+        self.holders.append(self.first)
+        for step in steps:
+            self.pid_of(step)
+
+    def await_searches(self, seconds: float = DETACH_S) -> None:
+        """The guard has to have looked at its children after this time. It wakes up for nothing else."""
+        guard = self.find("rmx-guard")
+
+        def n_wakeups() -> int:
+            with open(f"/proc/{guard}/status", encoding="ascii") as status:
+                return next(int(line.split()[1]) for line in status if line.startswith("voluntary"))
+
+        before = n_wakeups()
+        world.until("the guard's searches", lambda: n_wakeups() >= before + 2 * seconds + 1)
+
+    def assert_step_keeps_the_lock(self, status: int) -> None:
+        self.assert_exits(self.first, status)
+        self.assertRegex(self.first.errors(), r"'a' stays locked until \S+ \(pid")
+        self.assertIn("held", self.command("list", "--json").stdout)
+        self.command("run", "-n", "a", "true", status=1)
+        self.open_gate()
+        self.assertEqual(self.command("run", "a", *NEXT).stdout, "alone\n")
+
+    def test_timeout_before_su(self) -> None:
+        self.run_job("-c", f"timeout 4h su {STEP}")
+        self.time_out()
+        self.assert_step_keeps_the_lock(124)
+
+    def test_timeout_before_runuser_in_a_script_that_continues(self) -> None:
+        self.run_job("-c", f"timeout 4h /usr/sbin/runuser {STEP}; true")
+        self.time_out()
+        self.assert_step_keeps_the_lock(0)
+
+    def test_kill_of_run(self) -> None:
+        self.run_job("su", "alice", "-c", "./step a; true")
+        self.first.process.terminate()
+        self.assert_step_keeps_the_lock(-signal.SIGTERM)
+
+    def test_ctrl_c(self) -> None:
+        self.run_job("su", "alice", "-c", "./step a; true")
+        os.killpg(self.first.process.pid, signal.SIGINT)
+        self.assert_step_keeps_the_lock(-signal.SIGINT)
+
+    def test_shell_that_exits_from_a_trap(self) -> None:
+        self.run_job("-c", """timeout 4h su alice -c 'trap "exit 1" TERM; ./step a & wait'""")
+        self.time_out()
+        self.assert_step_keeps_the_lock(124)
+
+    def test_sigkill_to_su_below_a_shell(self) -> None:
+        self.run_job("-c", f"su {STEP}; exit")
+        self.await_searches()
+        os.kill(self.find("su"), signal.SIGKILL)
+        self.assert_step_keeps_the_lock(137)
+
+    def test_sigkill_to_a_launcher_below_a_shell(self) -> None:
+        self.run_job("-c", "timeout 4h setsid -fw ./step a; exit")
+        self.await_searches()
+        os.killpg(self.find("timeout"), signal.SIGKILL)
+        self.assert_step_keeps_the_lock(137)
+
+    def test_inner_job(self) -> None:
+        self.run_job("redmutex", "run", "b", "-c", f"timeout 4h su {STEP}")
+        self.time_out()
+        self.assert_exits(self.first, 124)
+        self.assertEqual((self.is_held("a"), self.is_held("b")), (True, True))
+        self.open_gate()
+        world.until("both releases", lambda: not self.is_held("a") and not self.is_held("b"))
+
+    def test_step_is_stopped_when_a_later_part_of_the_job_loses_the_lock(self) -> None:
+        self.run_job("-c", f"timeout 4h su {STEP}; ./step b")
+        self.time_out()
+        self.pid_of("b")
+        self.command("break", "a")
+        self.assert_exits(self.first, 76)
+        self.assertFalse(self.lives("a"))
+
+    def test_close_releases_at_once(self) -> None:
+        self.first = Holder(["redmutex", "run", "-o", "a", "-c", f"timeout 4h su {STEP}"], environment(URL))
+        self.holders.append(self.first)
+        self.pid_of("a")
+        self.time_out()
+        self.assert_exits(self.first, 124)
+        self.assertEqual((self.is_held("a"), self.lives("a")), (False, True))
+        os.kill(self.pid_of("a"), signal.SIGKILL)  # or it would write a file during the cleanup
+
+    def test_servers_are_spared(self) -> None:
+        servers = (
+            "nohup ./server c & setsid -f ./server d; setsid ./server e & (./server f &); nohup ./reset ./server g & "
+            'nohup sh -c "echo; exec sleep infinity" | (read -r _; exec ./server h) &'
+        )
+        script = f"su alice -c './server b &'; timeout 4h su -s /bin/bash alice -c '{servers} ./step a; true'"
+        self.run_job("-c", script, steps="abcdefgh")
+        self.await_searches()
+        self.time_out()
+        self.assert_step_keeps_the_lock(124)
+        self.assertEqual([server for server in "bcdefgh" if not self.lives(server)], [])
+
+    def test_servers_are_spared_when_the_job_ends_with_the_status_of_a_signal(self) -> None:
+        script = "su alice -c './server a &'; nohup ./server b & setsid -f ./server c; read -r _; exit 137"
+        self.run_job("-c", script, steps="abc")
+        self.await_searches()
+        self.first.send("")
+        self.assert_exits(self.first, 137)
+        self.assertFalse(self.is_held("a"))
