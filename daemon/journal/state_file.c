@@ -37,11 +37,12 @@ struct header {
 static int lock_file(int fd)
 {
 	for (int i = 0; i < BUSY_TRIES; i++) {
+		if (i > 0)
+			usleep(BUSY_PAUSE_US); /* the previous daemon may be about to end */
 		if (flock(fd, LOCK_EX | LOCK_NB) == 0)
 			return 0;
 		if (errno != EWOULDBLOCK)
 			return -errno;
-		usleep(BUSY_PAUSE_US); /* the previous daemon may be about to end */
 	}
 	return -EWOULDBLOCK;
 }

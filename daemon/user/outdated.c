@@ -15,10 +15,11 @@
 #include "user/state.h"
 #include "user/upgrade_failure.h"
 #include "util/log.h"
+#include "util/monotonic.h"
 
 enum {
 	PAUSE_US = 10000,
-	UPGRADE_TRIES = 700, /* the old daemon gives the new program five seconds for its check */
+	UPGRADE_US = 7000000, /* the old daemon gives the new program five seconds for its check */
 	PROC_PATH_SIZE = 64,
 };
 
@@ -122,12 +123,13 @@ static pid_t find_past_check(void)
 /* Return: true once a daemon serves that is not older than this program. Logs a failure. */
 static bool upgrade_in_place(pid_t pid)
 {
+	const int64_t until_us = monotonic_now_us() + UPGRADE_US;
 	const pid_t past_check = find_past_check();
 	struct upgrade_failure failure;
 	struct user_client client;
 
 	kill(pid, SIGUSR2);
-	for (int i = 0; i < UPGRADE_TRIES; i++) {
+	while (monotonic_now_us() < until_us) {
 		/* Checked first, since the program may be replaced during the search. */
 		const bool is_pending = has_new_program(pid);
 		const bool is_found = user_client_open(&client, USER_HELLO_MS) == USER_FOUND;

@@ -172,3 +172,10 @@ class FailedUpgrade(User):
             os.remove("/tmp/rmx/bin/redmutexd")
             os.symlink("/bin/false", "/tmp/rmx/bin/redmutexd")
             self.assertIn("has not taken over", self.try_lock())
+
+        def test_daemon_that_freezes_in_its_upgrade_is_reported_as_soon(self) -> None:
+            Path("/tmp/redmutexd").write_text("#!/bin/sh\nkill -STOP $PPID\n", "ascii")
+            os.chmod("/tmp/redmutexd", 0o755)
+            self.install("/tmp/redmutexd")
+            os.remove("/tmp/redmutexd")
+            self.assertIn("has not taken over", self.run_command(REDMUTEXD, "--user", status=1)[1])

@@ -5,6 +5,7 @@ python_tests = \
 	tests/serve/check_containers.py \
 	tests/serve/check_host_queue.py \
 	tests/serve/check_directory.py \
+	tests/serve/check_second_daemon.py \
 	tests/python/check_arguments.py \
 	tests/python/check_broker_cases.py \
 	tests/python/check_bytecode.py \
