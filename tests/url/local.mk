@@ -11,4 +11,5 @@ TESTS += \
 	tests/url/check_releases.py \
 	tests/url/check_rivals.py \
 	tests/url/check_tools.py \
-	tests/url/check_urls.py
+	tests/url/check_urls.py \
+	tests/url/check_wrong_port.py

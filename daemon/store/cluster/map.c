@@ -331,6 +331,7 @@ static const struct conn_class scout_class = {
 void cluster_map_init(struct cluster *cluster)
 {
 	conn_init(&cluster->scout, cluster->env, &cluster->setup.login, &scout_class);
+	cluster->scout.n_hosts = cluster->url.n_hosts;
 	cluster->round_ended_us = cluster_now_us(cluster);
 	conn_wake_in(&cluster->scout, 0);
 }

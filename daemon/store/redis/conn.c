@@ -84,13 +84,19 @@ static void conn_prepare_reader(struct conn *conn)
 static void conn_read_cb(evutil_socket_t fd, short what, void *arg);
 static void conn_write_cb(evutil_socket_t fd, short what, void *arg);
 
+static void probe_free(struct conn **probe)
+{
+	if (*probe)
+		conn_deinit(*probe);
+	free(*probe);
+	*probe = NULL;
+}
+
 void conn_deinit(struct conn *conn)
 {
 	conn_close(conn);
-	if (conn->probe)
-		conn_deinit(conn->probe);
-	free(conn->probe);
-	conn->probe = NULL;
+	probe_free(&conn->probe);
+	probe_free(&conn->plain_probe);
 	resolver_deinit(&conn->resolver);
 	resp_deinit(&conn->out);
 }
@@ -100,6 +106,8 @@ static void conn_stop_probing(struct conn *conn)
 	if (conn->is_probing)
 		conn_close(conn->probe);
 	conn->is_probing = false;
+	if (conn->plain_probe)
+		conn_close(conn->plain_probe);
 }
 
 static void conn_free_context(struct conn *conn)
@@ -181,12 +189,33 @@ static bool is_reset(int error)
 	return error == ECONNRESET || error == EPIPE;
 }
 
+/*
+ * Notes that the server has answered in another protocol. That will not get better once every
+ * address has done so. But a port that has served before may be a proxy whose server is away.
+ */
+static void conn_note_foreign(struct conn *conn)
+{
+	const size_t n_addresses = conn->addresses ? conn->addresses->n : 1;
+
+	conn->is_foreign = true;
+	conn->n_foreign++;
+	conn->lasting = !conn->established_us && conn->n_foreign >= n_addresses * conn->n_hosts;
+}
+
+static void conn_fail_without_tls(struct conn *conn)
+{
+	conn_note_foreign(conn);
+	conn_fail(conn, "the server replied without TLS" TLS_PLAIN_PORT_HINT);
+}
+
 /* Closes the connection, with the reason that hiredis gives. */
 static void conn_fail_by_context(struct conn *conn)
 {
 	const redisContext *context = conn->context;
 	const bool reset = context->err == REDIS_ERR_IO && is_reset(errno);
 
+	if (context->err == REDIS_ERR_PROTOCOL)
+		conn_note_foreign(conn);
 	if (conn->n_elements > REPLY_ELEMENTS_MAX)
 		conn_fail(conn, "reply too large (over %d elements)", REPLY_ELEMENTS_MAX);
 	else if (context->err == REDIS_ERR_EOF || reset)
@@ -218,7 +247,9 @@ static void conn_fail_by_tls(struct conn *conn)
 	/* If the server is restarting, it will get the handshakes of all its clients at once. */
 	if (conn->established)
 		conn->expects_wave = true;
-	if (tls_failure(conn->session, why, sizeof(why), &conn->lasting))
+	if (tls_peer_is_plain(conn->session))
+		conn_fail_without_tls(conn);
+	else if (tls_failure(conn->session, why, sizeof(why), &conn->lasting))
 		conn_fail(conn, "%s", why);
 	else
 		conn_fail(conn, "%s", conn_error_text(conn, error));
@@ -475,6 +506,9 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 	conn->n_steps = 0;
 	conn->is_overdue = false;
 	conn->lasting = false;
+	if (!conn->is_foreign)
+		conn->n_foreign = 0;
+	conn->is_foreign = false;
 	conn->has_skipped_all = false;
 	conn->first = address->first ? *address->first : (struct sockaddr_storage){0};
 	if (conn->was_overtaken) {
@@ -601,6 +635,58 @@ static const struct conn_class probe_class = {
 	.closed = probe_closed,
 };
 
+static struct conn *probe_new(struct conn *owner, const struct login *login,
+			      const struct conn_class *class)
+{
+	struct conn *probe = xcalloc(1, sizeof(*probe));
+
+	conn_init(probe, owner->env, login, class);
+	probe->probed = owner;
+	return probe;
+}
+
+/* Some TLS ports explain the mistake with an ERR. A busy one answers the older connection first. */
+static void plain_probe_reply(struct conn *probe, const redisReply *reply)
+{
+	struct conn *conn = probe->probed;
+	const bool is_redis =
+		reply->type == REDIS_REPLY_STATUS ||
+		(reply->type == REDIS_REPLY_ERROR && strncmp(reply->str, "ERR", 3) != 0);
+	char byte;
+
+	conn_close(probe);
+	if (is_redis && recv(conn->context->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0)
+		conn_fail_without_tls(conn);
+}
+
+static void plain_probe_closed(struct conn *, const char *)
+{
+}
+
+/*
+ * Redis takes a TLS handshake for an unfinished command, and stays silent. Only a PING without TLS
+ * tells it from a slow server. That connection never gets the password.
+ */
+static void conn_open_plain_probe(struct conn *conn)
+{
+	static const struct login no_login;
+	static const struct conn_class class = {
+		.opened = probe_opened,
+		.reply = plain_probe_reply,
+		.closed = plain_probe_closed,
+	};
+	const struct conn_address address = {
+		.host = conn->host,
+		.port = conn->port,
+		.first = &conn->peer,
+	};
+
+	if (!conn->plain_probe)
+		conn->plain_probe = probe_new(conn, &no_login, &class);
+	conn->plain_probe->shun = false;
+	conn_open(conn->plain_probe, &address, conn->timeout_ms);
+}
+
 /* Replaces the probe. Probes try the host's addresses in turn, starting after the silent one. */
 static void conn_open_probe(struct conn *conn)
 {
@@ -613,11 +699,8 @@ static void conn_open_probe(struct conn *conn)
 
 	if (conn->class->aim_probe)
 		conn->class->aim_probe(conn, &address);
-	if (!conn->probe) {
-		conn->probe = xcalloc(1, sizeof(*conn->probe));
-		conn_init(conn->probe, conn->env, conn->login, &probe_class);
-		conn->probe->probed = conn;
-	}
+	if (!conn->probe)
+		conn->probe = probe_new(conn, conn->login, &probe_class);
 	conn_close(conn->probe);
 	if (!conn->is_probing)
 		conn->probe->peer = conn->peer;
@@ -665,6 +748,9 @@ static void conn_time_out(struct conn *conn)
 	if (conn->probed)
 		return; /* a probe waits until it is replaced */
 	conn_restart_timeout(conn);
+	if (conn->state == CONN_SECURING && conn->host && !conn->established_us &&
+	    !conn->is_overdue)
+		conn_open_plain_probe(conn);
 	is_probe_due = conn_note_timeout(conn);
 	if (conn->class->gives_up && conn->class->gives_up(conn))
 		conn_fail_by_timeout(conn);
@@ -686,7 +772,7 @@ static void conn_timer_cb(evutil_socket_t, short, void *arg)
 void conn_init(struct conn *conn, const struct store_env *env, const struct login *login,
 	       const struct conn_class *class)
 {
-	*conn = (struct conn){.class = class, .env = env, .login = login};
+	*conn = (struct conn){.class = class, .env = env, .login = login, .n_hosts = 1};
 	conn_reset_pause(conn);
 	resolver_init(&conn->resolver, env, conn_resolved);
 	event_assign(&conn->timer, env->base, -1, 0, conn_timer_cb, conn);

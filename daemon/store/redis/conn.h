@@ -95,12 +95,13 @@ struct conn {
 	int64_t attempt_us; /* when conn_open() was last called */
 	unsigned n_steps;   /* how often the server has sent something since its last whole reply */
 	struct patience patience;
-	struct conn *probe;  /* see patience.h; owned; NULL until the first probe */
-	struct conn *probed; /* in a probe: the connection that owns it */
-	bool is_probing;     /* a probe was opened during the current step */
-	bool was_overtaken;  /* the attempt was closed because its probe got a reply, from `peer` */
-	bool expects_wave;   /* see struct patience_facts */
-	bool is_overdue;     /* a step of this attempt has taken longer than timeout_ms */
+	struct conn *probe;	  /* see patience.h; owned; NULL until the first probe */
+	struct conn *probed;	  /* in a probe: the connection that owns it */
+	struct conn *plain_probe; /* asks a silent TLS port without TLS; owned; may be NULL */
+	bool is_probing;	  /* a probe was opened during the current step */
+	bool was_overtaken; /* the attempt was closed because its probe got a reply, from `peer` */
+	bool expects_wave;  /* see struct patience_facts */
+	bool is_overdue;    /* a step of this attempt has taken longer than timeout_ms */
 	struct resolver resolver;
 	struct addresses *addresses; /* the host's IP addresses; owned */
 	size_t next_address;	     /* index of the next address to try; it wraps around */
@@ -120,6 +121,10 @@ struct conn {
 	size_t n_elements, n_bytes; /* size of the reply that is being read */
 	/* The error that reply() or closed() is called for. At other times, its texts are empty. */
 	struct error_reply error;
+	/* How many attempts in a row have met another protocol, and whether this one has. */
+	size_t n_foreign;
+	bool is_foreign;
+	size_t n_hosts;	 /* set by the owner if it tries several hosts in turn */
 	bool masks_host; /* set by the owner: a server has named the host, so it may be a secret */
 	bool lasting;	 /* read in closed(): the failure lasts until an administrator acts */
 	bool has_skipped_all; /* read in closed(): skips() has left no address to try */

@@ -511,6 +511,16 @@ static bool is_refusal(int reason)
 	return alert > 0;
 }
 
+bool tls_peer_is_plain(const struct tls_session *session)
+{
+	const unsigned long error = ERR_peek_error();
+	const int reason = ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0;
+
+	/* Some releases of OpenSSL check the length of a record before its version. */
+	return !SSL_is_init_finished(session->ssl) &&
+	       (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_PACKET_LENGTH_TOO_LONG);
+}
+
 bool tls_failure(const struct tls_session *session, char *why, size_t size, bool *lasting)
 {
 	const int system_error = errno;
@@ -519,11 +529,6 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 	if (session->tls->verifies && verified != X509_V_OK) {
 		*lasting = true;
 		explain_rejection(session, verified, why, size);
-		return true;
-	}
-	if (ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL &&
-	    ERR_GET_REASON(ERR_peek_error()) == SSL_R_WRONG_VERSION_NUMBER) {
-		message_format(why, size, "the server replied without TLS" TLS_PLAIN_PORT_HINT);
 		return true;
 	}
 	if (ERR_peek_last_error()) {

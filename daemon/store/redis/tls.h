@@ -80,5 +80,7 @@ TLS_FUNCTION ssize_t tls_write(struct tls_session *session, const char *bytes, s
  */
 TLS_FUNCTION bool tls_failure(const struct tls_session *session, char *why, size_t size,
 			      bool *lasting);
+/* tls_peer_is_plain - true if the handshake has failed since the server replied without TLS */
+TLS_FUNCTION bool tls_peer_is_plain(const struct tls_session *session);
 
 #endif

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: MIT
+"""A port that answers in another protocol fails a call without a time limit. One that may get better does not."""
+
+from __future__ import annotations
+
+import contextlib
+import socket
+from pathlib import Path
+
+from url_case import PASSWORD, PORT, URL, WAIT_MS, Holder, UrlCase, environment, for_clients, world
+
+from mocks import Mock, NameServer, configure_resolver
+from timeouts import default_timeouts
+
+WRONG_PORT = PORT + 1
+HTTP = b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"
+PING = b"*1\r\n$4\r\nPING\r\n"
+FOR_LONG = f"lock a {10 * WAIT_MS}"
+
+
+class Port(Mock):
+    """Answers the first bytes of each connection, and hangs up. With `is_busy`, it leaves TLS handshakes waiting."""
+
+    def __init__(self, answer: bytes, address: tuple[str, int] = ("127.0.0.1", WRONG_PORT), is_busy: bool = False):
+        self.answer = answer
+        self.is_busy = is_busy
+        self.received: list[bytes] = []
+        self.waiting = contextlib.ExitStack()
+        super().__init__(socket.create_server(address), self.accept)
+
+    def accept(self) -> None:
+        peer = self.waiting.enter_context(self.socket.accept()[0])
+        with contextlib.suppress(OSError):
+            data = peer.recv(1 << 20)
+            if not (self.is_busy and data.startswith(b"\x16")):
+                self.received.append(data)
+                peer.sendall(self.answer)
+                peer.close()
+
+    def end(self) -> None:
+        super().end()
+        self.waiting.close()
+
+
+@default_timeouts
+class WrongPortCase(UrlCase):
+    def require_tls(self) -> None:
+        if "#define HAVE_TLS" not in Path(world.BUILD, "config.h").read_text("utf-8"):
+            self.skipTest("this build has no TLS")
+
+    def waiter(self, url: str) -> Holder:
+        holder = self.holder(url)
+        holder.send(FOR_LONG)
+        return holder
+
+    def assert_fails(self, holder: Holder, reason: str) -> None:
+        holder.expect("error 69")
+        self.assertRegex(holder.errors(), reason)
+
+
+@for_clients()
+class EachDaemon(WrongPortCase):
+    def test_http_port_fails_the_call(self) -> None:
+        self.redis.kill()
+        Port(HTTP, ("127.0.0.1", PORT))
+        self.assert_fails(self.waiter(URL), "not a Redis server")
+
+
+class WrongPort(WrongPortCase):
+    def test_each_kind_of_url_fails_at_an_http_port(self) -> None:
+        configure_resolver(NameServer({"cache.test": ["127.0.0.1", "127.0.0.2"]}).line)
+        addresses = [f"127.0.0.{number}:{WRONG_PORT}" for number in (1, 2, 3)]
+        for number in (1, 2, 3):
+            Port(HTTP, (f"127.0.0.{number}", WRONG_PORT))
+        for url in (
+            f"redis://cache.test:{WRONG_PORT}",
+            f"redis-cluster://{','.join(addresses)}",
+            " ".join(f"redis://{address}" for address in addresses),
+        ):
+            self.assert_fails(self.waiter(url), "not a Redis server")
+
+    def test_tls_fails_at_a_plain_port(self) -> None:
+        self.require_tls()
+        Port(HTTP)
+        self.server(PORT + 2).ask("CONFIG", "SET", "requirepass", PASSWORD)
+        for port in PORT, WRONG_PORT, PORT + 2:
+            self.assert_fails(self.waiter(f"rediss://127.0.0.1:{port}"), "replied without TLS\nhint: .*use redis://")
+
+    def test_service_fails_a_waiter_at_a_plain_port(self) -> None:
+        self.require_tls()
+        service = world.Daemon(f"[mutex *]\nurl = rediss://127.0.0.1:{PORT}\nkey = {{name}}\n")
+        self.assertIn("without TLS", self.command("-s", service.path, "run", "a", "true", status=69).stderr)
+
+    def test_tls_port_that_is_busy_gets_one_ping_and_no_password(self) -> None:
+        self.require_tls()
+        for number, answer in enumerate((b"", b"-ERR this port needs TLS\r\n", HTTP), 1):
+            port = Port(answer, (f"127.0.0.{number}", WRONG_PORT), is_busy=True)
+            url = f"rediss://app:{PASSWORD}@127.0.0.{number}:{WRONG_PORT}?connect_timeout_ms=200"
+            self.assertIn("no TLS handshake", self.command("ping", url=url, status=69).stderr)
+            self.assertEqual(port.received, [PING])
+
+    def test_proxy_that_hangs_up_is_a_late_redis(self) -> None:
+        port = Port(b"")
+        holder = self.waiter(f"redis://127.0.0.1:{WRONG_PORT}")
+        world.until("several attempts", lambda: len(port.received) > 3)
+        port.end()
+        self.server(WRONG_PORT)
+        holder.expect("ok")
+
+    def test_another_address_of_the_host_may_be_redis(self) -> None:
+        Port(HTTP, ("127.0.0.2", PORT))
+        hosts = {"a.test": ["127.0.0.2", "127.0.0.1"], "b.test": ["127.0.0.1", "127.0.0.2"]}
+        configure_resolver(NameServer(hosts).line)
+        for host in hosts:
+            self.command("run", "a", "true", url=f"redis://{host}:{PORT}")
+
+    def test_another_node_of_the_cluster_may_be_late(self) -> None:
+        port = Port(HTTP)
+        for nodes in (f"127.0.0.1:{WRONG_PORT},127.0.0.1:1", f"127.0.0.1:1,127.0.0.1:{WRONG_PORT}"):
+            job = Holder(["redmutex", "run", "a", "true"], environment(f"redis-cluster://{nodes}"))
+            self.holders.append(job)
+        world.until("several rounds", lambda: len(port.received) > 6)
+        self.assertEqual([job.process.poll() for job in self.holders], [None, None])
+
+    def test_port_that_has_served_is_in_an_outage(self) -> None:
+        holder = self.holder(client="python")
+        holder.lock("b")
+        holder.release()
+        self.redis.kill()
+        port = Port(HTTP, ("127.0.0.1", PORT))
+        holder.send(FOR_LONG)
+        world.until("several attempts", lambda: len(port.received) > 3)
+        port.end()
+        self.redis.start()
+        holder.expect("ok")
