@@ -102,6 +102,37 @@ struct duration_text duration_format(int64_t ms)
 	return text;
 }
 
+static const struct {
+	int64_t ms;
+	char letter;
+} brief_units[] = {{86400000, 'd'}, {3600000, 'h'}, {60000, 'm'}, {1000, 's'}};
+
+struct duration_text duration_brief(int64_t ms)
+{
+	struct duration_text text;
+	size_t i = 0;
+	int len;
+
+	if (ms < 1000)
+		return duration_format(ms > 0 ? ms : 0);
+	while (ms < brief_units[i].ms)
+		i++;
+	len = snprintf(text.s, sizeof(text.s), "%jd%c", (intmax_t)(ms / brief_units[i].ms),
+		       brief_units[i].letter);
+	ms %= brief_units[i].ms;
+	if (ms >= 1000 && ms >= brief_units[i + 1].ms)
+		snprintf(text.s + len, sizeof(text.s) - (size_t)len, "%d%c",
+			 (int)(ms / brief_units[i + 1].ms), brief_units[i + 1].letter);
+	return text;
+}
+
+struct duration_text duration_left(int64_t ms)
+{
+	const int64_t unit_ms = ms > 86400000 ? 3600000 : ms > 3600000 ? 60000 : 1000;
+
+	return duration_brief((ms + unit_ms - 1) / unit_ms * unit_ms);
+}
+
 size_t note_fitting(const char *text)
 {
 	size_t size = 0, end = 0;

@@ -24,6 +24,10 @@ struct duration_text {
 	char s[24];
 };
 struct duration_text duration_format(int64_t ms);
+/* A duration for people, rounded down to two units: 4h59m. */
+struct duration_text duration_brief(int64_t ms);
+/* The same, rounded up, so that a limit of five hours is still 5h a moment later. */
+struct duration_text duration_left(int64_t ms);
 
 /* Return: how many bytes of a text fit into a note, in whole characters of UTF-8. */
 size_t note_fitting(const char *text);

@@ -120,22 +120,7 @@ struct text shell_argument(const char *previous, const char *word)
 
 struct text time_text(int64_t ms)
 {
-	static const struct {
-		int64_t ms;
-		char letter;
-	} units[] = {{86400000, 'd'}, {3600000, 'h'}, {60000, 'm'}, {1000, 's'}};
-	struct text text;
-	size_t i = 0;
-
-	if (ms < 1000)
-		return ms > 0 ? text_of("%jdms", ms) : text_of("0s");
-	while (ms < units[i].ms)
-		i++;
-	text = text_of("%jd%c", ms / units[i].ms, units[i].letter);
-	ms %= units[i].ms;
-	if (i + 1 < ARRAY_SIZE(units) && ms >= units[i + 1].ms)
-		text_add(&text, "%jd%c", ms / units[i + 1].ms, units[i + 1].letter);
-	return text;
+	return text_of("%s", duration_brief(ms).s);
 }
 
 struct text slots_text(uint64_t mask, int first)
