@@ -141,8 +141,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is still drained"
-          description: "It takes no new locks in Redis for another {{ $value | humanizeDuration }}. If the maintenance is over, run `redmutex drain --undo` there."
+          summary: "{{ $labels.instance }} is still drained, or being drained"
+          description: "The drain lasts another {{ $value | humanizeDuration }}. Once it is done, the host takes no new locks in Redis. If the maintenance is over, run `redmutex drain --undo` there."
 
       - alert: RedmutexdLoopLag
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(redmutexd_loop_lag_seconds_bucket[5m]))) > 0.02

@@ -45,6 +45,12 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail);
 /* info_state - the state of a lock or slot in one word: free, held, shared, 2/4, ... */
 struct text info_state(const struct redmutex_info *info);
 
+/* info_drain_remark - why the waiters don't get the lock, if a drain is the reason; else "" */
+static inline const char *info_drain_remark(const struct redmutex_info *info)
+{
+	return info->blocker == REDMUTEX_BLOCKER_DRAIN ? "a drain holds the waiters back" : "";
+}
+
 /* count_or_zero - a number of struct redmutex_info, with 0 for "not known" */
 static inline int64_t count_or_zero(int64_t number)
 {

@@ -16,6 +16,7 @@ command_sources = \
 	client/cli/commands/top.c \
 	client/cli/commands/url_socket.c \
 	client/cli/connection.c \
+	client/cli/drain_report.c \
 	client/cli/errors.c \
 	client/cli/holder.c \
 	client/cli/job.c \

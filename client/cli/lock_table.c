@@ -90,6 +90,8 @@ void lock_table_add_lock(struct text_table *table, const struct lock_entry *entr
 		party_describe(&party, holder, detail);
 		if (party.user.s[0] == '\0' && holder->holder != REDMUTEX_HOLDER_HERE)
 			party.user = text_of("(remote)");
+	} else {
+		party.note = text_of("%s", info_drain_remark(lock));
 	}
 	table_append(table, colour_of(lock),
 		     (const char *[]){visible(lock->name).s, info_state(lock).s,

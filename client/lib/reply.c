@@ -71,6 +71,7 @@ static void read_drain(const struct reply *reply, struct redmutex_drain *given)
 		.detached = rm_reply_number(reply, MEMBER_DETACHED, 0),
 		.enclosing = rm_reply_number(reply, MEMBER_ENCLOSING, 0),
 		.survives_restart = span_equals(reply_find(reply, MEMBER_RESUME), "yes"),
+		.is_waiting = span_equals(reply_find(reply, MEMBER_PHASE), "waiting"),
 	};
 
 	rm_struct_out(given, &drain, sizeof(drain));

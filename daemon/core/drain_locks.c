@@ -4,6 +4,7 @@
 #include "core/drain_locks.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "util/alloc.h"
 
@@ -42,16 +43,24 @@ static void entry_free(struct table *table, struct drain_entry *entry)
 	free(entry);
 }
 
-bool drain_covers_lock(const struct lock *lock)
+void drain_note_end(const struct lock *lock)
 {
-	return !lock->slot->key_set->store->in_process && !lock->ended;
+	struct drain *drain = &lock->mutex->table->drain;
+
+	/* A parent has been noted when it ended for its holder, and a reservation has no client. */
+	if (lock->ended || lock->placeholder)
+		return;
+	drain->quiet_us = mutex_now_us(lock->mutex) + DRAIN_QUIET_US;
+	drain->last.pid = lock_holder_pid(lock);
+	drain->last.uid = lock->credentials.uid;
+	strcpy(drain->last.name, mutex_name(lock->mutex));
 }
 
 void drain_locks_add(struct lock *lock)
 {
 	struct drain_entry *entry;
 
-	if (!drain_covers_lock(lock))
+	if (lock->ended)
 		return;
 	lock->drain_pid = lock->owner->kind == HOLDER_NOBODY ? NO_OWNER : lock_holder_pid(lock);
 	entry = xcalloc(1, sizeof(*entry));

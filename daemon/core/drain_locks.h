@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_CORE_DRAIN_LOCKS_H
 #define REDMUTEXD_CORE_DRAIN_LOCKS_H
-/*
- * The locks that a drain covers, sorted by the process that holds them. The index exists only
- * during a drain: see drain.h.
- */
+/* All locks, sorted by the process that holds them. The index exists only during a drain. */
 #include "core/state.h"
 
-/* True if a drain applies to the lock. A lock that has ended is only kept for its children. */
-bool drain_covers_lock(const struct lock *lock);
+/* The longest pause between two locks of a program that a drain waits for. */
+constexpr int64_t DRAIN_QUIET_US = 2 * SECOND_US;
 
-/* Adds the lock if the drain covers it. The table must be drained. */
+/* Notes that the lock's client may soon ask for its next lock. Also needed without a drain. */
+void drain_note_end(const struct lock *lock);
+
+/* Adds the lock, unless it has ended and is only kept for its children. There must be a drain. */
 void drain_locks_add(struct lock *lock);
 /* Removes the lock if it is in the index. */
 void drain_locks_remove(struct lock *lock);

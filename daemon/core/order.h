@@ -41,10 +41,20 @@ static inline bool request_is_try(const struct lock_request *request)
 	return request->wait_us == 0;
 }
 
+/* How long other hosts get to take a job with once=, while a drain waits. */
+constexpr int64_t DRAIN_HEAD_START_US = 3 * SECOND_US;
+
 /* True if a drain keeps the request from a grant. */
 static inline bool request_is_held_back(const struct lock_request *request)
 {
-	return request->mutex->is_drained && !request->is_exempt;
+	const struct mutex *mutex = request->mutex;
+
+	if (mutex->drain_phase != DRAIN_WAITING)
+		return mutex->drain_phase == DRAIN_DONE && !request->is_exempt;
+	if (!request->options.once_ms || mutex->key_set->store->in_process)
+		return false;
+	return mutex_now_us(mutex) - request->arrived_us <
+	       min_i64(request->wait_us, DRAIN_HEAD_START_US);
 }
 
 /*

@@ -13,6 +13,8 @@
 struct journal_drain {
 	unsigned char boot[JOURNAL_BOOT_SIZE];
 	alignas(8) _Atomic int64_t until_us;
+	/* 1.1.0 left this 0. Its drains refused locks from the start, so they count as done. */
+	_Atomic int64_t is_waiting;
 };
 
 static_assert(STATE_FILE_ORIGIN_AT + sizeof(struct journal_origin) <= STATE_FILE_DRAIN_AT,
@@ -38,7 +40,12 @@ int64_t journal_drain_until_us(const struct journal_file *file)
 	return until_us;
 }
 
-bool journal_put_drain(struct journal_file *file, int64_t until_us)
+bool journal_drain_is_waiting(const struct journal_file *file)
+{
+	return record_of(file)->is_waiting;
+}
+
+bool journal_put_drain(struct journal_file *file, int64_t until_us, bool is_waiting)
 {
 	struct journal_drain *record = record_of(file);
 
@@ -48,6 +55,9 @@ bool journal_put_drain(struct journal_file *file, int64_t until_us)
 		record->until_us = 0;
 		memcpy(record->boot, file->now.boot, JOURNAL_BOOT_SIZE);
 	}
+	/* A drain must never look done by mistake, so set the flag first and clear it last. */
+	record->is_waiting |= is_waiting;
 	record->until_us = until_us;
+	record->is_waiting = is_waiting;
 	return journal_restore(file) && journal_flush(file);
 }

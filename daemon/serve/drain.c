@@ -5,67 +5,133 @@
 
 #include "core/drain.h"
 #include "core/drain_locks.h"
+#include "core/park.h"
 #include "serve/admission.h"
-#include "serve/holders/lineage.h"
-#include "serve/report/describe.h"
 #include "serve/report/drain_time.h"
-#include "serve/server_sections.h"
 #include "serve/session_output.h"
 #include "util/log.h"
 
 constexpr int64_t DEFAULT_TTL_US = 3600 * SECOND_US;
+/*
+ * How often a waiting drain is checked if no client asks about it. `redmutex drain` asks more
+ * often, so its drain becomes done within the request that reports it.
+ */
+constexpr int64_t CHECK_US = SECOND_US;
 
-enum { ITEMS_MAX = 200 }; /* the most locks that one reply lists */
+/* ------------------------------------------------------------------ requests */
+
+const struct lock *drain_walk_next(struct drain_walk *walk)
+{
+	while (walk->n_processes_seen < walk->lineage->n) {
+		const struct process *process = &walk->lineage->processes[walk->n_processes_seen];
+		const unsigned first = drain_locks_find(walk->table, process->pid);
+		const struct lock *lock =
+			drain_lock_of(walk->table, process->pid, first + walk->n_locks_seen++);
+
+		if (!lock) {
+			walk->n_processes_seen++;
+			walk->n_locks_seen = 0;
+		} else if (process_holds(process, lock)) {
+			return lock;
+		}
+	}
+	return NULL;
+}
+
+/* Tells a waiter why it waits, once for each connection and drain. */
+static void warn(const struct call *call)
+{
+	struct session *session = call->session;
+	const unsigned number = session->server->drain.number + 1;
+	char text[DRAIN_TEXT_SIZE];
+
+	/* Scripts without tags usually take the next line for their reply. */
+	if (session->drain_warned == number || call->tag_len == 0)
+		return;
+	/* A scheduled job expects that another host may do its work, and must not cause mail. */
+	if (call->request.options.once_ms)
+		return;
+	session->drain_warned = number;
+	session_warn(session, call->mutex, drain_reason(session->server, text));
+}
+
+/* Warns the waiters that a drain has not waited for, and that it parks now. */
+static void warn_waiters(struct server *server)
+{
+	const struct session *session;
+	const struct call *call;
+
+	TAILQ_FOREACH (session, &server->sessions, entry)
+		TAILQ_FOREACH (call, &session->calls, entry)
+			if (call->verb == VERB_ACQUIRE && call->request.state == REQUEST_WAITING &&
+			    !call->request.parent && drain_phase_of(call->mutex) == DRAIN_DONE)
+				warn(call);
+}
+
+void drain_admit(struct call *call)
+{
+	struct table *table = call->session->server->table;
+	struct lineage lineage = {.n = 0};
+	struct drain_walk walk = {.table = table, .lineage = &lineage};
+	const struct lock *lock;
+
+	if (drain_phase_of(call->mutex) != DRAIN_DONE)
+		return;
+	/* A request is judged only once, so that needs all locks of the previous process. */
+	table_take_over(table, SIZE_MAX);
+	table_recover_urgent(table, SIZE_MAX);
+	if (drain_n_owned(table) > 0)
+		lineage_read(&lineage, call->session->peer.pid);
+	/* When a drain is done, only the job that has run it can have a lock in Redis. */
+	while (!call->request.is_exempt && (lock = drain_walk_next(&walk))) {
+		if (lock->slot->key_set->store->in_process)
+			call->is_in_local_lock = true;
+		else
+			call->request.is_exempt = true;
+	}
+	if (!call->request.is_exempt && call->request.wait_us != 0)
+		warn(call);
+}
 
 /* ------------------------------------------------------------------ beginning and end */
 
 /* Records the drain or its end for the next daemon. */
-static void save(struct server *server)
-{
-	struct server_drain *drain = &server->drain;
-
-	drain->is_saved = drain->save && drain->save(server, table_drain_until_us(server->table));
-}
-
-/* After the beginning or the end of a drain. Has all waiters checked. */
 static void note_change(struct server *server)
 {
 	struct server_drain *drain = &server->drain;
+	const int64_t until_us = table_drain_until_us(server->table);
 
-	save(server);
-	drain->is_active = table_drain_until_us(server->table) != 0;
-	drain->next = NULL;
-	drain->due_us = 0;
-	drain->has_checked_all = false;
+	drain->is_saved =
+		drain->save && drain->save(server, until_us, table_drain_is_waiting(server->table));
+	drain->is_active = until_us != 0;
+	drain->due_us = server_now_us(server) + CHECK_US;
 }
 
 void drain_take_over(struct server *server)
 {
 	note_change(server);
 	if (server->drain.is_active)
-		log_info("drained for another %s", drain_left_text(server).s);
+		log_info("%s for another %s",
+			 table_drain_is_waiting(server->table) ? "being drained" : "drained",
+			 drain_left_text(server).s);
 }
 
-static void start(struct session *session, const struct request *request)
+void drain_start(struct session *session, int64_t ttl_ms)
 {
 	struct server *server = session->server;
 	const int64_t now_us = server_now_us(server), old_us = table_drain_until_us(server->table);
 	char who[PEER_TEXT_SIZE];
 
 	/* Without ttl=, a second DRAIN must not shorten a long drain. */
-	table_drain(server->table, request_has(request, OPTION_TTL)
-					   ? now_us + request->options.ttl_ms * MS_US
-					   : max_i64(old_us, now_us + DEFAULT_TTL_US));
-	if (old_us) {
-		save(server);
-	} else {
-		server->drain.number++;
-		note_change(server);
-	}
-	log_info("drained for %s by %s", drain_left_text(server).s, peer_text(&session->peer, who));
+	table_drain(server->table,
+		    ttl_ms ? now_us + ttl_ms * MS_US : max_i64(old_us, now_us + DEFAULT_TTL_US));
+	server->drain.number += !old_us;
+	note_change(server);
+	log_info("a drain for %s was requested by %s", drain_left_text(server).s,
+		 peer_text(&session->peer, who));
 }
 
-static void stop(struct session *session)
+void drain_stop(struct session *session)
 {
 	struct server *server = session->server;
 	char who[PEER_TEXT_SIZE];
@@ -76,88 +142,30 @@ static void stop(struct session *session)
 	note_change(server);
 }
 
-/* ------------------------------------------------------------------ the reply */
-
-/* The number of locks that the client runs inside of. It would wait for those for ever. */
-static unsigned count_enclosing(const struct table *table, const struct lineage *lineage)
+void drain_try_finish(struct server *server, unsigned n_enclosing)
 {
-	const struct lock *lock;
-	unsigned n = 0;
-
-	for (unsigned i = 0; i < lineage->n; i++) {
-		const pid_t pid = lineage->processes[i].pid;
-
-		for (unsigned at = drain_locks_find(table, pid);
-		     (lock = drain_lock_of(table, pid, at)); at++)
-			n += lineage_holds(lineage, lock);
-	}
-	return n;
-}
-
-/* Return: the number of items. */
-static unsigned write_locks(struct session *session, struct span tag, const struct lineage *lineage)
-{
-	const struct table *table = session->server->table;
-	const struct lock *lock;
-	struct reply_writer w;
-	unsigned n = 0;
-
-	for (unsigned i = 0; i < ITEMS_MAX && (lock = drain_lock_at(table, i)); i++) {
-		if (!server_allows(mutex_section(lock->mutex), session))
-			continue;
-		session_line_begin(session, &w, tag, "ITEM");
-		reply_name(&w, span_of(mutex_name(lock->mutex)));
-		reply_member(&w, MEMBER_LOCKED, "true");
-		reply_member(&w, MEMBER_HOLDER, "here");
-		describe_lock(session->server, &w, lock);
-		if (lock->owner->kind != HOLDER_NOBODY && lineage_holds(lineage, lock))
-			reply_member(&w, MEMBER_BLOCKER, "ancestor");
-		session_line_end(session, &w);
-		n++;
-	}
-	return n;
-}
-
-static void answer_status(struct session *session, struct span tag)
-{
-	const struct server *server = session->server;
-	const struct drain_progress progress = table_drain_progress(server->table);
-	struct lineage lineage = {.n = 0};
-	unsigned n_items, n_enclosing;
-	struct reply_writer w;
-
-	if (progress.n_owned > 0)
-		lineage_read(&lineage, session->peer.pid);
-	n_items = write_locks(session, tag, &lineage);
-	n_enclosing = count_enclosing(server->table, &lineage);
-	session_line_begin(session, &w, tag, "OK");
-	reply_number(&w, n_items);
-	reply_member_number(&w, MEMBER_DRAINED, drain_left_ms(server));
-	if (drain_left_ms(server) > 0) {
-		reply_member_number(&w, MEMBER_LOCKS, progress.n_owned - n_enclosing);
-		reply_member_number(&w, MEMBER_PENDING, progress.n_busy);
-		reply_member_number(&w, MEMBER_DETACHED, progress.n_detached);
-		reply_member_number(&w, MEMBER_ENCLOSING, n_enclosing);
-		reply_member(&w, MEMBER_RESUME, server->drain.is_saved ? "yes" : "no");
-	}
-	session_line_end(session, &w);
-}
-
-void command_drain(struct session *session, const struct request *request)
-{
-	if (session->server->env.is_for_url) {
-		verb_refuse(session, request, PROTO_E_UNSUPPORTED,
-			    "the daemon of a URL cannot be drained, because a client can start "
-			    "another one at any time");
+	server->drain.due_us = server_now_us(server) + CHECK_US;
+	if (!table_drain_can_finish(server->table, n_enclosing))
 		return;
+	table_finish_drain(server->table);
+	note_change(server);
+	log_info("the drain is done: no new locks in Redis for %s", drain_left_text(server).s);
+	warn_waiters(server);
+}
+
+int64_t drain_due_us(const struct server *server)
+{
+	return table_drain_is_waiting(server->table) ? server->drain.due_us : CLOCK_NEVER;
+}
+
+bool drain_continue(struct server *server)
+{
+	if (!table_drain_until_us(server->table)) {
+		log_info("the drain has expired");
+		server->drain.is_active = false;
 	}
-	if (span_equals(request->action, "status")) {
-		answer_status(session, request->tag);
-		return;
-	}
-	if (span_equals(request->action, "start"))
-		start(session, request);
-	else
-		stop(session);
-	session_ok(session, request->tag);
+	if (server_now_us(server) < drain_due_us(server))
+		return false;
+	drain_try_finish(server, 0);
+	return true;
 }

@@ -9,7 +9,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/cooldowns.c \
 	daemon/serve/closer.c \
 	daemon/serve/drain.c \
-	daemon/serve/drain_waiters.c \
+	daemon/serve/drain_verb.c \
 	daemon/serve/fd_passing.c \
 	daemon/serve/goodbye.c \
 	daemon/serve/holders/detached_warning.c \

@@ -73,8 +73,6 @@ void session_close(struct session *session)
 	session_end_goodbye(session);
 	scheduler_remove(server, session);
 	session->state = SESSION_DEAD;
-	if (server->drain.next == session)
-		server->drain.next = TAILQ_NEXT(session, entry);
 	TAILQ_REMOVE(&server->sessions, session, entry);
 	TAILQ_INSERT_TAIL(&server->dead, session, entry);
 	server->n_sessions--;

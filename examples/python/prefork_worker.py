@@ -25,6 +25,9 @@ def skip_if_running(name):
             return f"{name} done (fence {lock.fence})"
     except redmutex.AlreadyLocked:
         return f"{name} is already running"
+    except redmutex.Limit:
+        # This host is drained, and nobody is running the task. In Celery, call retry().
+        return f"{name} must be queued again"
 
 
 def main():

@@ -46,6 +46,7 @@ def receive_payment() -> ResponseReturnValue:
 
 
 @app.errorhandler(redmutex.AlreadyLocked)
+@app.errorhandler(redmutex.Limit)  # also if this host is drained
 @app.errorhandler(redmutex.LockLost)
 @app.errorhandler(redmutex.Unavailable)
 @app.errorhandler(orders.StaleFence)

@@ -9,9 +9,21 @@
 
 enum { HOUR_MS = 3600000 };
 
+static void begin_drain(void)
+{
+	table_drain(table, world_now_us + HOUR_MS * MS_US);
+}
+
+static bool can_finish(void)
+{
+	return table_drain_can_finish(table, 0);
+}
+
+/* Begins a drain, and declares it done at once. */
 static void drain_for_ms(int64_t ms)
 {
 	table_drain(table, world_now_us + ms * MS_US);
+	table_finish_drain(table);
 }
 
 static void wait_as(struct call *call, struct client *client, struct lock_request request)
@@ -145,6 +157,83 @@ START_TEST(a_parked_waiter_sees_a_mark_of_its_period)
 }
 END_TEST
 
+START_TEST(a_waiting_drain_serves_a_try)
+{
+	begin_drain();
+	ck_assert(can_finish());
+	world_acquire(&acquire_a, &a, 0);
+	ck_assert(!can_finish());
+	world_answer_ok(STORE_ACQUIRE, 7);
+	OUTCOME(acquire_a, OUTCOME_OK);
+	ck_assert(!can_finish() && table_drain_can_finish(table, 1));
+}
+END_TEST
+
+START_TEST(the_quiet_time_begins_before_the_drain)
+{
+	world_hold(&acquire_a, &a);
+	world_release(&release, acquire_a.token);
+	world_reply(STORE_RELEASE, STORE_OK);
+	world_pass_ms(1999);
+	begin_drain();
+	ck_assert(!can_finish());
+	ck_assert_str_eq(table_drain_progress(table).last->name, "m");
+	world_pass_ms(1);
+	ck_assert(can_finish() && !table_drain_progress(table).last);
+}
+END_TEST
+
+/* Answers a LOOK as if the key were free. */
+static void look_finds_nothing(void)
+{
+	world_reply(STORE_LOOK, STORE_GONE);
+}
+
+START_TEST(other_hosts_get_a_head_start_of_three_seconds)
+{
+	begin_drain();
+	wait_as(&acquire_a, &a, (struct lock_request){.options.once_ms = 9000});
+	for (int i = 0; i < 3; i++) {
+		look_finds_nothing();
+		ck_assert(!world_first() && !can_finish());
+		world_pass_ms(1000);
+	}
+	look_finds_nothing();
+	world_answer_ok(STORE_ACQUIRE, 7);
+	OUTCOME(acquire_a, OUTCOME_OK);
+}
+END_TEST
+
+START_TEST(a_head_start_ends_with_the_wait)
+{
+	begin_drain();
+	wait_as(&acquire_a, &a,
+		(struct lock_request){.wait_us = 500 * MS_US, .options.once_ms = 9000});
+	look_finds_nothing();
+	world_pass_ms(500);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	OUTCOME(acquire_a, OUTCOME_OK);
+}
+END_TEST
+
+START_TEST(a_once_waiter_is_awaited_unless_its_job_runs_elsewhere)
+{
+	struct store_op *op;
+
+	begin_drain();
+	wait_as(&acquire_a, &a, (struct lock_request){.options.once_ms = 9000});
+	ck_assert(!can_finish());
+	op = world_expect(STORE_LOOK);
+	op->kind = STORE_KIND_LOCK;
+	world_answer(op, STORE_HELD);
+	ck_assert(can_finish());
+	world_pass_ms(1000);
+	look_finds_nothing(); /* that job has failed */
+	ck_assert(!can_finish());
+	request_cancel(&acquire_a.request);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/drain");
@@ -159,6 +248,11 @@ int main(void)
 	tcase_add_test(tc, parked_waiters_keep_newest_and_priority);
 	tcase_add_test(tc, a_reservation_ends_and_its_place_stays);
 	tcase_add_test(tc, a_parked_waiter_sees_a_mark_of_its_period);
+	tcase_add_test(tc, a_waiting_drain_serves_a_try);
+	tcase_add_test(tc, the_quiet_time_begins_before_the_drain);
+	tcase_add_test(tc, other_hosts_get_a_head_start_of_three_seconds);
+	tcase_add_test(tc, a_head_start_ends_with_the_wait);
+	tcase_add_test(tc, a_once_waiter_is_awaited_unless_its_job_runs_elsewhere);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

@@ -5,16 +5,18 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import signal
 from typing import Any
 
-from url_case import Holder, world
+from url_case import PYTHON, Holder, world
+from versions import has_node
 
 from recipe_case import PROJECT, RecipeCase
 from recipes import RECIPES, block, quote
 
 GUIDE = "doc/rebooting.md"
-STOP_LEADER = block(GUIDE, "sudo systemctl stop")
+STOP_SERVICES = block(GUIDE, "sudo systemctl stop")
 PROMPT, *SCREEN = block(GUIDE, "$ sudo redmutex drain").splitlines()
 DRAIN_AND_REBOOT = PROMPT.removeprefix("$ ")
 CHECK = block(GUIDE, "redmutex check")
@@ -64,12 +66,12 @@ class Rebooting(RecipeCase):
 
     def begin_drain(self, host: str) -> Holder:
         drain = self.start_on(host, DRAIN_AND_REBOOT)
-        self.assertEqual(without_times(drain.reply()), without_times(SCREEN[0]))
+        self.assertEqual(drain.reply(), SCREEN[0])
         return drain
 
     def await_reboot(self, host: str, drain: Holder) -> None:
-        *_, last, reboot = drain.process.communicate(timeout=world.WAIT_S)[0].decode().splitlines()
-        self.assertEqual((without_times(last), reboot), (without_times(SCREEN[-1]), "systemctl reboot"))
+        lines = drain.process.communicate(timeout=world.WAIT_S)[0].decode().splitlines()
+        self.assertEqual([*map(without_times, lines[-3:])], [*map(without_times, SCREEN[-2:]), "systemctl reboot"])
         self.power_off(host)
 
     def come_back(self, host: str) -> Holder:
@@ -101,16 +103,16 @@ class Rebooting(RecipeCase):
         self.await_reboot("a", drain)
         self.assert_skips(waiter)
         self.assert_skips(self.come_back("a"))
-        self.await_reboot("b", self.begin_drain("b"))
+        self.await_reboot("b", self.start_on("b", DRAIN_AND_REBOOT))
         self.assert_skips(self.come_back("b"))
 
     def test_a_job_that_falls_due_runs_on_the_other_host(self) -> None:
         backup = self.start_on("a", "redmutex run deploy -- work")
         backup.expect("working")
         drain = self.begin_drain("a")
-        waiter = self.tick("a")
         job = self.start_on("b", NIGHTLY)
         job.expect("working")
+        waiter = self.tick("a")
         self.finish(backup)
         self.await_reboot("a", drain)
         self.assertEqual(waiter.reply(), "")
@@ -119,9 +121,9 @@ class Rebooting(RecipeCase):
 
     def test_the_first_host_to_boot_catches_up(self) -> None:
         self.power_off("b")
-        drain = self.begin_drain("a")
+        self.run_on("a", DRAIN)
         self.tick("a")
-        self.await_reboot("a", drain)
+        self.await_reboot("a", self.start_on("a", DRAIN_AND_REBOOT))
         job = self.come_back("a")
         job.expect("working")
         self.finish(job)
@@ -134,7 +136,7 @@ class Rebooting(RecipeCase):
         drain = self.begin_drain("a")
         drain.expect("NAME")
         drain.expect("leader")
-        self.assertEqual(self.run_on("a", STOP_LEADER), "systemctl stop leader.service\n")
+        self.assertEqual(self.run_on("a", STOP_SERVICES).strip(), STOP_SERVICES.removeprefix("sudo ").strip())
         os.killpg(leader.process.pid, signal.SIGTERM)
         standby.expect("working")
         self.await_reboot("a", drain)
@@ -142,11 +144,25 @@ class Rebooting(RecipeCase):
     def test_ctrl_c_reboots_nothing_and_the_host_can_return(self) -> None:
         self.start_on("a", "redmutex run deploy -- work").expect("working")
         drain = self.begin_drain("a")
-        job = self.tick("a")
         os.killpg(drain.process.pid, signal.SIGINT)
         self.assertNotIn(b"reboot\n", drain.process.communicate(timeout=world.WAIT_S)[0])
         self.assertIn("systemctl start leader.service", self.run_on("a", UNDO))
-        job.expect("working")
+        self.assertRegex(self.run_on("a", CHECK), "^OK")
+
+    def test_the_check_fails_on_a_host_that_has_not_rebooted(self) -> None:
+        self.run_on("a", DRAIN)
+        self.assertRegex(self.run_on("a", f"{CHECK.strip()} || echo failed"), "^WARNING: .*drain.*\nfailed")
+
+    def test_the_sample_workers_survive_a_drained_host(self) -> None:
+        self.start_service("[mutex *]\nurl = redis://example.org\nkey = {name}\n")
+        self.shell(DRAIN)
+        task = "import prefork_worker; print(prefork_worker.skip_if_running('a'))"
+        printed = self.shell(f"cd {world.SRCDIR}/examples/python && {PYTHON} -B -c {shlex.quote(task)}")
+        self.assertEqual(printed, "a must be queued again\n")
+        if has_node():
+            example = block("doc/node.md", 'import { lock } from "redmutex";\n\nawait lock("nightly", { wait: 0')
+            printed = self.shell(f"node --input-type=module -e {shlex.quote(example)}")
+            self.assertEqual(printed, "try again later\n")
 
     def test_without_a_drain_the_other_host_repeats_the_job(self) -> None:
         self.start_on("a", NIGHTLY).expect("working")
@@ -158,7 +174,7 @@ class Rebooting(RecipeCase):
 
     def test_a_job_waits_for_the_reboot_of_redis(self) -> None:
         self.run_on("b", DRAIN)
-        self.await_reboot("a", self.begin_drain("a"))
+        self.await_reboot("a", self.start_on("a", DRAIN_AND_REBOOT))
         with self.outage():
             job = self.start_on("b", NIGHTLY)
         self.run_on("b", UNDO_ELSEWHERE)

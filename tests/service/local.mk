@@ -2,6 +2,7 @@
 TESTS += \
 	tests/service/check_cluster_replicas.py \
 	tests/service/check_drain.py \
+	tests/service/check_drain_jobs.py \
 	tests/service/check_equal_ids.py \
 	tests/service/check_failed_jobs.py \
 	tests/service/check_grace.py \

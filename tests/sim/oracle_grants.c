@@ -195,10 +195,6 @@ void oracle_check_order(const struct sim_request *request)
 {
 	const struct sim_request *other;
 
-	/* A try is granted as a drain begins, before the waiters that are exempt are known. */
-	if (request->daemon->drain.until_us &&
-	    request->daemon->drain.began_us == local_now(request->daemon))
-		return;
 	for (other = TAILQ_FIRST(&request->daemon->requests); other != request;
 	     other = TAILQ_NEXT(other, entry)) {
 		if (other->mutex == request->mutex && other->request.kind == REQUEST_ACQUIRE &&

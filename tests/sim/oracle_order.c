@@ -194,10 +194,6 @@ void oracle_check_exceptions(const struct sim_request *request)
 			continue;
 		if (oracle_is_held_back(other))
 			continue;
-		/* When a drain begins, its exempt waiters are found one after the other. */
-		if (other->met_drain &&
-		    request->request.lock->granted_us == request->daemon->drain.began_us)
-			continue;
 		why = why_first(other, request);
 		if (why)
 			world_fail(request->daemon->world,

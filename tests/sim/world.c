@@ -201,6 +201,7 @@ static void check(struct world *world, struct event *event)
 {
 	if (!world->nested)
 		oracle_check(world);
+	oracle_check_drains(world);
 	event_set(world, event, world->now_us + 97 * MS);
 }
 

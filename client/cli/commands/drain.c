@@ -1,202 +1,37 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex drain: stop taking locks in Redis, and wait for the holders on this host */
+/* redmutex drain: wait for the jobs on this host, and then take no new locks in Redis */
 #include "config.h"
 
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
+#include "client/cli/drain_report.h"
 #include "client/cli/errors.h"
-#include "client/cli/holder.h"
-#include "client/cli/job.h"
-#include "client/cli/json.h"
 #include "client/cli/message.h"
-#include "client/cli/table.h"
 #include "client/cli/terminal.h"
-#include "client/cli/unit.h"
+#include "common/input.h"
 #include "proto/basics.h"
-#include "proto/error_texts.h"
 
 enum {
 	EXIT_NOT_DRAINED = 1,
-	LOCKS_MAX = 200,	 /* as many as the daemon lists */
-	POLL_MS = 200,		 /* between two questions to the daemon */
-	RESTART_WAIT_MS = 15000, /* how long the daemon may be away */
+	POLL_MS = 200,		      /* between two questions to the daemon */
+	FIRST_ADVICE_MS = 10000,      /* until the first advice on what to stop */
+	ADVICE_PAUSE_MAX_MS = 300000, /* the pauses after that grow up to this time */
+	RESTART_WAIT_MS = 15000,      /* how long the daemon may be away */
+	/* How long to wait for nothing but Redis. A shutdown may be waiting for this command. */
+	REDIS_WAIT_MS = 60000,
 };
-
-/* The last answer of the daemon. */
-struct drain_answer {
-	struct redmutex_drain drain;
-	struct redmutex_info locks[LOCKS_MAX]; /* the oldest first */
-	size_t n_locks;
-};
-
-/* ---- asking the daemon ---- */
-
-static void collect_lock(redmutex_t *, const struct redmutex_info *lock, void *arg)
-{
-	struct drain_answer *snapshot = arg;
-
-	if (snapshot->n_locks < LOCKS_MAX)
-		snapshot->locks[snapshot->n_locks++] = *lock;
-}
-
-static int compare_age(const void *a, const void *b)
-{
-	const struct redmutex_info *x = a, *y = b;
-
-	return (x->held_ms < y->held_ms) - (x->held_ms > y->held_ms);
-}
-
-/* Return: 0 or an error. */
-static int take_snapshot(struct connection *conn, struct drain_answer *snapshot)
-{
-	int error;
-
-	snapshot->drain = (struct redmutex_drain)REDMUTEX_DRAIN_INIT;
-	snapshot->n_locks = 0;
-	error = redmutex_drain_status(conn->rm, &snapshot->drain, collect_lock, snapshot);
-	qsort(snapshot->locks, snapshot->n_locks, sizeof(*snapshot->locks), compare_age);
-	return error;
-}
-
-static bool is_done(const struct redmutex_drain *drain)
-{
-	return drain->left_ms > 0 && drain->locks == 0 && drain->pending == 0;
-}
-
-static bool is_awaited(const struct redmutex_info *lock)
-{
-	return !info_is_reserved(lock) && lock->blocker != REDMUTEX_BLOCKER_ANCESTOR;
-}
-
-/* ---- output ---- */
-
-static const char *plural(int64_t n)
-{
-	return n == 1 ? "" : "s";
-}
-
-/* A drain for an hour is shown as 1h, and not as 59m59s. */
-static struct text time_left(const struct redmutex_drain *drain)
-{
-	return time_text((drain->left_ms + 999) / 1000 * 1000);
-}
-
-static struct text unit_of_holder(const struct redmutex_info *lock)
-{
-	const pid_t owner = process_of_owner(lock->owner);
-
-	if (info_is_reserved(lock))
-		return (struct text){""};
-	return unit_of(owner > 0 ? owner : (pid_t)lock->pid);
-}
-
-static void add_row(struct text_table *table, const struct redmutex_info *lock)
-{
-	const bool is_enclosing = lock->blocker == REDMUTEX_BLOCKER_ANCESTOR;
-	const struct text time = info_is_reserved(lock)
-					 ? text_of("%s left", time_text(lock->ttl_ms).s)
-					 : time_text(lock->held_ms);
-	struct party party;
-
-	party_describe(&party, lock, detail_for(STDOUT_FILENO));
-	table_append(table, is_awaited(lock) ? ROW_PLAIN : ROW_DIM,
-		     (const char *[]){
-			     visible(lock->name).s, is_enclosing ? "enclosing" : info_state(lock).s,
-			     party.user.s, party.pid > 0 ? text_of("%jd", party.pid).s : "",
-			     printable(unit_of_holder(lock).s).s, time.s, party_summary(&party).s});
-}
-
-static void print_locks(const struct drain_answer *snapshot)
-{
-	static const struct table_column columns[] = {
-		{"NAME", COLUMN_NAME},	   {"STATE", 0}, {"USER", 0},	 {"PID", 0},
-		{"UNIT", COLUMN_OPTIONAL}, {"TIME", 0},	 {"COMMAND", 0},
-	};
-	const struct redmutex_drain *drain = &snapshot->drain;
-	const int64_t n_more =
-		drain->locks + drain->detached + drain->enclosing - (int64_t)snapshot->n_locks;
-	struct text_table table = {.columns = columns,
-				   .n_columns = ARRAY_SIZE(columns),
-				   .width = screen_width(STDOUT_FILENO)};
-
-	for (size_t i = 0; i < snapshot->n_locks; i++)
-		add_row(&table, &snapshot->locks[i]);
-	table_flush(&table);
-	if (n_more > 0)
-		printf("and %jd more\n", (intmax_t)n_more);
-	fflush(stdout);
-}
-
-static void print_json(const struct drain_answer *snapshot)
-{
-	const struct redmutex_drain *drain = &snapshot->drain;
-
-	printf("{\"drained\":%s,\"done\":%s", drain->left_ms > 0 ? "true" : "false",
-	       is_done(drain) ? "true" : "false");
-	json_number("left_ms", drain->left_ms);
-	json_number("held", drain->locks);
-	json_number("pending", drain->pending);
-	json_number("detached", drain->detached);
-	json_number("enclosing", drain->enclosing);
-	fputs(",\"locks\":[", stdout);
-	for (size_t i = 0; i < snapshot->n_locks; i++) {
-		const struct redmutex_info *lock = &snapshot->locks[i];
-
-		fputs(i > 0 ? "," : "", stdout);
-		json_info(lock);
-		job_json(lock);
-		json_text("unit", unit_of_holder(lock).s);
-		printf(",\"awaited\":%s}", is_awaited(lock) ? "true" : "false");
-	}
-	puts("]}");
-}
-
-/* Return: `2 locks`, or what else the drain waits for. */
-static struct text remainder_text(const struct redmutex_drain *drain)
-{
-	if (drain->locks > 0)
-		return text_of("%jd lock%s", drain->locks, plural(drain->locks));
-	return text_of("Redis to confirm the last requests");
-}
-
-/* Draws `waiting for 2 locks (5s): backup, nightly`. */
-static void show_progress(const struct drain_answer *snapshot, int64_t waited_ms)
-{
-	const int width = screen_width(STDERR_FILENO);
-	struct text line = text_of("waiting for %s (%s)", remainder_text(&snapshot->drain).s,
-				   time_text(waited_ms / 1000 * 1000).s);
-	const char *separator = ": ";
-
-	for (size_t i = 0; i < snapshot->n_locks; i++) {
-		if (!is_awaited(&snapshot->locks[i]))
-			continue;
-		text_add(&line, "%s%s", separator, visible(snapshot->locks[i].name).s);
-		separator = ", ";
-	}
-	/* Leave the last column empty: some terminals wrap as soon as it is written. */
-	print_live_line(fit_text(line.s, (width > 1 ? width : 80) - 1).s);
-}
-
-static void print_done(const struct connection *conn, const struct redmutex_drain *drain)
-{
-	printf("No %slocks are held. The drain ends in %s, at a reboot, or with '%s drain "
-	       "--undo'.\n",
-	       drain->detached + drain->enclosing > 0 ? "other " : "", time_left(drain).s,
-	       connection_command(conn).s);
-}
 
 /* ---- waiting ---- */
 
 struct drain_wait {
 	struct connection *conn;
-	struct drain_answer *snapshot;
-	int64_t wait_ms; /* -1: no limit */
-	int signo;	 /* the signal that has ended the wait; 0: none */
+	struct drain_report *report; /* the last one */
+	int64_t wait_ms;	     /* -1: no limit */
+	int signo;		     /* the signal that has ended the wait; 0: none */
+	int64_t begun_us, advice_due_us;
 };
 
 /* True for the errors that a restart or a crash of the daemon causes. */
@@ -219,45 +54,73 @@ static int sleep_until(const struct signal_source *signals, int64_t until_us)
 	return 0;
 }
 
-/* Waits until the drain is done or over, the time is up, or a signal comes. Return: 0 or an error.
- */
-static int await_holders(struct drain_wait *wait)
+static void show_wait(struct drain_wait *wait)
 {
-	const struct redmutex_drain *drain = &wait->snapshot->drain;
+	const int64_t waited_ms = (redmutex_now_us() - wait->begun_us) / 1000;
+
+	if (redmutex_now_us() >= wait->advice_due_us) {
+		drain_report_print_advice(wait->report);
+		wait->advice_due_us = after_ms(min_i64(5 * waited_ms, ADVICE_PAUSE_MAX_MS));
+	}
+	if (is_screen(STDERR_FILENO) && tcgetpgrp(STDERR_FILENO) == getpgrp())
+		drain_report_show_progress(wait->report, waited_ms);
+}
+
+/*
+ * Waits until the drain is done or has ended, the time is up, or a signal comes.
+ * Return: 0 or an error.
+ */
+static int await_jobs(struct drain_wait *wait)
+{
+	struct drain_report *report = wait->report;
 	const struct signal_source signals = signals_block(NULL);
-	const int64_t begun_us = redmutex_now_us();
 	const int64_t end_us = wait->wait_ms < 0 ? INT64_MAX : after_ms(wait->wait_ms);
-	int64_t give_up_us = after_ms(RESTART_WAIT_MS);
+	int64_t restart_end_us = 0, redis_end_us = after_ms(REDIS_WAIT_MS);
 	int error = 0;
 
+	wait->begun_us = redmutex_now_us();
+	wait->advice_due_us = after_ms(FIRST_ADVICE_MS);
 	while (redmutex_now_us() < end_us) {
-		if (error == 0 && (is_done(drain) || drain->left_ms == 0))
+		if (error == 0) {
+			if (drain_report_has_jobs(report))
+				redis_end_us = after_ms(REDIS_WAIT_MS);
+			if (drain_report_is_done(report) || report->drain.left_ms == 0 ||
+			    redmutex_now_us() >= redis_end_us)
+				break;
+			restart_end_us = after_ms(RESTART_WAIT_MS);
+			show_wait(wait);
+		} else if (!is_daemon_away(error) || redmutex_now_us() >= restart_end_us) {
 			break;
-		if (error == 0 && is_screen(STDERR_FILENO) && tcgetpgrp(STDERR_FILENO) == getpgrp())
-			show_progress(wait->snapshot, (redmutex_now_us() - begun_us) / 1000);
+		}
 		wait->signo = sleep_until(&signals, min_i64(after_ms(POLL_MS), end_us));
 		if (wait->signo != 0)
 			break;
 		error = redmutex_reconnect(wait->conn->rm);
 		if (error == 0)
-			error = take_snapshot(wait->conn, wait->snapshot);
-		if (error == 0)
-			give_up_us = after_ms(RESTART_WAIT_MS);
-		else if (!is_daemon_away(error) || redmutex_now_us() >= give_up_us)
-			break;
+			error = drain_report_fetch(report, wait->conn->rm);
 	}
 	erase_live_line();
 	return wait->signo != 0 ? 0 : error;
 }
 
+/* ---- the result ---- */
+
+static void print_done(const struct drain_wait *wait)
+{
+	drain_report_print_table(wait->report, "The drain has not waited for these:");
+	printf("This host is drained, and takes no new locks in Redis.\n"
+	       "The drain ends in %s, at a reboot, or with '%s drain --undo'.\n",
+	       duration_left(wait->report->drain.left_ms).s, connection_command(wait->conn).s);
+}
+
 /* Explains why the wait has failed. Return: the exit status. */
 static int report_failure(const struct drain_wait *wait)
 {
-	const struct redmutex_drain *drain = &wait->snapshot->drain;
+	const struct drain_report *report = wait->report;
 	const struct text command = connection_command(wait->conn);
 
 	if (wait->signo != 0) {
-		print_error("stopped waiting; this host stays drained" HINT
+		print_error("stopped waiting; the drain continues" HINT
 			    "to end the drain: %s drain --undo",
 			    command.s);
 		/* Die of the same signal: only then does a calling shell stop on Ctrl-C. */
@@ -265,14 +128,18 @@ static int report_failure(const struct drain_wait *wait)
 			signals_die_of(wait->signo);
 		return EXIT_SIGNAL + wait->signo;
 	}
-	if (drain->left_ms == 0)
-		print_error("the drain has ended before the holders had finished" HINT
+	if (report->drain.left_ms == 0) {
+		print_error("the drain has ended before the jobs had finished" HINT
 			    "to drain for longer: %s drain -t TIME",
 			    command.s);
-	else
-		print_error("gave up waiting for %s; this host stays drained for %s" HINT
-			    "to end the drain: %s drain --undo",
-			    remainder_text(drain).s, time_left(drain).s, command.s);
+		return EXIT_NOT_DRAINED;
+	}
+	if (drain_report_has_jobs(report))
+		drain_report_print_advice(report);
+	print_error("gave up waiting for %s; the drain continues for %s" HINT
+		    "to end the drain: %s drain --undo",
+		    drain_report_remainder(report).s, duration_left(report->drain.left_ms).s,
+		    command.s);
 	return EXIT_NOT_DRAINED;
 }
 
@@ -281,37 +148,34 @@ static int report_failure(const struct drain_wait *wait)
 /* Return: the exit status, or an error of the library. */
 static int drain_host(struct drain_wait *wait, int64_t ttl_ms, bool json)
 {
-	struct drain_answer *snapshot = wait->snapshot;
-	const struct redmutex_drain *drain = &snapshot->drain;
+	struct drain_report *report = wait->report;
 	int error = redmutex_drain_start(wait->conn->rm, ttl_ms);
 
 	if (error == 0)
-		error = take_snapshot(wait->conn, snapshot);
+		error = drain_report_fetch(report, wait->conn->rm);
 	if (error < 0)
 		return error;
-	if (drain->left_ms > 0 && !drain->survives_restart)
+	if (report->drain.left_ms > 0 && !report->drain.survives_restart)
 		print_notice("warning: the daemon cannot write its state file, so a restart would "
 			     "end the drain");
-	if (!json && drain->left_ms > 0) {
-		printf("This host takes no new locks in Redis for %s.\n", time_left(drain).s);
-		print_locks(snapshot);
-	}
-	error = await_holders(wait);
+	if (!json && !drain_report_is_done(report))
+		drain_report_print_table(report, "Waiting for the jobs on this host to finish:");
+	error = await_jobs(wait);
 	if (error < 0)
 		return error;
 	if (json && wait->signo == 0)
-		print_json(snapshot);
+		drain_report_print_json(report);
 	fflush(stdout);
-	if (!is_done(drain))
+	if (!drain_report_is_done(report))
 		return report_failure(wait);
 	if (!json)
-		print_done(wait->conn, drain);
+		print_done(wait);
 	return EXIT_DONE;
 }
 
-static int undo_drain(struct connection *conn, struct drain_answer *snapshot, bool json)
+static int undo_drain(struct connection *conn, struct drain_report *report, bool json)
 {
-	int error = take_snapshot(conn, snapshot);
+	int error = drain_report_fetch(report, conn->rm);
 
 	if (error == 0)
 		error = redmutex_drain_stop(conn->rm);
@@ -319,7 +183,7 @@ static int undo_drain(struct connection *conn, struct drain_answer *snapshot, bo
 		return error;
 	if (json)
 		puts("{\"drained\":false}");
-	else if (snapshot->drain.left_ms > 0)
+	else if (report->drain.left_ms > 0)
 		puts("The drain has ended. This host takes locks again.");
 	else
 		puts("This host is not drained.");
@@ -328,8 +192,8 @@ static int undo_drain(struct connection *conn, struct drain_answer *snapshot, bo
 
 static int drain_main(struct invocation *inv)
 {
-	static struct drain_answer snapshot;
-	struct drain_wait wait = {.conn = &inv->conn, .snapshot = &snapshot, .wait_ms = -1};
+	static struct drain_report report;
+	struct drain_wait wait = {.conn = &inv->conn, .report = &report, .wait_ms = -1};
 	int64_t ttl_ms = 0;
 	bool undo = false, json = false;
 	const struct option_spec specs[] = {
@@ -348,17 +212,17 @@ static int drain_main(struct invocation *inv)
 		usage_error(inv, "cannot drain with a URL: each job starts a daemon of its own" HINT
 				 "stop the timers or cron jobs that use the URL instead");
 	connection_open_checked(&inv->conn);
-	return undo ? undo_drain(&inv->conn, &snapshot, json) : drain_host(&wait, ttl_ms, json);
+	return undo ? undo_drain(&inv->conn, &report, json) : drain_host(&wait, ttl_ms, json);
 }
 
 const struct subcommand drain_subcommand = {
 	.name = "drain",
 	.main = drain_main,
 	.usage = "[-w TIME] [-t TIME] [--json] | --undo",
-	.summary = "Take no new locks on this host, and wait for its holders",
-	.notes = "Other hosts get the work meanwhile. Locks with 'url = local:' are not affected.\n"
-		 "Exits with status 0 when no lock is held, or 1 if the wait or the drain ends\n"
-		 "first. Only root, the daemon's user and members of admin_group can do this.\n",
+	.summary = "Wait for this host's jobs, and then take no new locks",
+	.notes = "Exits with status 0 when no job holds a lock or waits for one. From then on,\n"
+		 "other hosts get the locks in Redis. The status is 1 if the wait or the drain\n"
+		 "ends first. Only root, the daemon's user and members of admin_group can drain.\n",
 	.examples = "  redmutex drain && systemctl reboot      Reboot when all jobs have finished\n"
 		    "  redmutex drain -t 4h                    Stay out of service for 4 hours\n",
 };

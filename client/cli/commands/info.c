@@ -183,6 +183,7 @@ static void print_info(redmutex_t *rm, const struct redmutex_info *info,
 	print_holder(info);
 	find_last_job(rm, info, print_last_job);
 	print_waiters(rm, info);
+	print_field("Drain", info_drain_remark(info));
 	for (int i = 0; i < n_slots; i++)
 		print_slot(&slots[i]);
 	if (n_slots > 0)

@@ -12,6 +12,7 @@
 #include "client/cli/holder.h"
 #include "client/cli/json.h"
 #include "client/cli/message.h"
+#include "common/input.h"
 #include "proto/basics.h"
 
 /* ---- check ---- */
@@ -125,11 +126,20 @@ static struct verdict combine(struct verdict age, struct verdict lock)
 	return age;
 }
 
+/* Whoever checks a host after its reboot must not take it for one that is back in service. */
 static void note_drain(redmutex_t *, const char *key, const char *value, void *arg)
 {
-	if (strcmp(key, "drained") == 0)
-		text_add(arg, "; this host is drained for another %s",
-			 time_text(strtoll(value, NULL, 10)).s);
+	struct verdict *verdict = arg;
+
+	/* The daemon sends the phase after the time. */
+	if (strcmp(key, "drain_phase") == 0 && strcmp(value, "waiting") == 0)
+		text_add(&verdict->text, ", and is still waiting for jobs");
+	if (strcmp(key, "drained") != 0)
+		return;
+	text_add(&verdict->text, "; a drain of this host lasts another %s",
+		 duration_left(strtoll(value, NULL, 10)).s);
+	if (verdict->status == CHECK_OK)
+		verdict->status = CHECK_WARNING;
 }
 
 static int print_unknown(const char *name, int error, const char *text)
@@ -186,9 +196,8 @@ static int check_main(struct invocation *inv)
 	verdict = judge_lock(&limits, &info, slots, n_slots);
 	if (limits.age_ms != INT64_MAX)
 		verdict = combine(judge_age(conn->rm, inv->name, limits.age_ms), verdict);
-	/* A drain is planned, and ends by itself, so it does not change the status. */
-	if (info.key[0] != '\0' && conn->url == NULL)
-		redmutex_status(conn->rm, note_drain, &verdict.text);
+	if (conn->url == NULL)
+		redmutex_status(conn->rm, note_drain, &verdict);
 	if (info.locked != REDMUTEX_LOCKED && strchr(inv->name, '*') != NULL)
 		text_add(&verdict.text, "; the name was taken literally, not as a pattern");
 	return print_verdict(verdict.status, inv->name, verdict.text.s);

@@ -14,6 +14,7 @@
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
 #include "client/cli/user_daemon.h"
+#include "common/input.h"
 #include "common/old_daemon.h"
 #include "proto/basics.h"
 
@@ -39,7 +40,7 @@ struct section_status {
 
 /* The reply to DAEMON status. A number that it omits is -1, and such a text is empty. */
 struct status {
-	struct text version, config, state_file;
+	struct text version, config, state_file, drain_phase;
 	int64_t pid, uptime_ms, exit_idle_ms, n_held, n_waiting, n_kept, drained_ms;
 	int64_t n_all_sections; /* may exceed n_sections */
 	struct string_set sockets, warnings;
@@ -142,6 +143,7 @@ static void collect_item(void *arg, const char *key, const char *value)
 		{"waiting", .number = &status->n_waiting},
 		{"kept", .number = &status->n_kept},
 		{"drained", .number = &status->drained_ms},
+		{"drain_phase", .text = &status->drain_phase},
 		{"sections", .number = &status->n_all_sections},
 		{"socket", .set = &status->sockets},
 		{"warning", .set = &status->warnings},
@@ -333,9 +335,11 @@ static void print_daemon(const struct status *status, const struct connection *c
 			    status->exit_idle_ms > 0 ? time_text(status->exit_idle_ms).s : "none");
 	}
 	print_field("Locks", text_of("%s%s", locks_text(status).s, connection_scope(conn)).s);
-	if (status->drained_ms > 0)
+	if (strcmp(status->drain_phase.s, "waiting") == 0)
+		print_field("Drained", "not yet: waiting for jobs to finish");
+	else if (status->drained_ms > 0)
 		print_field("Drained", text_of("no new locks in Redis for another %s",
-					       time_text(status->drained_ms).s)
+					       duration_left(status->drained_ms).s)
 					       .s);
 }
 
@@ -465,6 +469,7 @@ static void json_status(const struct status *status)
 	json_number("waiting", status->n_waiting);
 	json_number("kept", status->n_kept);
 	json_number("drained_ms", status->drained_ms);
+	json_text("drain_phase", status->drain_phase.s);
 	fputs(",\"sections\":[", stdout);
 	for (size_t i = 0; i < status->n_sections; i++) {
 		fputs(i > 0 ? "," : "", stdout);

@@ -70,7 +70,7 @@ class Unavailable(ProtocolError, code="unavailable", exit_status=69):
 
 
 class Limit(ProtocolError, code="limit", exit_status=75):
-    """A limit in the daemon's configuration was reached."""
+    """A limit in the daemon's configuration was reached, or this host is drained."""
 
 
 class Cancelled(ProtocolError, code="cancelled", exit_status=75):

@@ -17,7 +17,9 @@ static void load_table(struct table_loader *load)
 {
 	load->table->unsettled_until_us = loader_number(load, "unsettled_us", TIME_MAX);
 	record_get_rows(load->record, table_stats_rows, &load->table->stats);
-	table_restore_drain(load->table, loader_number(load, "drain_until_us", TIME_MAX));
+	load->table->drain.quiet_us = loader_number(load, "drain_quiet_us", TIME_MAX);
+	table_restore_drain(load->table, loader_number(load, "drain_until_us", TIME_MAX),
+			    loader_number(load, "drain_is_waiting", 1));
 }
 
 static void load_fence_seen(struct table_loader *load)

@@ -432,6 +432,8 @@ void table_save_head(struct table_saver *save)
 	/* Until this time, commands of this process may still be carried out. */
 	record_put_number(w, "unsettled_us", now_us + STORE_UNSETTLED_US);
 	record_put_number(w, "drain_until_us", table->drain.until_us);
+	record_put_number(w, "drain_is_waiting", table->drain.is_waiting);
+	record_put_number(w, "drain_quiet_us", table->drain.quiet_us);
 	record_put_rows(w, table_stats_rows, &table->stats);
 	record_end(w);
 	for (size_t i = 0; i < table->sections->n; i++) {

@@ -71,44 +71,55 @@ static bool is_behind_larger(const struct lock_request *waiter)
 	       n_held + request_n_slots(queue_first(&mutex->pending->queue)) > n_slots;
 }
 
+/* The client's oldest ACQUIRE that waits for the mutex; NULL: none. */
+static const struct lock_request *find_own_waiter(const struct session *session,
+						  const struct mutex *mutex)
+{
+	const struct call *call;
+
+	if (session->n_waits == 0)
+		return NULL;
+	TAILQ_FOREACH (call, &session->calls, entry)
+		if (call->verb == VERB_ACQUIRE && call->request.mutex == mutex &&
+		    call->request.state == REQUEST_WAITING)
+			return &call->request;
+	return NULL;
+}
+
 /*
- * Writes place= and blocker= for the client's oldest ACQUIRE that waits for the mutex. With the
- * other hosts that wait (see store_look.hosts), also counts their waiters.
+ * Writes place= and blocker= for the client's own waiter. Any other client is told if a drain holds
+ * waiters back. With the other hosts that wait (see store_look.hosts), also counts their waiters.
  */
 static void write_position(struct session *session, struct reply_writer *w,
 			   const struct mutex *mutex, const char *hosts)
 {
 	const int64_t now_us = server_now_us(session->server);
-	const struct call *call;
+	const struct lock_request *waiter = find_own_waiter(session, mutex);
 
 	if (hosts)
 		reply_member_number(w, MEMBER_WAITERS_ELSEWHERE,
 				    elsewhere_count(span_of(hosts), 0));
-	if (session->n_waits == 0)
-		return;
-	TAILQ_FOREACH (call, &session->calls, entry) {
-		if (call->verb != VERB_ACQUIRE || call->request.mutex != mutex ||
-		    call->request.state != REQUEST_WAITING)
-			continue;
-		if (!call->request.parent)
-			reply_member_number(w, MEMBER_PLACE, order_number(&call->request));
-		if (hosts && !call->request.parent)
-			reply_member_number(
-				w, MEMBER_AHEAD_ELSEWHERE,
-				elsewhere_count(span_of(hosts),
-						(now_us - call->request.queued_us) / MS_US));
-		if (call->request.is_parked)
+	if (!waiter) {
+		if (mutex->pending->queue.n_parked > 0)
 			reply_member(w, MEMBER_BLOCKER, "drain");
-		else if (session_has_holding_ancestor(session, mutex))
-			reply_member(w, MEMBER_BLOCKER, "ancestor");
-		else if (call->request.parent)
-			reply_member(w, MEMBER_BLOCKER, "sibling");
-		else if (is_behind_larger(&call->request))
-			reply_member(w, MEMBER_BLOCKER, "larger");
-		else if (grace_has_begun(mutex))
-			reply_member(w, MEMBER_BLOCKER, "grace");
 		return;
 	}
+	if (!waiter->parent)
+		reply_member_number(w, MEMBER_PLACE, order_number(waiter));
+	if (hosts && !waiter->parent)
+		reply_member_number(
+			w, MEMBER_AHEAD_ELSEWHERE,
+			elsewhere_count(span_of(hosts), (now_us - waiter->queued_us) / MS_US));
+	if (waiter->is_parked)
+		reply_member(w, MEMBER_BLOCKER, "drain");
+	else if (session_has_holding_ancestor(session, mutex))
+		reply_member(w, MEMBER_BLOCKER, "ancestor");
+	else if (waiter->parent)
+		reply_member(w, MEMBER_BLOCKER, "sibling");
+	else if (is_behind_larger(waiter))
+		reply_member(w, MEMBER_BLOCKER, "larger");
+	else if (grace_has_begun(mutex))
+		reply_member(w, MEMBER_BLOCKER, "grace");
 }
 
 static void write_owner(struct reply_writer *w, const struct holder *owner)
@@ -481,6 +492,14 @@ void describe_waiter(struct session *session, struct reply_writer *w,
 		reply_member_number(w, MEMBER_TAKE, request_n_slots(request));
 	if (placeholder)
 		write_kept(session, w, placeholder, placeholder->until_us);
+}
+
+void describe_ended_lock(struct reply_writer *w, const struct ended_lock *lock)
+{
+	reply_member(w, MEMBER_LOCKED, "false");
+	reply_member_number(w, MEMBER_UID, lock->uid);
+	if (lock->pid > 0)
+		write_owner(w, &(struct holder){.kind = HOLDER_PID, .pid = lock->pid});
 }
 
 /* Lists the waiters of other hosts. Only the first of each host is described. */

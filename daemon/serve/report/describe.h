@@ -5,6 +5,7 @@
 #include "core/mutex.h"
 #include "proto/reply.h"
 
+struct ended_lock;
 struct process;
 struct server;
 struct session;
@@ -16,6 +17,9 @@ void describe_slot_list(struct reply_writer *w, const struct lock *lock);
 /* Writes the options of a waiter or a kept place, as in an item of QUEUE. */
 void describe_waiter(struct session *session, struct reply_writer *w,
 		     const struct lock_request *request);
+
+/* Writes who has held the lock. */
+void describe_ended_lock(struct reply_writer *w, const struct ended_lock *lock);
 
 /* Writes url= and key=. They go at the end of a line, which may have no room for a long key. */
 void describe_store(struct reply_writer *w, const struct mutex *mutex);

@@ -19,7 +19,12 @@ int64_t drain_left_ms(const struct server *server)
 
 struct duration_text drain_left_text(const struct server *server)
 {
-	return duration_format((drain_left_ms(server) + 999) / 1000 * 1000);
+	return duration_left(drain_left_ms(server));
+}
+
+const char *drain_phase_word(const struct server *server)
+{
+	return table_drain_is_waiting(server->table) ? "waiting" : "done";
 }
 
 const char *drain_reason(const struct server *server, char text[DRAIN_TEXT_SIZE])
