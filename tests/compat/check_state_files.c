@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -101,23 +102,34 @@ START_TEST(state_files_of_releases_are_read_whole)
 }
 END_TEST
 
-START_TEST(drain_of_1_1_0_is_read_in_its_own_boot)
+/* 1.1.0 refused locks from the start of a drain, so its drain is done. */
+static const struct stored_drain {
+	const char *directory;
+	unsigned char boot[JOURNAL_BOOT_SIZE];
+	int64_t until_us;
+	bool is_waiting;
+} stored_drains[] = {
+	{"state-1.1.0", {0x7e, 0xaf, 0x53, 0xe6, 0x42, 0x31, 0x4a, 0x56}, 5383488920, false},
+	{"state-1.2.0-drain", {0xb2, 0xc6, 0x79, 0x16, 0x7b, 0xba, 0x40, 0x36}, 5331820186, true},
+};
+
+START_TEST(drains_are_read_in_their_own_boot)
 {
+	const struct stored_drain *drain = &stored_drains[_i];
 	const char *srcdir = getenv("srcdir");
-	char *directory = xasprintf("%s/tests/data/state-1.1.0", srcdir ? srcdir : ".");
+	char *directory = xasprintf("%s/tests/data/%s", srcdir ? srcdir : ".", drain->directory);
 	char work[] = "/tmp/redmutexd-state-XXXXXX", copy[64];
 	struct clock clock = {.now_us = fixed_us};
-	const struct journal_env env = {
-		.path = copy,
-		.now = {.clock = &clock, .boot = {0x7e, 0xaf, 0x53, 0xe6, 0x42, 0x31, 0x4a, 0x56}},
-	};
+	struct journal_env env = {.path = copy, .now.clock = &clock};
 	struct journal_file *file;
 
+	memcpy(env.now.boot, drain->boot, sizeof(env.now.boot));
 	ck_assert_ptr_nonnull(mkdtemp(work));
 	snprintf(copy, sizeof(copy), "%s/state", work);
 	file = open_copy(directory, &env);
 	file->is_copy = false; /* as on the machine that wrote it */
-	ck_assert_int_eq(journal_drain_until_us(file), INT64_C(5383488920));
+	ck_assert_int_eq(journal_drain_until_us(file), drain->until_us);
+	ck_assert_int_eq(journal_drain_is_waiting(file), drain->is_waiting);
 	journal_close(file);
 	remove(copy);
 	ck_assert_int_eq(remove(work), 0);
@@ -165,7 +177,7 @@ int main(void)
 		exit(77);
 	}
 	tcase_add_test(tcase, state_files_of_releases_are_read_whole);
-	tcase_add_test(tcase, drain_of_1_1_0_is_read_in_its_own_boot);
+	tcase_add_loop_test(tcase, drains_are_read_in_their_own_boot, 0, ARRAY_SIZE(stored_drains));
 	tcase_add_test(tcase, proof_with_an_inode_number_tells_life_and_death);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
