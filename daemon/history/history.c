@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "proto/percent.h"
@@ -20,11 +21,12 @@
 #include "util/alloc.h"
 
 enum {
-	/* The usual time is the median of 3 to 9 runs among the user's last 1,000 entries. */
+	/* The usual time is the median of 3 to 9 runs among the user's last 1,000 jobs. */
 	USUAL_RUNS_MIN = 3,
 	USUAL_RUNS_MAX = 9,
 	USUAL_ENTRIES_MAX = 1000,
-	LOCK_ID_LEN = 16, /* hexadecimal digits */
+	LOCK_ID_LEN = 16,		    /* hexadecimal digits */
+	SLACK_BYTES = 2 * HISTORY_LINE_MAX, /* by how much an eviction can undercut a limit */
 	/* How long to wait for the file: clients notice a slow upgrade, but not a slow exit. */
 	FLUSH_MS = 100,
 	CLOSE_MS = 1000,
@@ -33,13 +35,19 @@ enum {
 };
 
 #define LAST_PREFIX "LAST "
+#define JOB_MARK "job=yes"
 
 TAILQ_HEAD(history_entries, history_entry);
 
-struct history_user {
-	uid_t uid;
+/* A user's entries of one kind. */
+struct history_share {
 	size_t n_bytes;
 	struct history_entries entries; /* oldest first */
+};
+
+struct history_user {
+	uid_t uid;
+	struct history_share jobs, others;
 	UT_hash_handle hh;
 };
 
@@ -78,6 +86,17 @@ static bool take_prefix(struct span *line, const char *prefix)
 	return true;
 }
 
+/* Removes a suffix from the line. Return: false if the line does not end in it. */
+static bool take_suffix(struct span *line, const char *suffix)
+{
+	const size_t len = strlen(suffix);
+
+	if (line->len < len || memcmp(line->at + line->len - len, suffix, len) != 0)
+		return false;
+	line->len -= len;
+	return true;
+}
+
 uint64_t history_take_lock_id(struct span *line, const char *word)
 {
 	char digits[LOCK_ID_LEN + 1] = "";
@@ -91,12 +110,24 @@ uint64_t history_take_lock_id(struct span *line, const char *word)
 	return strtoull(digits, NULL, 16);
 }
 
+/* Sets the members that only the entry of a job needs. */
+static void read_job(struct history_entry *entry, const struct reply *item)
+{
+	const struct span command = reply_find(item, MEMBER_COMMAND);
+
+	if (reply_find(item, MEMBER_DEPTH).len == 0)
+		entry->is_success = work_result_of_item(item) == WORK_SUCCEEDED;
+	if (command.len > 0 && reply_find(item, MEMBER_STATUS).len > 0)
+		entry->job_hash = job_hash(entry->name, command);
+}
+
 /* @line: an ITEM, BEGIN or LAST line without its LF. Return: NULL if the line is damaged. */
 static struct history_entry *entry_parse(struct span line)
 {
-	struct span item = line, text, name, command;
+	struct span item = line, text, name;
 	const uint64_t lock_id = history_take_lock_id(&item, "BEGIN ");
 	const bool is_last = take_prefix(&item, LAST_PREFIX);
+	const bool has_job_mark = take_suffix(&item, " " JOB_MARK);
 	char decoded[PROTO_NAME_MAX + 1];
 	int64_t uid, held_ms, start_ms = 0;
 	struct history_entry *entry;
@@ -132,11 +163,9 @@ static struct history_entry *entry_parse(struct span line)
 	entry->uid = (uid_t)uid;
 	entry->held_ms = held_ms;
 	entry->end_ms = start_ms > INT64_MAX - held_ms ? INT64_MAX : start_ms + held_ms;
-	if (reply_find(&reply, MEMBER_DEPTH).len == 0)
-		entry->is_success = work_result_of_item(&reply) == WORK_SUCCEEDED;
-	command = reply_find(&reply, MEMBER_COMMAND);
-	if (command.len > 0 && reply_find(&reply, MEMBER_STATUS).len > 0)
-		entry->job_hash = job_hash(name, command);
+	entry->is_job = has_job_mark || reply_find(&reply, MEMBER_STATUS).len > 0;
+	if (entry->is_job)
+		read_job(entry, &reply);
 	return entry;
 }
 
@@ -156,9 +185,21 @@ static struct history_user *user_find(const struct history *history, uid_t uid)
 	return user;
 }
 
+static size_t user_bytes(const struct history_user *user)
+{
+	return user->jobs.n_bytes + user->others.n_bytes;
+}
+
+/* The bytes that the user's jobs cannot displace, so that the lost lock of a library stays. */
+static size_t reserved_bytes(const struct history_user *user)
+{
+	return user_bytes(user) / 4;
+}
+
 /* Frees the entry. Accepts NULL. */
 static void remove_entry(struct history *history, struct history_entry *entry)
 {
+	struct history_share *share;
 	struct history_user *user;
 
 	if (!entry)
@@ -166,12 +207,13 @@ static void remove_entry(struct history *history, struct history_entry *entry)
 	user = user_find(history, entry->uid);
 	if (entry->lock_id)
 		HASH_DEL(history->begun, entry);
-	TAILQ_REMOVE(&user->entries, entry, user_entry);
+	share = entry->is_job ? &user->jobs : &user->others;
+	TAILQ_REMOVE(&share->entries, entry, user_entry);
 	TAILQ_REMOVE(&history->entries, entry, entry);
-	user->n_bytes -= entry->line.len;
+	share->n_bytes -= entry->line.len;
 	history->n_bytes -= entry->line.len;
 	free(entry);
-	if (TAILQ_EMPTY(&user->entries)) {
+	if (user_bytes(user) == 0) {
 		HASH_DEL(history->users, user);
 		free(user);
 	}
@@ -182,7 +224,7 @@ static struct history_user *largest_user(const struct history *history)
 	struct history_user *largest = history->users;
 
 	for (struct history_user *user = largest; user; user = user->hh.next)
-		if (user->n_bytes > largest->n_bytes)
+		if (user_bytes(user) > user_bytes(largest))
 			largest = user;
 	return largest;
 }
@@ -191,13 +233,19 @@ static struct history_user *largest_user(const struct history *history)
 static struct history_entry *next_to_evict(const struct history *history,
 					   const struct history_entry *entry)
 {
+	const struct history_user *user;
+
 	if (!history->users || history->n_bytes + entry->line.len <= history->max_bytes)
 		return NULL;
-	return TAILQ_FIRST(&largest_user(history)->entries);
+	user = largest_user(history);
+	if (user->others.n_bytes > reserved_bytes(user))
+		return TAILQ_FIRST(&user->others.entries);
+	return TAILQ_FIRST(&user->jobs.entries);
 }
 
 static void link_entry(struct history *history, struct history_entry *entry)
 {
+	struct history_share *share;
 	struct history_user *user;
 
 	if (entry->lock_id)
@@ -206,13 +254,15 @@ static void link_entry(struct history *history, struct history_entry *entry)
 	if (!user) {
 		user = xcalloc(1, sizeof(*user));
 		user->uid = entry->uid;
-		TAILQ_INIT(&user->entries);
+		TAILQ_INIT(&user->jobs.entries);
+		TAILQ_INIT(&user->others.entries);
 		HASH_ADD(hh, history->users, uid, sizeof(user->uid), user);
 	}
 	entry->id = ++history->last_id;
-	TAILQ_INSERT_TAIL(&user->entries, entry, user_entry);
+	share = entry->is_job ? &user->jobs : &user->others;
+	TAILQ_INSERT_TAIL(&share->entries, entry, user_entry);
 	TAILQ_INSERT_TAIL(&history->entries, entry, entry);
-	user->n_bytes += entry->line.len;
+	share->n_bytes += entry->line.len;
 	history->n_bytes += entry->line.len;
 }
 
@@ -276,7 +326,7 @@ static struct history *entries_new(size_t max_bytes)
 static void entries_free(struct history *history)
 {
 	while (history->users)
-		remove_entry(history, TAILQ_FIRST(&history->users->entries));
+		remove_entry(history, TAILQ_FIRST(&history->entries));
 	free(history);
 }
 
@@ -540,6 +590,8 @@ static size_t write_item(char *line, size_t size, const struct history_record *r
 
 	history_write_public(&w, line, size, record);
 	write_job(&w, record, begun);
+	if (record->is_job && record->status == HISTORY_NO_STATUS)
+		reply_word(&w, JOB_MARK);
 	return reply_end(&w);
 }
 
@@ -640,7 +692,7 @@ int64_t history_usual_ms(const struct history *history, uid_t uid, const char *n
 	mask_tokens(command, masked);
 	percent_encode(masked, strlen(masked), encoded, sizeof(encoded));
 	hash = job_hash(span_of(name), span_of(encoded));
-	TAILQ_FOREACH_REVERSE (entry, &user->entries, history_entries, user_entry) {
+	TAILQ_FOREACH_REVERSE (entry, &user->jobs.entries, history_entries, user_entry) {
 		if (entry->job_hash == hash)
 			runs_ms[n_runs++] = entry->held_ms;
 		if (n_runs == USUAL_RUNS_MAX || ++n_entries == USUAL_ENTRIES_MAX)
@@ -659,23 +711,34 @@ static int64_t age_ms(const struct history_entry *entry, int64_t now_ms)
 	return now_ms > entry->end_ms ? now_ms - entry->end_ms : 0;
 }
 
+/* The age of the oldest entry, if the share is so close to @max_bytes that it may have lost some.
+ */
+static int64_t share_covered_ms(const struct history_share *share, size_t max_bytes, int64_t now_ms)
+{
+	if (share->n_bytes == 0 || share->n_bytes + SLACK_BYTES < max_bytes)
+		return INT64_MAX;
+	return age_ms(TAILQ_FIRST(&share->entries), now_ms);
+}
+
 /*
  * The file does not record evictions. But a history that has evicted entries stays almost full, and
  * their users stay among the largest.
  */
 int64_t history_covered_ms(const struct history *history, int64_t now_ms)
 {
-	const size_t slack = 2 * (size_t)HISTORY_LINE_MAX;
 	const struct history_user *largest = largest_user(history);
 	int64_t shortest_ms = INT64_MAX;
 
-	if (history->n_bytes + slack < history->max_bytes)
+	if (history->n_bytes + SLACK_BYTES < history->max_bytes)
 		return INT64_MAX;
 	for (const struct history_user *user = history->users; user; user = user->hh.next) {
-		const int64_t oldest_ms = age_ms(TAILQ_FIRST(&user->entries), now_ms);
+		const size_t reserved = reserved_bytes(user);
+		const int64_t others_ms = share_covered_ms(&user->others, reserved, now_ms);
+		const int64_t jobs_ms =
+			share_covered_ms(&user->jobs, user_bytes(user) - reserved, now_ms);
 
-		if (user->n_bytes + slack >= largest->n_bytes && oldest_ms < shortest_ms)
-			shortest_ms = oldest_ms;
+		if (user_bytes(user) + SLACK_BYTES >= user_bytes(largest))
+			shortest_ms = min_i64(shortest_ms, min_i64(jobs_ms, others_ms));
 	}
 	return shortest_ms;
 }

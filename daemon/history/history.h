@@ -13,9 +13,12 @@
  *	END id			discard that entry; an ITEM follows, unless the lock was never used
  *	LAST ITEM name ...	the time of a user's last success among the evicted entries
  *
- * Each release skips the lines that it does not know. When the history is full, the user with the
- * most bytes loses their oldest entry. So a flood cannot reduce another user to less than an equal
- * share. The LAST lines follow the same rule, with a limit of their own.
+ * The entry of a job has status=, or else its line ends in job=yes, which LOG does not send. Each
+ * release skips the lines and members that it does not know.
+ *
+ * When the history is full, the user with the most bytes loses an entry. So a flood cannot reduce
+ * another user to less than an equal share. The entries of libraries go before those of jobs, until
+ * they have only a quarter of that user's bytes. The LAST lines have a limit of their own.
  */
 #include <stdint.h>
 #include <sys/queue.h>
@@ -47,11 +50,12 @@ struct history_record {
 	const char *note;
 	const char *command, *dir; /* private to the user */
 	const char *cause;	   /* of a loss */
+	bool is_job;
 
 	/* Only for the shared history, where `user` replaces the uid. */
 	const char *host, *user, *comm;
 	int64_t ttl_ms;
-	bool is_job, is_shared, is_unused;
+	bool is_shared, is_unused;
 };
 
 enum history_state {
@@ -74,6 +78,7 @@ struct history_entry {
 	/* For history_usual_ms(): a hash of name and command; 0: the command did not finish. */
 	uint64_t job_hash;
 	int64_t held_ms, end_ms;
+	bool is_job;
 	bool is_success; /* of a command that was not nested */
 	struct span line;
 	char bytes[];

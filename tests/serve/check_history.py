@@ -295,6 +295,38 @@ class History(unittest.TestCase):
             self.restart()
             self.assertLessEqual(self.file.stat().st_size, 2 * MIB)
 
+    def flood(self, name: str, options: str = "") -> None:
+        """Adds more entries than the history holds."""
+        client = self.connect()
+        client.ok(f"JOB command={'c' * 400} dir={'d' * 400}")
+        for _ in range(MIB // 900):
+            client.ok(f"RELEASE {name} {client.acquire(name + ' note=' + 'n' * 200 + options)}")
+
+    def test_workers_do_not_evict_the_jobs_of_their_user(self) -> None:
+        self.client.run("nightly", "failed", 1)
+        killed = self.connect()
+        killed.ok("JOB command=killed")
+        killed.acquire("nightly job=yes")
+        killed.close()
+        world.until("the entry", lambda: len(self.client.log()) == 2)
+        for _ in range(2):
+            self.flood("order")
+            self.assertEqual([entry["command"] for entry in self.client.log("nightly")], ["failed", "killed"])
+            self.assertNotIn("job", self.client.log("nightly")[1])
+            self.restart()
+        dropped_ms = self.client.ok("LOG order gaps=yes").partition("dropped=")[2]
+        self.assertGreaterEqual(int(dropped_ms), int(self.client.log("order")[0]["start"]))
+
+    def test_jobs_do_not_evict_the_lost_lock_of_a_library(self) -> None:
+        self.flood("often", " job=yes")
+        self.client.acquire("order")
+        self.client.ok("BREAK order")
+        dropped_ms = self.client.ok("LOG order gaps=yes").partition("dropped=")[2]
+        oldest = self.client.log("often")[0]
+        self.assertEqual(int(dropped_ms), int(oldest["start"]) + int(oldest["held"]))
+        self.flood("often", " job=yes")
+        self.assertEqual([entry["result"] for entry in self.client.log("order")], ["broken"])
+
     def test_a_damaged_file_costs_only_the_damaged_entries(self) -> None:
         for n in range(20):
             self.client.run("a", f"job{n}")
