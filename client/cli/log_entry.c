@@ -11,9 +11,19 @@
 #include "client/cli/job.h"
 #include "client/cli/json.h"
 
-bool log_entry_has_unknown_end(const struct redmutex_log_entry *entry)
+static bool has_unknown_end(const struct redmutex_log_entry *entry)
 {
 	return strcmp(entry->result, "unknown") == 0;
+}
+
+bool log_entry_is_refusal(const struct redmutex_log_entry *entry)
+{
+	return strcmp(entry->result, "not_run") == 0;
+}
+
+bool log_entry_has_held_time(const struct redmutex_log_entry *entry)
+{
+	return !has_unknown_end(entry) && !log_entry_is_refusal(entry);
 }
 
 struct text log_entry_start(const struct redmutex_log_entry *entry, bool with_date)
@@ -36,8 +46,10 @@ struct text log_entry_result(const struct redmutex_log_entry *entry)
 {
 	const bool is_released = strcmp(entry->result, "released") == 0;
 
-	if (log_entry_has_unknown_end(entry))
+	if (has_unknown_end(entry))
 		return text_of("unknown");
+	if (log_entry_is_refusal(entry))
+		return text_of("not run");
 	if (!is_released && strcmp(entry->result, "owner_ended") != 0)
 		return text_of("lost (%s)", printable(entry->result).s);
 	if (entry->status >= 0)
@@ -45,6 +57,17 @@ struct text log_entry_result(const struct redmutex_log_entry *entry)
 	if (entry->failed)
 		return text_of("failed");
 	return text_of("%s", is_released ? "released" : "ended");
+}
+
+struct text log_entry_cause(const struct redmutex_log_entry *entry)
+{
+	const struct redmutex_log_entry first = {.start_ms = entry->first_ms};
+	struct text text = printable(entry->cause);
+
+	if (entry->tries > 1)
+		text_add(&text, " (%jd tries since %s)", (intmax_t)entry->tries,
+			 log_entry_start(&first, true).s);
+	return text;
 }
 
 struct text log_entry_command(const struct redmutex_log_entry *entry)
@@ -63,7 +86,7 @@ void log_entry_json(const struct redmutex_log_entry *entry)
 	json_string(entry->name);
 	json_number("start_ms", entry->start_ms);
 	json_number("waited_ms", entry->waited_ms);
-	json_number("held_ms", log_entry_has_unknown_end(entry) ? -1 : entry->held_ms);
+	json_number("held_ms", log_entry_has_held_time(entry) ? entry->held_ms : -1);
 	if (entry->slot_mask != 0)
 		json_number("slot", __builtin_ffsll((long long)entry->slot_mask));
 	json_slots(entry->slot_mask);
@@ -71,6 +94,10 @@ void log_entry_json(const struct redmutex_log_entry *entry)
 		json_number("depth", entry->depth);
 	json_text("result", entry->result);
 	json_text("cause", entry->cause);
+	if (log_entry_is_refusal(entry)) {
+		json_number("tries", entry->tries);
+		json_number("first_ms", entry->first_ms);
+	}
 	json_number("status", entry->status);
 	if (entry->failed)
 		fputs(",\"failed\":true", stdout);

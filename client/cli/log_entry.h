@@ -6,12 +6,15 @@
 #include "client/cli/text.h"
 #include "client/lib/redmutex.h"
 
-/* True if no daemon has seen the lock end, so that it is not known how long it was held. */
-bool log_entry_has_unknown_end(const struct redmutex_log_entry *entry);
+/* True for a job that did not get its lock. */
+bool log_entry_is_refusal(const struct redmutex_log_entry *entry);
+/* False for a refusal, and if no daemon has seen the lock end. */
+bool log_entry_has_held_time(const struct redmutex_log_entry *entry);
 
 struct text log_entry_start(const struct redmutex_log_entry *entry, bool with_date);
 struct text log_entry_user(const struct redmutex_log_entry *entry);
 struct text log_entry_result(const struct redmutex_log_entry *entry);
+struct text log_entry_cause(const struct redmutex_log_entry *entry);
 struct text log_entry_command(const struct redmutex_log_entry *entry);
 
 /* Prints a whole object. */

@@ -146,6 +146,7 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 	char host[PROTO_NOTE_MAX + 1], user[PROTO_NOTE_MAX + 1], comm[PROTO_NOTE_MAX + 1];
 	char cause[PROTO_CAUSE_MAX + 1];
 	struct log_reader *reader = arg;
+	const int64_t start_ms = rm_reply_number(reply, MEMBER_START, 0);
 	const struct redmutex_log_entry entry = {
 		.size = sizeof(entry),
 		.name = name,
@@ -153,7 +154,7 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 		.note = note,
 		.command = command,
 		.directory = directory,
-		.start_ms = rm_reply_number(reply, MEMBER_START, 0),
+		.start_ms = start_ms,
 		.waited_ms = rm_reply_ms(reply, MEMBER_WAITED, 0),
 		.held_ms = rm_reply_ms(reply, MEMBER_HELD, 0),
 		.uid = rm_reply_number(reply, MEMBER_UID, -1),
@@ -166,6 +167,8 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 		.comm = comm,
 		.failed = span_equals(reply_find(reply, MEMBER_FAILED), "yes"),
 		.depth = rm_reply_number(reply, MEMBER_DEPTH, 0),
+		.tries = rm_reply_number(reply, MEMBER_TRIES, 1),
+		.first_ms = rm_reply_number(reply, MEMBER_FIRST, start_ms),
 	};
 
 	if (reader->stopped || percent_decode(reply->words[0], name, sizeof(name)) < 0)

@@ -13,6 +13,7 @@
 #include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "proto/number.h"
 #include "proto/percent.h"
 #include "proto/reply.h"
 
@@ -55,6 +56,7 @@ struct history {
 	struct history_entries entries; /* oldest first */
 	struct history_user *users;	/* those that have entries */
 	struct history_entry *begun;	/* those that have a lock_id */
+	struct history_entry *refusals; /* those that have a refusal_id */
 	size_t n_bytes, max_bytes;
 	uint64_t last_id;
 	struct history *successes; /* has the LAST lines; NULL in that history itself */
@@ -70,7 +72,7 @@ static uint64_t job_hash(struct span name, struct span command)
 	return (keyed_hash(name.at, name.len) * 31 + keyed_hash(command.at, command.len)) | 1;
 }
 
-static uint64_t success_id(struct span name, uid_t uid)
+static uint64_t name_and_user_id(struct span name, uid_t uid)
 {
 	return job_hash(name, (struct span){(const char *)&uid, sizeof(uid)});
 }
@@ -119,6 +121,12 @@ static void read_job(struct history_entry *entry, const struct reply *item)
 		entry->is_success = work_result_of_item(item) == WORK_SUCCEEDED;
 	if (command.len > 0 && reply_find(item, MEMBER_STATUS).len > 0)
 		entry->job_hash = job_hash(entry->name, command);
+	if (!span_equals(reply_find(item, MEMBER_RESULT), HISTORY_NOT_RUN))
+		return;
+	if (!number_parse(reply_find(item, MEMBER_TRIES), 1, INT64_MAX - 1, &entry->n_tries))
+		entry->n_tries = 1;
+	if (!reply_find_number(item, MEMBER_FIRST, &entry->first_ms))
+		entry->first_ms = entry->end_ms;
 }
 
 /* @line: an ITEM, BEGIN or LAST line without its LF. Return: NULL if the line is damaged. */
@@ -159,7 +167,7 @@ static struct history_entry *entry_parse(struct span line)
 	if (private_part)
 		entry->public_text.len = (size_t)(private_part - entry->text.at);
 	entry->state = lock_id ? HISTORY_INHERITED : HISTORY_FINISHED;
-	entry->lock_id = is_last ? success_id(name, (uid_t)uid) : lock_id;
+	entry->lock_id = is_last ? name_and_user_id(name, (uid_t)uid) : lock_id;
 	entry->uid = (uid_t)uid;
 	entry->held_ms = held_ms;
 	entry->end_ms = start_ms > INT64_MAX - held_ms ? INT64_MAX : start_ms + held_ms;
@@ -174,6 +182,14 @@ static struct history_entry *begun_find(const struct history *history, uint64_t 
 	struct history_entry *entry;
 
 	HASH_FIND(hh, history->begun, &lock_id, sizeof(lock_id), entry);
+	return entry;
+}
+
+static struct history_entry *refusal_find(const struct history *history, uint64_t refusal_id)
+{
+	struct history_entry *entry;
+
+	HASH_FIND(hh, history->refusals, &refusal_id, sizeof(refusal_id), entry);
 	return entry;
 }
 
@@ -207,6 +223,8 @@ static void remove_entry(struct history *history, struct history_entry *entry)
 	user = user_find(history, entry->uid);
 	if (entry->lock_id)
 		HASH_DEL(history->begun, entry);
+	if (entry->refusal_id)
+		HASH_DEL(history->refusals, entry);
 	share = entry->is_job ? &user->jobs : &user->others;
 	TAILQ_REMOVE(&share->entries, entry, user_entry);
 	TAILQ_REMOVE(&history->entries, entry, entry);
@@ -295,6 +313,24 @@ static void keep_success(struct history *history, const struct history_entry *ev
 		insert_success(history->successes, entry);
 }
 
+/* Notes the newest finished entry of a job. That ends or replaces an earlier refusal. */
+static void track_refusals(struct history *history, struct history_entry *newest)
+{
+	const uint64_t refusal_id = name_and_user_id(newest->name, newest->uid);
+	struct history_entry *earlier = refusal_find(history, refusal_id);
+
+	if (earlier) {
+		HASH_DEL(history->refusals, earlier);
+		earlier->refusal_id = 0;
+		if (newest->first_ms == earlier->first_ms && newest->n_tries > earlier->n_tries)
+			remove_entry(history, earlier);
+	}
+	if (newest->n_tries > 0) {
+		newest->refusal_id = refusal_id;
+		HASH_ADD(hh, history->refusals, refusal_id, sizeof(refusal_id), newest);
+	}
+}
+
 /* Takes over the entry, and evicts others to make room for it. */
 static void insert(struct history *history, struct history_entry *entry)
 {
@@ -305,7 +341,10 @@ static void insert(struct history *history, struct history_entry *entry)
 		insert_success(history->successes, entry);
 		return;
 	}
-	remove_entry(history, begun_find(history, entry->lock_id));
+	if (entry->lock_id)
+		remove_entry(history, begun_find(history, entry->lock_id));
+	else if (entry->is_job)
+		track_refusals(history, entry);
 	while ((oldest = next_to_evict(history, entry))) {
 		if (oldest->is_success)
 			keep_success(history, oldest);
@@ -582,14 +621,21 @@ void history_write_public(struct reply_writer *w, char *line, size_t size,
 	write_text(w, MEMBER_NOTE, record->note);
 }
 
-/* Writes an ITEM line. Return: its length, with the LF. */
+/*
+ * Writes an ITEM line. @earlier: the entry that it replaces; may be NULL
+ * Return: its length, with the LF.
+ */
 static size_t write_item(char *line, size_t size, const struct history_record *record,
-			 const struct history_entry *begun)
+			 const struct history_entry *earlier)
 {
 	struct reply_writer w;
 
 	history_write_public(&w, line, size, record);
-	write_job(&w, record, begun);
+	if (earlier && earlier->n_tries > 0) {
+		reply_member_number(&w, MEMBER_TRIES, earlier->n_tries + 1);
+		reply_member_number(&w, MEMBER_FIRST, earlier->first_ms);
+	}
+	write_job(&w, record, earlier);
 	if (record->is_job && record->status == HISTORY_NO_STATUS)
 		reply_word(&w, JOB_MARK);
 	return reply_end(&w);
@@ -645,6 +691,35 @@ void history_add(struct history *history, const struct history_record *record)
 	remove_entry(history, begun);
 	insert(history, entry);
 	append(history, lines, at + len);
+}
+
+static bool has_cause(const struct history_entry *refusal, const char *cause)
+{
+	char decoded[PROTO_CAUSE_MAX + 1];
+	struct reply item;
+
+	if (!reply_parse((struct span){refusal->line.at, refusal->line.len - 1}, &item))
+		return false;
+	return percent_decode(reply_find(&item, MEMBER_CAUSE), decoded, sizeof(decoded)) > 0 &&
+	       strcmp(decoded, cause) == 0;
+}
+
+void history_add_refusal(struct history *history, const struct history_record *record)
+{
+	const struct history_entry *earlier =
+		refusal_find(history, name_and_user_id(span_of(record->name), record->uid));
+	char line[HISTORY_LINE_MAX];
+	struct history_entry *entry;
+	size_t len;
+
+	if (earlier && !has_cause(earlier, record->cause))
+		earlier = NULL;
+	len = write_item(line, sizeof(line), record, earlier);
+	entry = entry_parse((struct span){line, len - 1});
+	if (!entry)
+		return;
+	insert(history, entry);
+	append(history, line, len);
 }
 
 void history_correct(struct history *history, const struct history_record *record)

@@ -8,10 +8,11 @@
  * An entry is the ITEM line that LOG sends, both in memory and in the file. A job also has an entry
  * while it runs, so that it leaves a trace if no daemon sees it end. The file has these lines:
  *
- *	ITEM name ...		a finished lock
- *	BEGIN id ITEM name ...	a lock was granted; this is its entry if its end remains unknown
- *	END id			discard that entry; an ITEM follows, unless the lock was never used
- *	LAST ITEM name ...	the time of a user's last success among the evicted entries
+ *	ITEM name ...		a finished lock, or a job that was refused its lock. With tries=,
+ * the line replaces the entry of the earlier tries BEGIN id ITEM name ...	a lock was granted;
+ * this is its entry if its end remains unknown END id			discard that entry; an ITEM
+ * follows, unless the lock was never used LAST ITEM name ...	the time of a user's last success
+ * among the evicted entries
  *
  * The entry of a job has status=, or else its line ends in job=yes, which LOG does not send. Each
  * release skips the lines and members that it does not know.
@@ -34,6 +35,9 @@ enum {
 	HISTORY_NO_STATUS = -1,
 };
 
+/* The result= of a job that was refused its lock. */
+#define HISTORY_NOT_RUN "not_run"
+
 /* A lock. The strings are borrowed, and may be NULL from `note` on. */
 struct history_record {
 	uint64_t lock_id; /* from history_lock_id() */
@@ -49,7 +53,7 @@ struct history_record {
 	unsigned depth;	    /* 0: the lock is not nested */
 	const char *note;
 	const char *command, *dir; /* private to the user */
-	const char *cause;	   /* of a loss */
+	const char *cause;	   /* of a loss or a refusal */
 	bool is_job;
 
 	/* Only for the shared history, where `user` replaces the uid. */
@@ -80,6 +84,9 @@ struct history_entry {
 	int64_t held_ms, end_ms;
 	bool is_job;
 	bool is_success; /* of a command that was not nested */
+	/* A refusal: how many tries it stands for, and when the first ended. Otherwise 0. */
+	int64_t n_tries, first_ms;
+	uint64_t refusal_id; /* while more tries may be added: a hash of name and user, for hh */
 	struct span line;
 	char bytes[];
 };
@@ -130,6 +137,8 @@ void history_begin(struct history *history, const struct history_record *record)
 void history_add(struct history *history, const struct history_record *record);
 /* Like history_add(), but replaces any entry that it has made of this lock, keeping its command. */
 void history_correct(struct history *history, const struct history_record *record);
+/* Adds a refusal. If the user's newest entry of that job has the same cause, counts it there. */
+void history_add_refusal(struct history *history, const struct history_record *record);
 /* Removes the entry that history_begin() has added, if any. */
 void history_discard(struct history *history, uint64_t lock_id);
 

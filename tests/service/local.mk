@@ -13,6 +13,7 @@ TESTS += \
 	tests/service/check_max_age.py \
 	tests/service/check_new_server.py \
 	tests/service/check_new_url.py \
+	tests/service/check_not_run.py \
 	tests/service/check_once.py \
 	tests/service/check_once_per.py \
 	tests/service/check_orphans.py \

@@ -142,10 +142,12 @@ static int print_last_job(redmutex_t *, const struct redmutex_log_entry *entry, 
 {
 	struct text job = log_entry_user(entry), result = log_entry_result(entry);
 
+	if (log_entry_is_refusal(entry))
+		return 0;
 	text_add(&job, " on %s, started %s",
 		 entry->host[0] != '\0' ? printable(entry->host).s : "this host",
 		 log_entry_start(entry, true).s);
-	if (!log_entry_has_unknown_end(entry))
+	if (log_entry_has_held_time(entry))
 		text_add(&result, " after %s", time_text(entry->held_ms).s);
 	print_field("Last job", job.s);
 	print_field("Command", log_entry_command(entry).s);
@@ -156,12 +158,14 @@ static int print_last_job(redmutex_t *, const struct redmutex_log_entry *entry, 
 
 static int json_last_job(redmutex_t *, const struct redmutex_log_entry *entry, void *)
 {
+	if (log_entry_is_refusal(entry))
+		return 0;
 	fputs(",\"last_job\":", stdout);
 	log_entry_json(entry);
 	return 1;
 }
 
-/* If nobody holds the lock, calls @fn with its newest entry in the history, if there is any. */
+/* If nobody holds the lock, calls @fn with its entries in the history, newest first. */
 static void find_last_job(redmutex_t *rm, const struct redmutex_info *info, redmutex_log_fn *fn)
 {
 	/* In the history, `*` stands for all names. */

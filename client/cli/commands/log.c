@@ -185,11 +185,11 @@ static void print_table(const struct log_selection *selection)
 				log_entry_start(entry, with_date).s, visible(entry->name).s,
 				printable(entry->host).s, log_entry_user(entry).s,
 				time_text(entry->waited_ms).s,
-				log_entry_has_unknown_end(entry) ? "" : time_text(entry->held_ms).s,
+				log_entry_has_held_time(entry) ? time_text(entry->held_ms).s : "",
 				slots_text(entry->slot_mask, 1).s, log_entry_result(entry).s,
-				log_entry_command(entry).s, printable(entry->cause).s});
+				log_entry_command(entry).s, log_entry_cause(entry).s});
 		if (has_cause_lines && entry->cause[0] != '\0')
-			table_add_remark(&table, text_of("cause: %s", printable(entry->cause).s).s);
+			table_add_remark(&table, text_of("cause: %s", log_entry_cause(entry).s).s);
 	}
 	table_flush(&table);
 	if (selection->n == 0 && isatty(STDOUT_FILENO))
