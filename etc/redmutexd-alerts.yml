@@ -115,25 +115,6 @@ groups:
           summary: "{{ $value }} clients on {{ $labels.instance }} are waiting for one lock"
           description: "Run `redmutex top` to see the lock and its holder."
 
-      # The right threshold depends on the lock. Give long-running ones a rule of their own.
-      - alert: RedmutexdHeldTooLong
-        expr: redmutexd_longest_held_seconds > 4 * 3600
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.mutex }} has been held on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
-          description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder, and check whether it is stuck."
-
-      - alert: RedmutexdWaitsTooLong
-        expr: redmutexd_longest_wait_seconds > 3600
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "A client on {{ $labels.instance }} has been waiting for {{ $labels.mutex }} for {{ $value | humanizeDuration }}"
-          description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder and the number of waiters."
-
       # A drain lasts an hour by default, so this fires only for one that was prolonged.
       - alert: RedmutexdDrained
         expr: redmutexd_drain_remaining_seconds > 0
@@ -160,3 +141,116 @@ groups:
         annotations:
           summary: "redmutexd on {{ $labels.instance }} is refusing or dropping clients"
           description: "A limit such as max_clients or max_output_bytes was reached. See the daemon's log for details."
+
+  # Series of different hosts are about the same lock if they have the same labels mutex and scope.
+  - name: redmutexd-jobs
+    rules:
+      # A host that is down may be the only one that knows of the last success.
+      - record: redmutexd:host_deadline
+        expr: >-
+          redmutexd_job_deadline_timestamp_seconds
+          or
+          last_over_time(redmutexd:host_deadline[1h]) and on (job, instance) up == 0
+
+      # `redmutex forget` on one host counts for all, until any of them is called for a later period.
+      - record: redmutexd:job_forgotten
+        expr: >-
+          max by (mutex, scope) (last_over_time(redmutexd_job_forgotten_timestamp_seconds[1w]))
+          unless
+          max by (mutex, scope) (last_over_time(redmutexd_job_forgotten_timestamp_seconds[1w]))
+          < max by (mutex, scope) (redmutexd_job_period_start_timestamp_seconds)
+
+      - record: redmutexd:job_deadline
+        expr: max by (mutex, scope) (redmutexd:host_deadline) unless redmutexd:job_forgotten
+
+      - record: redmutexd:job_running_since
+        expr: min by (mutex, scope) (redmutexd_job_running_since_timestamp_seconds > 0)
+
+      # The two minutes allow for the time between scrapes. A run that began in time may finish late.
+      - alert: RedmutexdJobMissed
+        expr: >-
+          time() - redmutexd:job_deadline > 120
+          unless redmutexd:job_running_since < redmutexd:job_deadline
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The job {{ $labels.mutex }} has missed its period"
+          description: >-
+            No host has succeeded in the period that ended {{ $value | humanizeDuration }} ago, and `redmutex log` on
+            each host shows why. If the job was removed on purpose, run this on any one host that had it:
+            redmutex forget -- '{{ $labels.mutex | reReplaceAll "'" "'\\''" | reReplaceAll "," "\\," }}'
+
+      # Comes before the end of the period, but not while a host that was called in the last period is still to come.
+      - alert: RedmutexdJobFailed
+        expr: >-
+          max by (mutex, scope) (redmutexd_job_last_failure_timestamp_seconds)
+          > max by (mutex, scope) (redmutexd_job_last_success_timestamp_seconds)
+          and time() < redmutexd:job_deadline <= max by (mutex, scope) (redmutexd_job_period_end_timestamp_seconds)
+          unless redmutexd:job_running_since
+          unless on (mutex, scope) redmutexd_job_period_end_timestamp_seconds
+          == on (mutex, scope) group_left max by (mutex, scope) (redmutexd_job_period_start_timestamp_seconds)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The job {{ $labels.mutex }} has failed, and no host has taken over"
+          description: "It has not succeeded in this period. `redmutex log` on each host shows the results."
+
+      - alert: RedmutexdTooManyJobs
+        expr: increase(redmutexd_jobs_dropped_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has too many jobs to follow them all"
+          description: "Some jobs have lost their metrics and alerts. Give each job of --once-per a name that does not change."
+
+      - alert: RedmutexdNoLeader
+        expr: max by (mutex, scope) (redmutexd_leader) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No host holds the leader's lock {{ $labels.mutex }}"
+          description: "Check whether the program is started on any host, and what `redmutex info` says about the lock."
+
+      - record: redmutexd:job_running_seconds
+        expr: >-
+          time() - (redmutexd_job_running_since_timestamp_seconds > 0)
+          and redmutexd_job_period_end_timestamp_seconds
+
+      # The age of each scheduled job, and of each section's oldest lock. A pattern is left out if that lock is one of
+      # the jobs, or is over a week old, which suggests a leader that has no section of its own.
+      - record: redmutexd:held_seconds
+        expr: >-
+          (
+          redmutexd:job_running_seconds
+          or on (instance, mutex) redmutexd_longest_held_seconds
+          )
+          unless on (instance, mutex) redmutexd_leader
+          unless redmutexd_longest_held_seconds{mutex=~".*[*].*"} > 7 * 86400
+          unless redmutexd_longest_held_seconds{mutex=~".*[*].*"}
+          < on (instance) group_left max by (instance) (redmutexd:job_running_seconds) + 120
+
+      # The right threshold depends on your locks.
+      - alert: RedmutexdHeldTooLong
+        expr: redmutexd:held_seconds > 4 * 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.mutex }} has been held on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
+          description: "Run `redmutex list` there, and check whether the holder is stuck. For a leader, set leader = yes in its section."
+
+      # A standby waits for as long as its leader lives.
+      - alert: RedmutexdWaitsTooLong
+        expr: >-
+          redmutexd_longest_wait_seconds > 3600
+          unless on (instance, mutex) redmutexd_leader
+          unless redmutexd_longest_wait_seconds{mutex=~".*[*].*"} > 7 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A client on {{ $labels.instance }} has been waiting for {{ $labels.mutex }} for {{ $value | humanizeDuration }}"
+          description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder and the number of waiters."

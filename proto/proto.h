@@ -29,7 +29,8 @@ enum {
 #define PROTO_OLDEST_RELEASE "1.1.0"
 
 constexpr int64_t PROTO_TTL_MIN_MS = 10;
-constexpr int64_t PROTO_TTL_MAX_MS = 315360000000; /* ten years */
+constexpr int64_t PROTO_TTL_MAX_MS = 315360000000;	/* ten years */
+constexpr int64_t PROTO_TIME_MAX_MS = INT64_C(1) << 53; /* since the Unix epoch; fits a double */
 constexpr int64_t PROTO_WAIT_FOREVER = INT64_MAX;
 constexpr int64_t PROTO_GOODBYE_MS = 5000; /* how long an exit waits for the store */
 

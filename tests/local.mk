@@ -114,6 +114,7 @@ extended_tests = \
 	tests/serve/check_upgrade_load \
 	tests/service/check_cluster_replicas.py \
 	tests/service/check_failed_jobs.py \
+	tests/service/check_job_% \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
 	tests/service/check_grace.py \

@@ -37,6 +37,7 @@ static const struct {
 	{&slots_subcommand, "Manage locks"},
 	{&cancel_subcommand, NULL},
 	{&break_subcommand, NULL},
+	{&forget_subcommand, NULL},
 
 	{&ping_subcommand, "Check and manage this host"},
 	{&check_subcommand, NULL},

@@ -2,6 +2,7 @@
 /* The daemon's history: describing a job for it, and reading it. */
 #include "config.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -128,6 +129,25 @@ int redmutex_set_job_stopped(redmutex_t *rm)
 	error = rm_send_job_state(rm);
 	rm_leave(rm);
 	return error;
+}
+
+int redmutex_set_job_schedule(redmutex_t *rm, const char *name, int64_t start_ms, int64_t end_ms,
+			      int64_t next_end_ms)
+{
+	char ticks[N_TICKS * sizeof("-9223372036854775808")];
+
+	snprintf(ticks, sizeof(ticks), "%jd,%jd,%jd", (intmax_t)start_ms, (intmax_t)end_ms,
+		 (intmax_t)next_end_ms);
+	return rm_submit(rm, &(struct rm_ask){.verb = VERB_SCHEDULE, .name = name, .token = ticks},
+			 NULL);
+}
+
+int redmutex_forget_job(redmutex_t *rm, const char *name)
+{
+	struct rm_wait wait = {.done = false};
+
+	return rm_submit(rm, &(struct rm_ask){.verb = VERB_FORGET, .name = name, .wait = &wait},
+			 NULL);
 }
 
 /* ---- the log ---- */

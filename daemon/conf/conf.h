@@ -46,6 +46,7 @@ struct conf_mutex {
 	bool sets_lease; /* expiration_in_seconds or host_timeout_seconds */
 	bool sets_wait_replicas;
 	bool shared_history;
+	bool is_leader;
 	struct mutex_settings settings;
 	struct store_settings store;
 	char *keyspace; /* urls_keyspace(); NULL: the url has an error */

@@ -95,6 +95,7 @@ const struct conf_row conf_rows[] = {
 	{MUTEX(store.wait_replicas), "wait_replicas", &conf_type_replicas, "auto", .max = 1000},
 	{MUTEX(settings.announce), "announce", &conf_type_enum, "no", .words = bool_words},
 	{MUTEX(shared_history), "shared_history", &conf_type_enum, "no", .words = bool_words},
+	{MUTEX(is_leader), "leader", &conf_type_enum, "no", .words = bool_words},
 	{MUTEX(settings.listen_for_loss), "listen_for_loss", &conf_type_enum, "yes",
 	 .words = bool_words},
 	{MUTEX(store.username), "username", &conf_type_text, .max = 512},

@@ -60,6 +60,7 @@ struct history {
 	size_t n_bytes, max_bytes;
 	uint64_t last_id;
 	struct history *successes; /* has the LAST lines; NULL in that history itself */
+	struct job_states jobs;
 	struct history_file *file; /* NULL: none */
 	size_t file_bytes;	   /* includes entries that were evicted from memory */
 };
@@ -366,6 +367,7 @@ static void entries_free(struct history *history)
 {
 	while (history->users)
 		remove_entry(history, TAILQ_FIRST(&history->entries));
+	job_states_deinit(&history->jobs);
 	free(history);
 }
 
@@ -378,29 +380,34 @@ const struct history_entry *history_next(const struct history *history,
 
 /* ------------------------------------------------------------------ the file */
 
-static size_t all_bytes(const struct history *history)
-{
-	return history->successes->n_bytes + history->n_bytes;
-}
+static_assert(HISTORY_SUCCESS_BYTES_MAX + JOB_STATES_MAX * JOB_LINE_MAX < HISTORY_BYTES_MAX * 4 / 5,
+	      "a compacted file must have room for more lines");
 
-/* Return: the lines of all entries, all_bytes() long; to be freed. */
-static char *all_lines(const struct history *history)
+/* Return: the lines of all entries and jobs, to be freed. @len: out */
+static char *all_lines(const struct history *history, size_t *len)
 {
-	char *bytes = xcalloc(all_bytes(history) + 1, 1), *end = bytes;
+	const size_t size = job_states_count(&history->jobs) * JOB_LINE_MAX +
+			    history->successes->n_bytes + history->n_bytes;
+	char *bytes = xcalloc(size + 1, 1), *end = bytes;
+	const struct job_state *job = NULL;
 	const struct history_entry *entry;
 
+	while ((job = job_states_next(&history->jobs, job)))
+		end += job_state_format(job, end);
 	TAILQ_FOREACH (entry, &history->successes->entries, entry)
 		end = mempcpy(end, entry->line.at, entry->line.len);
 	TAILQ_FOREACH (entry, &history->entries, entry)
 		end = mempcpy(end, entry->line.at, entry->line.len);
+	*len = (size_t)(end - bytes);
 	return bytes;
 }
 
 /* Replaces the file by the entries in memory. */
 static void compact(struct history *history)
 {
-	history_file_replace(history->file, all_lines(history), all_bytes(history));
-	history->file_bytes = all_bytes(history);
+	char *lines = all_lines(history, &history->file_bytes);
+
+	history_file_replace(history->file, lines, history->file_bytes);
 }
 
 /* Queues lines for the file. Call it after the change in memory, which compact() may write instead.
@@ -439,13 +446,17 @@ static bool load(struct history *history)
 
 	while (rest.len > 0 && line_next(&rest, SIZE_MAX, &line) == LINE_READY) {
 		struct history_entry *entry = entry_parse(line);
+		struct job_state job;
 
 		if (entry)
 			insert(history, entry);
+		else if (job_state_parse(line, &job))
+			job_states_put(&history->jobs, &job);
 		else
 			remove_entry(history,
 				     begun_find(history, history_take_lock_id(&line, "END ")));
 	}
+	history->jobs.n_dropped = 0; /* an earlier daemon has reported these */
 	free(bytes);
 	return rest.len == 0;
 }
@@ -501,6 +512,14 @@ static void merge(struct history *merged, const struct history *a, const struct 
 	}
 }
 
+static void copy_jobs(struct history *to, const struct history *from)
+{
+	const struct job_state *job = NULL;
+
+	while ((job = job_states_next(&from->jobs, job)))
+		job_states_put(&to->jobs, job);
+}
+
 void history_move(const char *from, const char *to, bool keep)
 {
 	char *source_path = history_path(from), *target_path = history_path(to);
@@ -510,12 +529,15 @@ void history_move(const char *from, const char *to, bool keep)
 	load(source);
 	if (source->n_bytes > 0) {
 		char *lines;
+		size_t len;
 
 		load(target);
+		copy_jobs(merged, target);
+		copy_jobs(merged, source);
 		merge(merged, target->successes, source->successes);
 		merge(merged, target, source);
-		lines = all_lines(merged);
-		if (history_file_write(target->file, lines, all_bytes(merged)) && !keep)
+		lines = all_lines(merged, &len);
+		if (history_file_write(target->file, lines, len) && !keep)
 			unlink(source_path);
 		free(lines);
 	}
@@ -741,6 +763,20 @@ void history_correct(struct history *history, const struct history_record *recor
 	insert(history, entry);
 	if (history->file)
 		compact(history);
+}
+
+const struct job_states *history_jobs(const struct history *history)
+{
+	return &history->jobs;
+}
+
+void history_put_job(struct history *history, const struct job_state *state)
+{
+	char line[JOB_LINE_MAX];
+	const size_t len = job_state_format(state, line);
+
+	job_states_put(&history->jobs, state);
+	append(history, line, len);
 }
 
 /* ------------------------------------------------------------------ the usual time */

@@ -13,6 +13,7 @@
  * this is its entry if its end remains unknown END id			discard that entry; an ITEM
  * follows, unless the lock was never used LAST ITEM name ...	the time of a user's last success
  * among the evicted entries
+ *	JOB name ...		see job_states.h
  *
  * The entry of a job has status=, or else its line ends in job=yes, which LOG does not send. Each
  * release skips the lines and members that it does not know.
@@ -24,7 +25,9 @@
 #include <stdint.h>
 #include <sys/queue.h>
 #include <sys/types.h>
+#include <time.h>
 
+#include "history/job_states.h"
 #include "proto/reply.h"
 #include "util/keyed_hash.h"
 
@@ -102,6 +105,15 @@ struct last_success {
 
 struct history;
 
+/* The clock of the history: milliseconds since the Unix epoch. */
+static inline int64_t history_now_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	return now.tv_sec * INT64_C(1000) + now.tv_nsec / 1000000;
+}
+
 /* Return: the path of the history that belongs to a state file, to be freed. */
 [[nodiscard]] char *history_path(const char *state_file);
 
@@ -158,6 +170,10 @@ const struct history_entry *history_next(const struct history *history,
 int64_t history_covered_ms(const struct history *history, int64_t now_ms);
 struct last_success history_last_success(const struct history *history, struct span name,
 					 int64_t now_ms);
+
+const struct job_states *history_jobs(const struct history *history);
+/* Like job_states_put(), and writes the state to the file. */
+void history_put_job(struct history *history, const struct job_state *state);
 
 /* The median time for which the user's command has held this lock lately; -1: too few entries. */
 int64_t history_usual_ms(const struct history *history, uid_t uid, const char *name,

@@ -210,6 +210,7 @@ struct section *server_make_section(struct server *server, const struct conf_mut
 		.groups = ids_copy(&conf->access.groups),
 		.restricted = conf->access.restricted,
 	};
+	mine->is_leader = conf->is_leader;
 	mine->sets_lease = conf->sets_lease;
 	mine->sets_wait_replicas = conf->sets_wait_replicas;
 	mine->priority_group.is_known = conf->priority_group.is_known;

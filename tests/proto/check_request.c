@@ -401,6 +401,10 @@ static const struct {
 	{S("ACQUIRE a priority=101"), PROTO_E_SYNTAX, "", "from 0 to 100"},
 	{S("ACQUIRE a take=0"), PROTO_E_SYNTAX, "", "take= takes"},
 	{S("ACQUIRE a take=65"), PROTO_E_SYNTAX, "", "take= takes"},
+	{S("SCHEDULE a 1,2"), PROTO_E_SYNTAX, "", "three ascending"},
+	{S("SCHEDULE a 1,2,2"), PROTO_E_SYNTAX, "", "three ascending"},
+	{S("SCHEDULE a 1,2,3,"), PROTO_E_SYNTAX, "", "three ascending"},
+	{S("SCHEDULE a 1,2,9007199254740993"), PROTO_E_SYNTAX, "", "three ascending"},
 	{S("DEQUEUE a"), PROTO_E_SYNTAX, "", "requires place="},
 	{S("ACQUIRE a keep=86400001"), PROTO_E_SYNTAX, "", "keep= takes"},
 	{S("QUEUE a place=0"), PROTO_E_SYNTAX, "", "place= takes"},
@@ -497,6 +501,8 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 		[VERB_DAEMON] = {" status", 0},
 		[VERB_GOODBYE] = {"", GIVEN(WAIT) | GIVEN(RELEASE)},
 		[VERB_DRAIN] = {" start", GIVEN(TTL)},
+		[VERB_SCHEDULE] = {" a 1,2,3", 0},
+		[VERB_FORGET] = {" a", 0},
 	};
 
 	for (int verb = 0; verb < N_VERBS; verb++) {

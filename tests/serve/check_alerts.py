@@ -43,6 +43,7 @@ MASTER_DOWN = "RedmutexdClusterMasterDown"
 STORE_ERRORS = "RedmutexdStoreErrors"
 UNAVAILABLE = "RedmutexdStoreUnavailable"
 LOCKS_LOST = "RedmutexdLocksLost"
+ABOUT_JOBS = {"RedmutexdJobMissed", "RedmutexdNoLeader"}  # their cases are in tests/service/check_job_alerts.py
 
 CRITICAL = 'alertstate="firing",severity="critical"'
 ports = itertools.count(7000)
@@ -510,7 +511,7 @@ class Coverage(unittest.TestCase):
     def test_each_critical_rule_has_a_case(self) -> None:
         rules = RULES.read_text("utf-8").split("- alert: ")[1:]
         critical = {rule.split()[0] for rule in rules if re.search(r"severity: \W?critical", rule)}
-        self.assertEqual(critical, {alert for expected in expectations for alert in expected.alerts})
+        self.assertEqual(critical, {alert for expected in expectations for alert in expected.alerts} | ABOUT_JOBS)
 
     def test_each_refusal_that_check_knows_has_a_case(self) -> None:
         source = Path(world.SRCDIR, "client/cli/holder.c").read_text("utf-8")

@@ -25,7 +25,7 @@
 enum { PAGE_SIZE = 1 << 18, NAMES_MAX = 64, SAMPLES_MAX = 2048 };
 
 static const char sections[] =
-	"[mutex a]\nkey = a\n[mutex b]\nkey = b\n[mutex fam-*]\nurl = local:\n";
+	"[mutex a]\nkey = a\n[mutex b]\nkey = b\nleader = yes\n[mutex fam-*]\nurl = local:\n";
 
 static char place[64];	     /* the path of the metrics socket */
 static char settings[128];   /* with metrics_listen */
@@ -908,6 +908,15 @@ static bool is_metric(const char *name, size_t len)
 	return false;
 }
 
+/* Only a job that was scheduled and then forgotten has all metrics. */
+static void add_job(void)
+{
+	say(client, "SCHEDULE a 1000,2000,3000");
+	expect(client, "OK");
+	say(client, "FORGET a");
+	expect(client, "OK");
+}
+
 START_TEST(alerts_and_dashboard_use_existing_metrics)
 {
 	static const char *const files[] = {"etc/redmutexd-alerts.yml",
@@ -915,6 +924,7 @@ START_TEST(alerts_and_dashboard_use_existing_metrics)
 	char *text = read_source(files[_i]);
 	int n = 0;
 
+	add_job();
 	scrape();
 	check_form();
 	for (const char *at = text; (at = strstr(at, "redmutexd_")); n++) {
@@ -946,6 +956,7 @@ START_TEST(the_metrics_that_the_page_names_exist)
 	char *text = read_source("doc/monitoring.md");
 	int count = 0;
 
+	add_job();
 	scrape();
 	check_form();
 	for (char *at = text; (at = strstr(at, "`redmutexd_")) != NULL; count++) {

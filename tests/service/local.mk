@@ -7,6 +7,8 @@ TESTS += \
 	tests/service/check_failed_jobs.py \
 	tests/service/check_grace.py \
 	tests/service/check_interrupted_steps.py \
+	tests/service/check_job_alerts.py \
+	tests/service/check_job_metrics.py \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
 	tests/service/check_loss.py \

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands that change a lock for everybody: break, slots */
+/* The commands that change a lock for everybody: break, forget, slots */
 #include "config.h"
 
 #include <stdio.h>
@@ -60,6 +60,24 @@ const struct subcommand break_subcommand = {
 	.notes = "The holder is notified, but may still be running when the next one starts.\n"
 		 "Only root, the daemon's user and members of admin_group can do this.\n",
 	.examples = "  redmutex break backup\n",
+};
+
+static int forget_main(struct invocation *inv)
+{
+	subcommand_parse(inv, NULL, 0);
+	connection_open_checked(&inv->conn);
+	return redmutex_forget_job(inv->conn.rm, inv->name);
+}
+
+const struct subcommand forget_subcommand = {
+	.name = "forget",
+	.main = forget_main,
+	.min_args = 1,
+	.max_args = 1,
+	.usage = "NAME",
+	.summary = "End the alerts about a job that was removed",
+	.notes = "Run it on any one host that had the job. The job's next call undoes it.\n",
+	.examples = "  redmutex forget nightly\n",
 };
 
 /* Return: the number of slots, which is 1 for an ordinary lock, or an error. */

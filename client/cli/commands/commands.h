@@ -40,6 +40,7 @@ extern const struct subcommand ping_subcommand;
 
 /* admin.c */
 extern const struct subcommand break_subcommand;
+extern const struct subcommand forget_subcommand;
 extern const struct subcommand slots_subcommand;
 
 /* drain.c */

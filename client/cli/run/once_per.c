@@ -155,6 +155,7 @@ static void choose_period(struct run *run, const struct invocation *inv)
 	if (!calendar_find(&run->schedule, (now_ms + SLACK_MS) / 1000, &run->period))
 		usage_error(inv, "the time in the schedule never comes" HINT
 				 "the clocks skip that hour when summer time begins");
+	calendar_find(&run->schedule, run->period.end_s, &run->next_period);
 	describe_period(run);
 	warn_if_late(run, now_ms / 1000);
 	time_zone_leave();
@@ -282,8 +283,11 @@ static bool await_timely_grant(struct run *run, struct lock_wait *wait,
 
 bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals)
 {
-	bool is_held = await_timely_grant(run, wait, signals);
+	bool is_held;
 
+	redmutex_set_job_schedule(run->conn->rm, wait->name, run->period.start_s * 1000,
+				  run->period.end_s * 1000, run->next_period.end_s * 1000);
+	is_held = await_timely_grant(run, wait, signals);
 	if (has_failed_with(wait, REDMUTEX_EALREADY_LOCKED) && !is_too_late(run))
 		is_held = await_previous_mark(run, wait);
 	if (!is_held || !is_too_late(run))

@@ -75,6 +75,17 @@ void gauges_count_kept(struct gauges *gauges, const struct mutex *mutex)
 	}
 }
 
+/* The calls of a scheduled job wait for as long as it runs on another host, which is no delay. */
+static int64_t awaited_since_us(const struct mutex *mutex)
+{
+	const struct lock_request *request;
+
+	TAILQ_FOREACH (request, &mutex->pending->queue.members, entry)
+		if (request->options.period == 0)
+			return mutex_waiting_since_us(mutex);
+	return mutex_wait_failure(mutex) ? mutex_waiting_since_us(mutex) : CLOCK_NEVER;
+}
+
 static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 {
 	struct section_access *access = mutex_section(mutex)->access;
@@ -88,8 +99,9 @@ static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 	if (n_waiters > gauges->longest_queue)
 		gauges->longest_queue = n_waiters;
 	section->n_members += describe_in_use(mutex);
-	section->waiting_since_us =
-		min_i64(section->waiting_since_us, mutex_waiting_since_us(mutex));
+	if (!TAILQ_EMPTY(&mutex->pending->queue.members))
+		section->waiting_since_us =
+			min_i64(section->waiting_since_us, awaited_since_us(mutex));
 	count_locks(gauges, section, mutex);
 	gauges_count_kept(gauges, mutex);
 }

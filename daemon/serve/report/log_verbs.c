@@ -153,14 +153,14 @@ static void find_last_success(struct session *session, const struct request *req
 
 		log_reply_success(
 			session, request->tag, encoded,
-			history_last_success(server->report.history, name, lock_log_now_ms()));
+			history_last_success(server->report.history, name, history_now_ms()));
 		free(encoded);
 	}
 }
 
 static void write_gap(struct reply_writer *w, const struct history *history)
 {
-	const int64_t now_ms = lock_log_now_ms();
+	const int64_t now_ms = history_now_ms();
 	const int64_t covered_ms = history_covered_ms(history, now_ms);
 
 	if (covered_ms < now_ms)

@@ -16,7 +16,7 @@ struct stats_reader {
 	/* @name: with labels, as Prometheus writes it */
 	void (*number)(void *arg, const char *name, const char *value);
 	void *arg;
-	/* Also pass the per-section metrics. Only these can have spaces in their labels. */
+	/* Also pass the metrics of sections and jobs. Only their labels can have spaces. */
 	bool wants_sections;
 };
 
