@@ -90,6 +90,13 @@ class NotRun(OncePerCase):
         self.at(daemon, "run", "-w", "0.1", "a", "--", "true", status=69)
         self.assertEqual(self.refusals(daemon), [(BUSY, 1), ("the store was unavailable", 2)])
 
+    def test_drained_host_is_a_cause_of_its_own(self) -> None:
+        daemon = host()
+        self.at(daemon, "drain")
+        self.try_job(daemon, status=75)
+        self.at(daemon, "run", "-w", "0.1", "a", "--", "true", status=75)
+        self.assertEqual(self.refusals(daemon), [("the host was drained", 2)])
+
     def test_info_names_the_last_job_that_ran(self) -> None:
         daemon = host("local:")
         self.at(daemon, "run", "--hold", "1h", "a", "--", "true")
