@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Lines of the shared history. Whatever is stored, clients get well-formed items. */
+/*
+ * Lines of the shared history, and the states of jobs. Whatever is stored, clients get well-formed
+ * items, and a job's state can be stored again.
+ */
 #include "config.h"
 
 #include "fuzz.h"
@@ -7,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "history/job_states.h"
 #include "history/shared_entries.h"
 #include "proto/name.h"
 
@@ -21,6 +25,19 @@ static void check_entry(const struct shared_entry *entry)
 	CHECK(reply_parse(span_of(entry->line), &reply));
 	CHECK(reply.kind == REPLY_ITEM && reply.n_words == 1 && reply.tag.len == 0);
 	CHECK(reply_find(&reply, MEMBER_COMMAND).len + reply_find(&reply, MEMBER_UID).len == 0);
+}
+
+static void check_job_state(struct span line)
+{
+	struct job_state state, again;
+	char written[JOB_LINE_MAX];
+
+	if (!job_state_parse(line, &state))
+		return;
+	CHECK(name_valid(span_of(state.name)));
+	CHECK(job_state_parse((struct span){written, job_state_format(&state, written) - 1},
+			      &again));
+	CHECK(memcmp(&state, &again, sizeof(state)) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -38,6 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	shared_entries_deinit(&entries);
 	CHECK(shared_success_parse((struct span){(const char *)data, size}).age_ms >= 0);
+	check_job_state((struct span){(const char *)data, size});
 	free(announced);
 	return 0;
 }
