@@ -115,6 +115,16 @@ class Service(unittest.TestCase):
 
         asyncio.run(cost_beside(CROWD, share, upgrade))
 
+    def test_deadlock_is_found_after_the_first_holder_has_left(self) -> None:
+        with redmutex.Client() as client, contextlib.ExitStack() as first:
+            first.enter_context(client.lock("a", shared=True))
+            with client.lock("a", shared=True):
+                first.close()
+                with self.assertRaises(redmutex.Deadlock):
+                    client.acquire("a", wait=world.WAIT_S)
+            process = client._pool.current().process
+            self.assertEqual((process.locks, process.first_blocks, process.other_blocks, process.resumable), ({},) * 4)
+
 
 class UserDaemon(Service):
     def socket(self) -> str:

@@ -113,10 +113,10 @@ class Finalizers(Base):
         def interrupted() -> None:
             with at_each_step(lambda: self.pool.submit(share).result(WAIT_S)):
                 with self.client.lock("a", shared=True) as lock:
-                    self.assertEqual([state.token for state in held.get(key)], [lock.token])
+                    self.assertEqual([state.token for state in held.members(key)], [lock.token])
 
         self.pool.submit(interrupted).result()  # the main thread would leave its reading to another one
-        self.assertNotIn(key, held._groups)
+        self.assertNotIn(key, held)
 
     def test_exit_waits_for_a_thread_that_has_not_run_yet(self) -> None:
         program = """

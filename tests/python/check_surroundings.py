@@ -37,6 +37,17 @@ os.register_at_fork(after_in_parent=lambda: count("after"))
 """
 
 
+class Environment(unittest.TestCase):
+    def test_replaced_environ_is_followed(self) -> None:
+        with redmutex.Client(url="memory://") as other, other.lock("a"):
+            with unittest.mock.patch("os.environ", {"REDMUTEX_URL": "memory://"}), redmutex.Client() as client:
+                self.assertTrue(client.exists("a"))
+                del os.environ["REDMUTEX_URL"]
+                os.environ["REDMUTEX_SOCKET"] = os.path.join(SRCDIR, "missing.sock")
+                with self.assertRaisesRegex(redmutex.ConnectFailed, "missing.sock"):
+                    client.exists("a")
+
+
 class Surroundings(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

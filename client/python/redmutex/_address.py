@@ -3,8 +3,11 @@
 
 from __future__ import annotations
 
+import functools
 import os
 from typing import Optional
+
+from ._environment import raw_variables
 
 DEFAULT_SOCKET = "/run/redmutexd/redmutexd.sock"
 
@@ -22,14 +25,23 @@ class Url(str):
         return Url(text[1:-1] if is_quoted else text)
 
 
-def daemon_address(path: Optional[str]) -> str:
-    """The daemon to use: the path of its socket, "user" for the user daemon, or a Url."""
+def chosen_address(path: Optional[str]) -> Optional[str]:
+    """A daemon's address: the path of its socket, "user" for the user daemon, or a Url. None if there is no choice."""
     if isinstance(path, Url):
         return path
-    if not path and "REDMUTEX_URL" in os.environ:
-        return Url(os.environ["REDMUTEX_URL"])
-    address = path or os.environ.get("REDMUTEX_SOCKET") or DEFAULT_SOCKET
-    return Url(address) if "://" in str(address) else address
+    return Url(path) if "://" in str(path) else path or None
+
+
+def address_in_environment() -> str:
+    variables = raw_variables()
+    return address_in_variables(variables.get(b"REDMUTEX_URL"), variables.get(b"REDMUTEX_SOCKET"))
+
+
+@functools.lru_cache(maxsize=1)
+def address_in_variables(url: Optional[bytes], socket: Optional[bytes]) -> str:
+    if url is not None:
+        return Url(os.fsdecode(url))
+    return chosen_address(os.fsdecode(socket or b"")) or DEFAULT_SOCKET
 
 
 def is_in_memory(address: str) -> bool:

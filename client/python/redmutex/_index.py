@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from typing import Generic, Hashable, Protocol, TypeVar
+from typing import Hashable, Protocol, TypeVar
 
 
 class Member(Protocol):
@@ -15,27 +15,29 @@ class Member(Protocol):
 M = TypeVar("M", bound=Member)
 
 
-class Index(Generic[M]):
-    """This takes no mutex. A finalizer could interrupt its holder, and wait for a connection whose reader needs it."""
+class Index(dict[Hashable, dict[M, None]]):
+    """The members of each key. A key without members is removed.
 
-    def __init__(self) -> None:
-        self._groups: dict[Hashable, dict[M, None]] = {}
+    This takes no mutex. A finalizer could interrupt its holder, and wait for a connection whose reader needs it.
+    """
 
-    def get(self, key: Hashable) -> list[M]:
+    __slots__ = ()
+
+    def members(self, key: Hashable) -> list[M]:
         """A copy, oldest first."""
-        return [*self._groups.get(key, ())]
+        return [*self.get(key, ())]
 
     def count(self, key: Hashable) -> int:
-        return len(self._groups.get(key, ()))
+        return len(self.get(key, ()))
 
     def add(self, key: Hashable, member: M) -> None:
-        while member not in self._groups.get(key, ()):  # discard() may drop the key at the same time
-            self._groups.setdefault(key, {member: None})[member] = None
+        while member not in self.get(key, ()):  # discard() may drop the key at the same time
+            self.setdefault(key, {member: None})[member] = None
 
     def discard(self, key: Hashable, member: M) -> None:
-        group = self._groups.get(key, {})
+        group = self.get(key, {})
         if group.pop(member, True) is None and not group:
-            for added_meanwhile in [*self._groups.pop(key, ())]:
+            for added_meanwhile in [*self.pop(key, ())]:
                 self.add(key, added_meanwhile)
                 if added_meanwhile.gone:
                     self.discard(key, added_meanwhile)

@@ -7,7 +7,7 @@ import contextlib
 import os
 import sys
 import threading
-from typing import TYPE_CHECKING, Any, Iterator, Optional
+from typing import TYPE_CHECKING, Any, Hashable, Iterator, Optional
 
 from ._address import Url
 from ._index import Index
@@ -31,7 +31,9 @@ class ProcessState:
         self.test_url = _test_url  # if set, all clients use it
         self.pid = os.getpid()
         self.locks: Index[LockState] = Index()  # by LockState.key; this keeps their clients alive
-        self.blocks: Index[LockState] = Index()  # those in a `with` block, by LockState.key and holder_keys()
+        # Those in a `with` block. Most keys have only one, which is cheaper to keep outside the index.
+        self.first_blocks: dict[Hashable, LockState] = {}  # by LockState.key
+        self.other_blocks: Index[LockState] = Index()  # by LockState.key and holder_keys()
         self.resumable: Index[LockState] = Index()  # only with the user daemon: by name and connection
         self.mutex: Any = threading.RLock()  # protects the brokers in memory
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Optional
 
-from .._address import daemon_address
+from .._address import address_in_environment
 from .._process import current_process
 from . import goodbye
 from .base import Connection, all_connections, is_any_reentered
@@ -17,7 +17,7 @@ class Pool:
     The daemon can change at any time, with the environment. A connection to a former daemon stays while it is in use.
     """
 
-    socket: Optional[str] = None  #: the client's; None leaves the choice to the environment
+    address: Optional[str] = None  #: the client's choice; None leaves the choice to the environment
     reached: Optional[str] = None  #: the last daemon; forked children and later event loops also wait for its restart
 
     def __init__(self, kind: type[Connection]) -> None:
@@ -27,7 +27,7 @@ class Pool:
 
     def current(self) -> Connection:
         """The connection for a new request."""
-        connection = self.connection_to(daemon_address(self.socket))
+        connection = self.connection_to(address_in_environment() if self.address is None else self.address)
         if len(self.connections) > 1:
             self._close_others(connection)
         return connection

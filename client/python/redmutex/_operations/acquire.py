@@ -107,7 +107,7 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     connection = channel.connection
     name = request.wanted.name
     own = None
-    if how is not How.TIMED and request.wait != 0 and channel.n_held_by_process(name):
+    if how is not How.TIMED and request.wait != 0 and channel.is_held_by_process(name):
         own = await own_lock(channel, name, request.caller, request.wanted.take)
     if own:
         request.wait = 0  # still try once, because both locks may be shared
@@ -175,10 +175,12 @@ def locks_that_may_be_stuck(channel: Channel, name: str, me: Caller) -> list[Loc
     """Oldest first. Thousands of other tasks or threads may share the lock, so this leaves out theirs."""
     if me.at_prompt:
         return channel.held_by_process(name)
-    connection = channel.connection
+    process = channel.connection.process
     lock_key = channel.address(), name
-    keys = waiter_keys(me, connection.blocks_thread)
-    locks = [lock for key in keys for lock in connection.process.blocks.get((lock_key, key))]
+    keys = waiter_keys(me, channel.connection.blocks_thread)
+    locks = [lock for key in keys for lock in process.other_blocks.members((lock_key, key))]
+    if first := process.first_blocks.get(lock_key):
+        locks.append(first)
     return sorted(locks, key=lambda lock: lock.granted_ns)
 
 
