@@ -121,3 +121,11 @@ class PlainRun(SuCase):
         self.first.send("")
         self.assert_exits(self.first, 137)
         self.assertFalse(self.is_held("a"))
+
+    def test_server_of_a_script_is_spared_when_its_last_step_is_killed(self) -> None:
+        for shell, start, server in (("sh", "setsid", "a"), ("bash", "setsid ./reset", "b")):
+            self.run_job(shell, "-c", f"{start} ./server {server} & read -r _; sh -c 'kill $$'; exit", steps=server)
+            self.await_searches()
+            self.first.send("")
+            self.assert_exits(self.first, 143)
+            self.assertEqual((self.is_held("a"), self.lives(server)), (False, True))

@@ -48,7 +48,8 @@ static struct exempt {
 } left[LEFT_MAX];
 static size_t n_left;
 
-static bool has_failed; /* see tree_note_failure() */
+static unsigned long long settled; /* detached processes older than this tick are known */
+static bool has_failed;		   /* see tree_note_failure() */
 
 unsigned long long tree_tick_ago(int64_t age_ms)
 {
@@ -326,21 +327,27 @@ static void leave_servers(pid_t command, enum server_scope scope)
 			leave_helpers(left[i].pid, command, scope);
 }
 
+/* True if a signal may have made this orphan, so that its own session proves nothing. */
+static bool is_orphan_of_signal(const struct process *process, enum tree_look look)
+{
+	struct process guard;
+
+	if (look == TREE_ALL || look == TREE_CHILDREN || process->parent != getpid() ||
+	    process_ignores(process, SIGHUP) || process->start >= settled)
+		return false;
+	return look == TREE_AFTER_SIGNAL || !process_read(getpid(), &guard) ||
+	       !server_is_launched(process, &guard, 0);
+}
+
 void tree_leave_detached(pid_t command, enum tree_look look)
 {
-	static unsigned long long settled; /* detached processes older than this tick are known */
-
 	if (look == TREE_CHILDREN)
 		settled = tree_tick_ago(DETACH_MS);
 	search(look != TREE_CHILDREN);
-	for (const struct process *process = members; process < members + n_members; process++) {
-		const bool is_new_orphan =
-			look == TREE_AFTER_SIGNAL && process->parent == getpid() &&
-			!process_ignores(process, SIGHUP) && process->start < settled;
-
-		if (process->pid != command && !process->killed && !is_new_orphan)
+	for (const struct process *process = members; process < members + n_members; process++)
+		if (process->pid != command && !process->killed &&
+		    !is_orphan_of_signal(process, look))
 			leave_if_detached(process);
-	}
 	if (reclaim_interrupted_steps() || has_failed)
 		leave_servers(command, has_failed ? IN_JOB : IN_INTERRUPTED_SESSIONS);
 }

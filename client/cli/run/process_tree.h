@@ -22,6 +22,9 @@ enum tree_look {
 	/* All descendants, after a signal has made new orphans. An orphan is detached only if it
 	 * is too young for the last TREE_CHILDREN search to have found it, or runs under nohup. */
 	TREE_AFTER_SIGNAL,
+	/* The same, but the command has only reported that signal, and may have exited in order.
+	 * So the servers that servers.h recognizes are detached, too. */
+	TREE_AFTER_KILLED_STEP,
 };
 
 /* tree_tick_ago - the `start` of a process that is @age_ms old */
