@@ -356,7 +356,12 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
         "examples/shop/orders.py",
     ],
     "it needs Docker, and has the same mount and command as jobs_bwrap": [(JOBS, "^docker run")],
-    "it needs systemd, as in tests/systemd": [(UNITS, r"^\[Unit\]"), "examples/systemd/nightly.timer"],
+    "it needs systemd, as in tests/systemd": [
+        (UNITS, r"^\[Unit\]"),
+        "examples/systemd/nightly.timer",
+        "examples/systemd/reboot-*",
+        "examples/systemd/session.conf",
+    ],
     "tests/systemd/install.sh runs it without systemd": [(SERVICE, "^socket_group")],
     "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
     "it is the screen of service_cron and its alert": [

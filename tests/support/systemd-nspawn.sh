@@ -20,8 +20,8 @@
 set -euo pipefail
 export LC_ALL=C
 
-# The whole test has 900 seconds.
-[ -n "${NSPAWN_LIMITED:-}" ] || NSPAWN_LIMITED=yes exec timeout --kill-after=5 900 "$0" "$@"
+# The whole test has 20 minutes.
+[ -n "${NSPAWN_LIMITED:-}" ] || NSPAWN_LIMITED=yes exec timeout --kill-after=5 1200 "$0" "$@"
 
 build=$PWD
 cache=${NSPAWN_CACHE:-$build/nspawn}
@@ -223,12 +223,13 @@ fail()
 	exit 1
 }
 
-# await WHAT COMMAND...: until it is so, for 20 s
+# await WHAT COMMAND...: until it is so, for $await_seconds
+await_seconds=20
 await()
 {
 	local what=$1 i
 	shift
-	for ((i = 0; i < 200; i++)); do
+	for ((i = 0; i < await_seconds * 10; i++)); do
 		if "$@"; then
 			return 0
 		fi
@@ -312,17 +313,22 @@ enter_own_cgroup()
 	done
 }
 
-# With a network of its own: it needs none.
-boot()
+# With a network of its own: it needs none. Its console is read, or systemd would block during a long shutdown.
+power_on()
 {
 	echo "$host_name" >"$root/etc/hostname"
 	(
 		enter_own_cgroup
 		exec systemd-nspawn --quiet --directory="$root" --boot --register=no --keep-unit \
-			--console=passive --private-network --link-journal=no --settings=no \
+			--console=read-only --private-network --link-journal=no --settings=no \
 			--bind="$shared:/srv/shared"
 	) </dev/null >"$cache/boot.log" 2>&1 &
 	nspawn=$!
+}
+
+boot()
+{
+	power_on
 	await "booting" is_booted
 }
 
@@ -356,7 +362,7 @@ ok "booted"
 if [ $# = 0 ]; then
 	set -- service restart user url samples schedule boot
 	# The root for the packages has neither Python nor a compiler.
-	[ -n "${DEBS:-}" ] || set -- "$@" shutdown rebooting
+	[ -n "${DEBS:-}" ] || set -- "$@" shutdown drain_unit rebooting
 fi
 for part; do
 	# shellcheck source=/dev/null

@@ -58,6 +58,17 @@ fi
 inside zcat /usr/share/doc/redmutexd/NEWS.Debian.gz | grep '^redmutexd (' >/dev/null || fail "the package has no NEWS"
 ok "package: it has the upgrade steps for apt-listchanges"
 
+inside systemctl --quiet is-enabled redmutex-drain.service && fail "the package enables redmutex-drain.service"
+is_state redmutex-drain.service inactive || fail "the package starts redmutex-drain.service"
+inside systemctl enable --quiet --now redmutex-drain.service
+upgrade_in_place next
+is_state redmutex-drain.service active || fail "the upgrade has stopped redmutex-drain.service"
+inside systemctl --quiet is-enabled redmutex-drain.service || fail "the upgrade has disabled redmutex-drain.service"
+has_journal drain && fail "the upgrade has drained the host"
+install_package this
+inside systemctl disable --quiet --now redmutex-drain.service
+ok "package: redmutex-drain.service is left to the administrator, and an upgrade drains nothing"
+
 # A library and redmutex(1) are other files now. needrestart(1) restarts whatever uses those before.
 begin_job backup
 job_pid=$(inside systemctl show --value --property=MainPID "$job")
@@ -129,11 +140,14 @@ remove_packages()
 		install_package this
 		is_installed
 	fi
-	inside dpkg --remove redmutexd >"$cache/install.log" 2>&1 || {
+	inside systemctl enable --quiet --now redmutex-drain.service
+	begin_job backup
+	inside timeout 60 dpkg --remove redmutexd >"$cache/install.log" 2>&1 || {
 		cat "$cache/install.log"
 		fail "dpkg --remove"
 	}
 	is_state redmutexd.service active && fail "a removed daemon runs"
+	has_journal drain && fail "the removal has drained the host"
 	[ -e "$root$conf" ] || fail "the configuration was removed"
 	inside dpkg --purge redmutexd >"$cache/install.log" 2>&1 || {
 		cat "$cache/install.log"
@@ -143,5 +157,9 @@ remove_packages()
 		/etc/needrestart/conf.d/redmutexd.conf "$daemon"; do
 		inside test ! -e "$path" || fail "$path is left after a purge"
 	done
-	ok "package: nothing is left of it"
+	inside test ! -L /etc/systemd/system/multi-user.target.wants/redmutex-drain.service ||
+		fail "redmutex-drain.service stays enabled after a purge"
+	inside systemctl poweroff
+	await_power_off 0
+	ok "package: nothing is left of it, and the host shuts down"
 }

@@ -19,7 +19,8 @@ command -v systemd-analyze >/dev/null || {
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
-for unit in redmutexd.service redmutexd.socket; do
+cp "$srcdir/systemd/redmutex-jobs.target" "$tmp"
+for unit in redmutexd.service redmutexd.socket redmutex-drain.service; do
 	sed -e "s|@bindir@|$PWD/client|g" -e "s|@sbindir@|$PWD/daemon|g" -e "s|@sysconfdir@|/etc|g" \
 		-e "s|@pkglibexecdir@|$(realpath "$srcdir/systemd")|g" "$srcdir/systemd/$unit.in" >"$tmp/$unit"
 done
@@ -32,12 +33,12 @@ if grep -rn '@[a-z]*@' "$tmp"; then
 	exit 1
 fi
 # Complaints about other units of this machine do not count.
-systemd-analyze verify --man=no "$tmp/redmutexd.service" "$tmp/redmutexd.socket" \
+systemd-analyze verify --man=no "$tmp"/redmutex* \
 	>"$tmp/verify" 2>&1 || {
 	cat "$tmp/verify"
 	exit 1
 }
-if grep redmutexd "$tmp/verify"; then
+if grep redmutex "$tmp/verify"; then
 	exit 1
 fi
 XDG_RUNTIME_DIR=$tmp systemd-analyze --user verify --man=no "$tmp"/user/redmutexd.* \
