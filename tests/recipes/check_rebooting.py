@@ -10,7 +10,7 @@ import signal
 from typing import Any
 
 from url_case import PYTHON, Holder, world
-from versions import has_node
+from versions import NO_NODE, has_node
 
 from recipe_case import PROJECT, RecipeCase
 from recipes import RECIPES, block, quote
@@ -153,16 +153,22 @@ class Rebooting(RecipeCase):
         self.run_on("a", DRAIN)
         self.assertRegex(self.run_on("a", f"{CHECK.strip()} || echo failed"), "^WARNING: .*drain.*\nfailed")
 
-    def test_the_sample_workers_survive_a_drained_host(self) -> None:
+    def on_drained_host(self, script: str) -> str:
         self.start_service("[mutex *]\nurl = redis://example.org\nkey = {name}\n")
         self.shell(DRAIN)
+        return self.shell(script)
+
+    def test_the_python_worker_survives_a_drained_host(self) -> None:
         task = "import prefork_worker; print(prefork_worker.skip_if_running('a'))"
-        printed = self.shell(f"cd {world.SRCDIR}/examples/python && {PYTHON} -B -c {shlex.quote(task)}")
-        self.assertEqual(printed, "a must be queued again\n")
-        if has_node():
-            example = block("doc/node.md", 'import { lock } from "redmutex";\n\nawait lock("nightly", { wait: 0')
-            printed = self.shell(f"node --input-type=module -e {shlex.quote(example)}")
-            self.assertEqual(printed, "try again later\n")
+        script = f"cd {world.SRCDIR}/examples/python && {PYTHON} -B -c {shlex.quote(task)}"
+        self.assertEqual(self.on_drained_host(script), "a must be queued again\n")
+
+    def test_the_node_example_survives_a_drained_host(self) -> None:
+        if not has_node():
+            self.skipTest(NO_NODE)
+        example = block("doc/node.md", 'import { lock } from "redmutex";\n\nawait lock("nightly", { wait: 0')
+        script = f"node --input-type=module -e {shlex.quote(example)}"
+        self.assertEqual(self.on_drained_host(script), "try again later\n")
 
     def test_without_a_drain_the_other_host_repeats_the_job(self) -> None:
         self.start_on("a", NIGHTLY).expect("working")
