@@ -11,7 +11,7 @@
 # The part `install` runs alone: it tests scripts/install, and so needs a container without redmutexd.
 #
 # mmdebstrap makes the container once, which needs the network, and it is kept in the build directory or in
-# $NSPAWN_CACHE. That takes two minutes, and the test about five more, so `make check` leaves it out.
+# $NSPAWN_CACHE. That takes two minutes, and the test about ten more, so `make check` leaves it out.
 # `make check-systemd` and .ci/run run it.
 #
 # $CODENAME: the container's Debian release, which is the host's by default. A build of Debian 12 also runs on trixie.
