@@ -4,7 +4,6 @@
 
 #include "machine.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -654,19 +653,13 @@ static void run(struct machine *machine)
 
 int main(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{"seeds", required_argument, NULL, 's'},
-		{"trace", no_argument, NULL, 't'},
-		{0},
-	};
 	uint64_t from = 1, to = 200, n_grants = 0, n_large_grants = 0, n_reservations = 0;
 	bool verbose = false, is_valid = true;
-	int option;
 
-	while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
-		if (option == 's')
-			is_valid &= sscanf(optarg, "%" SCNu64 "-%" SCNu64, &from, &to) == 2;
-		else if (option == 't')
+	for (int i = 1; i < argc; i++) {
+		if (strcmp(argv[i], "--seeds") == 0 && i + 1 < argc)
+			is_valid &= sscanf(argv[++i], "%" SCNu64 "-%" SCNu64, &from, &to) == 2;
+		else if (strcmp(argv[i], "--trace") == 0)
 			verbose = true;
 		else
 			is_valid = false;
