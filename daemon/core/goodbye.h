@@ -19,7 +19,7 @@ void lock_give_up(struct lock *lock);
  * do the leases of nested locks, on which other clients rely.
  */
 void lock_cut_lease(struct lock *lock);
-/* Cuts all locks to SHUTDOWN_TTL_MS, but for detached ones and their parents. Children follow. */
+/* Cuts all but detached locks to SHUTDOWN_TTL_MS, or to what a detached lock in them needs. */
 void mutex_expect_shutdown(struct mutex *mutex);
 /* Does what lock_cut_lease() does to the lock that an ACQUIRE is about to ask for. */
 void request_cut_lease(const struct mutex *mutex, struct lock_request *request);

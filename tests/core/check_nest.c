@@ -403,6 +403,47 @@ START_TEST(shutdown_spares_the_parent_of_a_detached_lock)
 }
 END_TEST
 
+/* Confirms the next renewal. Return: its ttl. */
+static int64_t confirm_renewal_ms(void)
+{
+	const int64_t ttl_ms = world_expect(STORE_EXTEND)->ttl_ms;
+
+	world_reply(STORE_EXTEND, STORE_OK);
+	return ttl_ms;
+}
+
+START_TEST(shutdown_keeps_a_parent_only_for_the_lease_of_a_detached_lock)
+{
+	const bool ends_first = _i & 1;
+	const int64_t ttl_ms = _i & 2 ? 30000 : 1200000;
+	int64_t end_us;
+
+	client_of(2)->holder.kind = HOLDER_NOBODY;
+	nest_for_an_hour();
+	NEST(2, 1, .options.ttl_ms = ttl_ms);
+	end_us = lock_end_us(mutex_lock_of(world_mutex(), call_of(2)->token));
+	if (ends_first)
+		release_lock(0);
+	table_expect_shutdown(table);
+	ck_assert_int_eq(confirm_renewal_ms(), max_i64(ttl_ms, SHUTDOWN_TTL_MS));
+	ck_assert_int_eq(lock_end_us(mutex_lock_of(world_mutex(), call_of(2)->token)), end_us);
+	world_forget();
+}
+END_TEST
+
+START_TEST(parent_that_ends_during_a_shutdown_is_renewed_for_a_detached_lock)
+{
+	client_of(1)->holder.kind = HOLDER_NOBODY;
+	world_hold_ttl(call_of(0), client_of(0), 3000, true);
+	NEST(1, 0, .options.ttl_ms = 3600000);
+	table_expect_shutdown(table);
+	release_lock(0);
+	world_pass_ms(1000);
+	ck_assert_int_ge(confirm_renewal_ms(), 3599000);
+	world_forget();
+}
+END_TEST
+
 START_TEST(long_hold_keeps_a_lock_through_an_outage)
 {
 	const struct lock_options options = {.renew = true, .stoppable = true, .hold_ms = 20000};
@@ -486,6 +527,9 @@ int main(void)
 	tcase_add_test(tc, an_ended_parent_is_renewed_with_the_lease_of_its_children);
 	tcase_add_loop_test(tc, shutdown_shortens_the_key_of_an_ended_parent, 0, 2);
 	tcase_add_loop_test(tc, shutdown_spares_the_parent_of_a_detached_lock, 0, 2);
+	tcase_add_loop_test(tc, shutdown_keeps_a_parent_only_for_the_lease_of_a_detached_lock, 0,
+			    4);
+	tcase_add_test(tc, parent_that_ends_during_a_shutdown_is_renewed_for_a_detached_lock);
 	tcase_add_test(tc, long_hold_keeps_a_lock_through_an_outage);
 	tcase_add_test(tc, only_the_locks_of_a_job_remember_its_command);
 	tcase_add_test(tc, child_expires_only_with_an_unrenewed_lease);
