@@ -63,7 +63,9 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 	const int64_t now_us = mutex_now_us(slot->mutex);
 	const struct lease lease = lease_make(now_us, ttl_ms * MS_US);
 
-	holder_restart_unseen(lock->owner, now_us);
+	/* This prolongs all renewed locks of the holder, and a fixed lease does not need it. */
+	if (lock->renew)
+		holder_restart_unseen(lock->owner, now_us);
 	if (lock->parent || is_covered(lock, &lease)) {
 		lock_set_lease(lock, &lease);
 		lock->expiring_sent = false;
