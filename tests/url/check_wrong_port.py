@@ -24,6 +24,7 @@ class Port(Mock):
     def __init__(self, answer: bytes, address: tuple[str, int] = ("127.0.0.1", WRONG_PORT), is_busy: bool = False):
         self.answer = answer
         self.is_busy = is_busy
+        self.start_of_handshake = b""
         self.received: list[bytes] = []
         self.waiting = contextlib.ExitStack()
         super().__init__(socket.create_server(address), self.accept)
@@ -36,6 +37,8 @@ class Port(Mock):
                 self.received.append(data)
                 peer.sendall(self.answer)
                 peer.close()
+            else:
+                peer.sendall(self.start_of_handshake)
 
     def end(self) -> None:
         super().end()
@@ -98,6 +101,14 @@ class WrongPort(WrongPortCase):
             url = f"rediss://app:{PASSWORD}@127.0.0.{number}:{WRONG_PORT}?connect_timeout_ms=200"
             self.assertIn("no TLS handshake", self.command("ping", url=url, status=69).stderr)
             self.assertEqual(port.received, [PING])
+
+    def test_port_with_and_without_tls_may_stall_in_a_handshake(self) -> None:
+        self.require_tls()
+        port = Port(b"+PONG\r\n", is_busy=True)
+        port.start_of_handshake = b"\x16\x03\x03"
+        url = f"rediss://127.0.0.1:{WRONG_PORT}?connect_timeout_ms=1000"
+        self.assertIn("no TLS handshake", self.command("ping", url=url, status=69).stderr)
+        self.assertEqual(port.received, [])
 
     def test_proxy_that_hangs_up_is_a_late_redis(self) -> None:
         port = Port(b"")

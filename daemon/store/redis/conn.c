@@ -663,6 +663,13 @@ static void plain_probe_closed(struct conn *, const char *)
 {
 }
 
+/* A port that has begun a handshake has TLS, even if it also serves clients without it. */
+static bool conn_may_be_at_plain_port(const struct conn *conn)
+{
+	return conn->state == CONN_SECURING && conn->host && !conn->established_us &&
+	       tls_peer_is_silent(conn->session);
+}
+
 /*
  * Redis takes a TLS handshake for an unfinished command, and stays silent. Only a PING without TLS
  * tells it from a slow server. That connection never gets the password.
@@ -748,8 +755,7 @@ static void conn_time_out(struct conn *conn)
 	if (conn->probed)
 		return; /* a probe waits until it is replaced */
 	conn_restart_timeout(conn);
-	if (conn->state == CONN_SECURING && conn->host && !conn->established_us &&
-	    !conn->is_overdue)
+	if (conn_may_be_at_plain_port(conn) && !conn->is_overdue)
 		conn_open_plain_probe(conn);
 	is_probe_due = conn_note_timeout(conn);
 	if (conn->class->gives_up && conn->class->gives_up(conn))

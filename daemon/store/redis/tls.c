@@ -521,6 +521,11 @@ bool tls_peer_is_plain(const struct tls_session *session)
 	       (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_PACKET_LENGTH_TOO_LONG);
 }
 
+bool tls_peer_is_silent(const struct tls_session *session)
+{
+	return BIO_number_read(SSL_get_rbio(session->ssl)) == 0;
+}
+
 bool tls_failure(const struct tls_session *session, char *why, size_t size, bool *lasting)
 {
 	const int system_error = errno;

@@ -82,5 +82,7 @@ TLS_FUNCTION bool tls_failure(const struct tls_session *session, char *why, size
 			      bool *lasting);
 /* tls_peer_is_plain - true if the handshake has failed since the server replied without TLS */
 TLS_FUNCTION bool tls_peer_is_plain(const struct tls_session *session);
+/* tls_peer_is_silent - true if no byte of the server's has been read yet */
+TLS_FUNCTION bool tls_peer_is_silent(const struct tls_session *session);
 
 #endif
