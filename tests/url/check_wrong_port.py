@@ -78,6 +78,8 @@ class WrongPort(WrongPortCase):
         for url in (
             f"redis://cache.test:{WRONG_PORT}",
             f"redis-cluster://{','.join(addresses)}",
+            f"redis-sentinel://{','.join(addresses)}/locks",
+            f"redis-sentinel://cache.test:{WRONG_PORT}/locks",
             " ".join(f"redis://{address}" for address in addresses),
         ):
             self.assert_fails(self.waiter(url), "not a Redis server")
@@ -132,6 +134,13 @@ class WrongPort(WrongPortCase):
             self.holders.append(job)
         world.until("several rounds", lambda: len(port.received) > 6)
         self.assertEqual([job.process.poll() for job in self.holders], [None, None])
+
+    def test_another_sentinel_may_be_late(self) -> None:
+        port = Port(HTTP)
+        holder = self.waiter(f"redis-sentinel://127.0.0.1:{WRONG_PORT},127.0.0.1:26379/locks")
+        world.until("several attempts", lambda: len(port.received) > 4)
+        world.Sentinel("port 26379", "bind 127.0.0.1", f"sentinel monitor locks 127.0.0.1 {PORT} 1")
+        holder.expect("ok")
 
     def test_port_that_has_served_is_in_an_outage(self) -> None:
         holder = self.holder(client="python")

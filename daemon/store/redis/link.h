@@ -76,8 +76,10 @@ struct link_class {
 	 * Called before each attempt to connect.
 	 * Return: the address, borrowed until the next call, or NULL if it is not known. In that
 	 * case @why is set to the reason, or to NULL if the address will be known in a moment.
+	 * @lasting is set if that reason lasts until an administrator acts.
 	 */
-	const struct conn_address *(*where)(const struct link_setup *setup, const char **why);
+	const struct conn_address *(*where)(const struct link_setup *setup, const char **why,
+					    bool *lasting);
 	/* Return: why the server of link->shake must not be used, or NULL. May be NULL. */
 	const char *(*check)(struct link *link);
 	/* Is any link to the server up? */

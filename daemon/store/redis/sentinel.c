@@ -225,13 +225,23 @@ void sentinel_warnings(struct sentinel *sentinel, const struct store *store, sto
 
 /* ------------------------------------------------------------------ the master */
 
-const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why)
+static bool sentinel_has_only_foreign_peers(const struct sentinel *sentinel)
+{
+	for (unsigned i = 0; i < sentinel->n_peers; i++)
+		if (!sentinel->peers[i]->is_foreign)
+			return false;
+	return true;
+}
+
+const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why,
+					  bool *lasting)
 {
 	const bool is_open = choice_awaits_opinion(sentinel->opinions, sentinel->n_peers);
 
 	if (sentinel->choice.is_made)
 		return &sentinel->address;
 	*why = is_open || !*sentinel->why ? NULL : sentinel->why;
+	*lasting = sentinel_has_only_foreign_peers(sentinel);
 	return NULL;
 }
 

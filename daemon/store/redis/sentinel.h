@@ -36,9 +36,11 @@ void sentinel_free(struct sentinel *sentinel);
  * sentinel_where - the address of the master
  *
  * Return: the address, borrowed until the next tick, or NULL if it is not known. In that case *why
- * is set to the reason, or to NULL if the address will be known in a moment.
+ * is set to the reason, or to NULL if the address will be known in a moment. *lasting is
+ * set if all sentinels answer in another protocol.
  */
-const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why);
+const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why,
+					  bool *lasting);
 
 /*
  * sentinel_check_server - is the server at that address the one that the sentinels mean?

@@ -38,6 +38,7 @@ static void peer_lose_opinion(struct sentinel_peer *peer, const char *why)
 {
 	const bool is_vacant = peer->is_further && !peer->ask.established_us;
 
+	peer->is_foreign = peer->ask.is_foreign && peer->ask.lasting;
 	peer->opinion->state = is_vacant ? OPINION_VACANT : OPINION_MISSING;
 	peer_report_failure(peer, why);
 }
@@ -171,6 +172,7 @@ static void ask_reply(struct conn *conn, const redisReply *reply)
 	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
 	const bool is_error = reply->type == REDIS_REPLY_ERROR;
 
+	peer->is_foreign = false;
 	/* The sentinel may answer an error, such as "ERR No such master with that name". */
 	if (is_error && (peer->step == STEP_ADDRESS || peer->step == STEP_MASTER))
 		peer_report_failure(peer, reply->str);

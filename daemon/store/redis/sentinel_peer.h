@@ -60,7 +60,8 @@ struct sentinel_peer {
 	int64_t asked_us;	 /* when the last question was sent */
 	bool is_wanted;		 /* peer_ask_soon() was called since then */
 	bool denies_view;	 /* the sentinel has refused the last view */
-	bool deaf_told;		 /* it was logged that the sentinel refuses SUBSCRIBE */
+	bool is_foreign; /* the port has last answered in another protocol, and never served */
+	bool deaf_told;	 /* it was logged that the sentinel refuses SUBSCRIBE */
 	struct log_throttle log_throttle;
 };
 

@@ -308,12 +308,13 @@ static bool watcher_settle(struct watcher *watcher, struct watcher_channel *chan
 static void watcher_connect(struct watcher *watcher)
 {
 	const char *why;
+	bool lasting;
 	const struct conn_address *address;
 
 	/* Messages are useless without a link, whose handshake must not queue behind this one. */
 	if (!watcher->setup->class->is_up(watcher->setup))
 		return;
-	address = watcher->setup->class->where(watcher->setup, &why);
+	address = watcher->setup->class->where(watcher->setup, &why, &lasting);
 	if (address)
 		conn_open(&watcher->conn, address, watcher->setup->connect_timeout_ms);
 	else
