@@ -29,6 +29,7 @@ static int64_t peer_now_us(const struct sentinel_peer *peer)
 /* Reports the reason for which the sentinel does not name the master, and logs it once. */
 static void peer_report_failure(struct sentinel_peer *peer, const char *why)
 {
+	peer->is_foreign = peer->ask.is_foreign && peer->ask.lasting;
 	if (log_throttle_note(&peer->log_throttle, why, peer_now_us(peer)))
 		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, why);
 	peer->setup->class->failed(peer, why);
@@ -38,7 +39,6 @@ static void peer_lose_opinion(struct sentinel_peer *peer, const char *why)
 {
 	const bool is_vacant = peer->is_further && !peer->ask.established_us;
 
-	peer->is_foreign = peer->ask.is_foreign && peer->ask.lasting;
 	peer->opinion->state = is_vacant ? OPINION_VACANT : OPINION_MISSING;
 	peer_report_failure(peer, why);
 }
