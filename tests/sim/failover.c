@@ -3,10 +3,12 @@
  * The rule of store/redis/replica_rule.h, with a master, its replicas, the judges and some daemons.
  *
  * A run has bursts of faults with calm times between them. In the last burst, a replica is
- * promoted, after the master has died or was cut off, or by force. Two things are checked:
+ * promoted, after the master has died or was cut off, or by force. Three things are checked:
  *
  * - The promoted replica has each lock that the old master has granted or renewed, before or after
  *   the promotion. Otherwise the new master would grant that lock again.
+ * - Soon after the judges have lost the master, it grants nothing that a known replica lacks,
+ *   even a dead one. That replica may have started again beyond a split.
  * - In a calm time, no lock fails, however many replicas are dead.
  *
  * The faults stay within what safety.md calls safe. No lag lasts for REPLICA_PATIENCE_S, and the
@@ -36,6 +38,7 @@ constexpr int64_t BURST_MAX_US = 20 * SECOND_US;    /* less than REPLICA_PATIENC
 constexpr int64_t SETTLED_US = 8 * SECOND_US;	    /* after this much calm, locks must work */
 constexpr int64_t REPL_TIMEOUT_US = 60 * SECOND_US; /* the master then drops a silent replica */
 constexpr int64_t LOADING_US = SECOND_US;	    /* the last part of a copy */
+constexpr int64_t UNVOUCHED_US = 10 * SECOND_US;    /* how long a master goes on without judges */
 /* No judge misses a silent replica sooner: a cluster's masters need 1 s, and a sentinel 5 s. */
 constexpr int64_t NOTICE_MIN_US = SECOND_US;
 
@@ -66,7 +69,7 @@ struct daemon {
 	unsigned n_known;
 	struct opinion opinion;
 	bool is_asking;
-	int64_t next_lock_us, next_probe_us;
+	int64_t counted_us, next_lock_us, next_probe_us;
 
 	/* The open lock, if written_us is not 0. */
 	int64_t written_us;
@@ -245,7 +248,7 @@ static void daemon_consult(struct world *world, struct daemon *daemon)
 	if (daemon->rule.n_needed != n_before)
 		trace(world, "daemon %td: N falls to %u", daemon - world->daemons,
 		      daemon->rule.n_needed);
-	else if (replica_rule_wants_verdict(&daemon->rule, world->now_us, &since_us))
+	if (replica_rule_wants_verdict(&daemon->rule, world->now_us, &since_us))
 		daemon->is_asking = true;
 }
 
@@ -256,6 +259,7 @@ static void daemon_count(struct world *world, struct daemon *daemon)
 	replica_rule_take_known(&daemon->rule, daemon->n_known, world->now_us);
 	replica_rule_take_counts(&daemon->rule, &counts, world->now_us);
 	daemon_consult(world, daemon);
+	daemon->counted_us = world->now_us;
 	daemon->next_probe_us = world->now_us + 2 * SECOND_US + up_to(world, 2 * SECOND_US);
 }
 
@@ -267,6 +271,7 @@ static void daemon_start(struct world *world, struct daemon *daemon)
 	trace(world, "daemon %td starts", daemon - world->daemons);
 	*daemon = (struct daemon){
 		.pause_max_us = pauses_us[up_to(world, ARRAY_SIZE(pauses_us) - 1)],
+		.counted_us = world->now_us,
 		.reaches_judges = one_in(world, 2),
 		.n_known = judges_n_known(world), /* even a judge that is cut off knows them */
 	};
@@ -291,7 +296,7 @@ static void daemon_wait(struct world *world, struct daemon *daemon, bool is_repe
 
 static void daemon_write_lock(struct world *world, struct daemon *daemon)
 {
-	const bool is_census_due = world->now_us - daemon->rule.counted_us >= SECOND_US;
+	const bool is_census_due = world->now_us - daemon->counted_us >= SECOND_US;
 
 	daemon->written_us = world->now_us;
 	replica_rule_take_known(&daemon->rule, daemon->n_known, world->now_us);
@@ -317,6 +322,9 @@ static bool may_wait_for_silent(struct world *world, const struct daemon *daemon
 
 static void daemon_end_lock(struct world *world, struct daemon *daemon, bool is_granted)
 {
+	if (is_granted && daemon->written_us > world->vouched_until_us + UNVOUCHED_US &&
+	    master_n_confirmed(world, daemon->written_us) < daemon->n_known)
+		fail(world, "a master that is cut off goes on without a replica");
 	if (is_granted)
 		world->last_grant_us = max_i64(world->last_grant_us, daemon->written_us);
 	else if (daemon->written_us - SETTLED_US >= world->calm_since_us &&
@@ -422,7 +430,7 @@ static void split(struct world *world, const struct replica *successor, bool res
 			replica->is_listed = false;
 	}
 	if (resets)
-		world->vouched_until_us = 0;
+		world->vouched_until_us = world->now_us - 1;
 }
 
 /* @spared: in the last burst, the replica that will be promoted; otherwise NULL */

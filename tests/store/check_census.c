@@ -203,6 +203,49 @@ START_TEST(idle_daemon_stops_counting_and_needs_a_new_verdict)
 }
 END_TEST
 
+/* Return: a rule whose judges have vouched, at @now_us, for a master without its replica. */
+static struct replica_rule rule_without_replica(int64_t now_us)
+{
+	struct replica_rule rule;
+	int64_t since_us;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &(struct replica_counts){0}, 1,
+			  now_us - 9 * SECOND_US);
+	ck_assert(replica_rule_wants_verdict(&rule, now_us, &since_us));
+	replica_rule_take_verdict(&rule, 0, now_us);
+	return rule;
+}
+
+START_TEST(verdict_lasts_for_ten_seconds)
+{
+	const int64_t now_us = 100 * SECOND_US;
+	struct replica_rule rule = rule_without_replica(now_us);
+
+	replica_rule_take_known(&rule, 1, now_us + 10 * SECOND_US);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 0);
+	ck_assert(replica_rule_doubts_counts(&rule));
+	replica_rule_take_known(&rule, 1, now_us + 10 * SECOND_US + 1);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
+}
+END_TEST
+
+START_TEST(verdict_is_renewed_every_two_seconds)
+{
+	int64_t now_us = 100 * SECOND_US, since_us;
+	struct replica_rule rule = rule_without_replica(now_us);
+
+	for (int i = 0; i < 10; i++) {
+		now_us += 2 * SECOND_US;
+		ck_assert(!replica_rule_wants_verdict(&rule, now_us - 1, &since_us));
+		replica_rule_take_known(&rule, 1, now_us);
+		ck_assert_uint_eq(replica_rule_n_required(&rule), 0);
+		ck_assert(replica_rule_wants_verdict(&rule, now_us, &since_us));
+		ck_assert_int_eq(since_us, now_us);
+		replica_rule_take_verdict(&rule, 0, now_us);
+	}
+}
+END_TEST
+
 START_TEST(first_verdicts_that_keep_a_lost_replica_get_no_pause)
 {
 	const struct replica_counts none = {0};
@@ -265,6 +308,8 @@ int main(void)
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);
 	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);
 	tcase_add_test(tcase, idle_daemon_stops_counting_and_needs_a_new_verdict);
+	tcase_add_test(tcase, verdict_lasts_for_ten_seconds);
+	tcase_add_test(tcase, verdict_is_renewed_every_two_seconds);
 	tcase_add_test(tcase, first_verdicts_that_keep_a_lost_replica_get_no_pause);
 	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
 	suite_add_tcase(suite, tcase);

@@ -10,8 +10,10 @@
 constexpr int64_t SLICE_US = 100 * MS_US;
 /* The longest WAIT without judges. */
 constexpr int64_t OPTIONAL_US = 400 * MS_US;
-/* A replica may have come and gone between two counts that are further apart. */
-constexpr int64_t WATCHED_US = 10 * SECOND_US;
+/* How long a verdict lets locks do without a replica. That spans two pauses between probes. */
+constexpr int64_t VOUCHED_US = 10 * SECOND_US;
+/* At this age, a verdict is renewed. */
+constexpr int64_t RENEWAL_US = 2 * SECOND_US;
 /* A daemon without locks for this long is idle. One with a job each minute is not. */
 constexpr int64_t IDLE_US = 90 * SECOND_US;
 /* What the judges said longer ago does not count. */
@@ -36,6 +38,17 @@ static unsigned n_unexcused(const struct replica_counts *counts)
 	return counts->n_listed - counts->n_excused;
 }
 
+/* Return: the number of replicas that locks wait for without a verdict. */
+static unsigned n_all(const struct replica_rule *rule)
+{
+	return (unsigned)max_i64(rule->n_known, n_unexcused(&rule->counts));
+}
+
+bool replica_rule_misses_replicas(const struct replica_rule *rule)
+{
+	return rule->mode == REPLICAS_JUDGED && rule->n_needed < n_all(rule);
+}
+
 static void set_needed(struct replica_rule *rule, unsigned n)
 {
 	rule->n_needed = n;
@@ -51,11 +64,6 @@ static void raise_to(struct replica_rule *rule, unsigned n)
 		set_needed(rule, n);
 }
 
-static bool has_lost_track(const struct replica_rule *rule, int64_t now_us)
-{
-	return now_us - rule->counted_us > WATCHED_US;
-}
-
 void replica_rule_init_fixed(struct replica_rule *rule, unsigned n_needed)
 {
 	*rule = (struct replica_rule){.mode = REPLICAS_FIXED, .n_needed = n_needed};
@@ -64,7 +72,7 @@ void replica_rule_init_fixed(struct replica_rule *rule, unsigned n_needed)
 void replica_rule_init(struct replica_rule *rule, enum replica_mode mode,
 		       const struct replica_counts *counts, unsigned n_known, int64_t now_us)
 {
-	*rule = (struct replica_rule){.mode = mode, .counted_us = now_us, .used_us = now_us};
+	*rule = (struct replica_rule){.mode = mode, .used_us = now_us};
 	replica_rule_take_known(rule, n_known, now_us);
 	replica_rule_take_counts(rule, counts, now_us);
 	rule->joined_us = 0;
@@ -74,22 +82,28 @@ void replica_rule_init(struct replica_rule *rule, enum replica_mode mode,
 
 void replica_rule_take_known(struct replica_rule *rule, unsigned n_known, int64_t now_us)
 {
+	const bool has_grown = n_known > rule->n_known;
+
 	if (rule->mode != REPLICAS_JUDGED)
 		return;
-	if (n_known > rule->n_known || has_lost_track(rule, now_us))
-		raise_to(rule, n_known);
 	rule->n_known = n_known;
+	if (has_grown || now_us - rule->vouched_us > VOUCHED_US)
+		raise_to(rule, n_all(rule));
 }
 
 static void judged_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
 			       int64_t now_us)
 {
+	const bool are_others = counts->unexcused_hash != rule->counts.unexcused_hash;
+
 	/* WAIT only counts, so a newcomer's confirmation could pass for that of another replica. */
-	if (counts->unexcused_hash != rule->counts.unexcused_hash || has_lost_track(rule, now_us)) {
+	if (are_others) {
 		raise_to(rule, n_unexcused(counts));
 		raise_to(rule, rule->n_known);
-		rule->asked_us = 0; /* earlier words of the judges were about other replicas */
 	}
+	/* What the judges have said so far was about other replicas. */
+	if (are_others || counts->n_in_step < rule->counts.n_in_step)
+		rule->asked_us = 0;
 	if (n_unexcused(counts) > n_unexcused(&rule->counts)) {
 		rule->joined_us = now_us;
 		rule->short_us = 0; /* the newcomer gets the full patience */
@@ -118,19 +132,19 @@ void replica_rule_take_counts(struct replica_rule *rule, const struct replica_co
 	else if (rule->mode == REPLICAS_OPTIONAL)
 		optional_take_counts(rule, counts);
 	rule->counts = *counts;
-	rule->counted_us = now_us;
 }
 
 bool replica_rule_doubts_counts(const struct replica_rule *rule)
 {
-	return rule->mode == REPLICAS_JUDGED && rule->counts.n_excused > 0;
+	return replica_rule_misses_replicas(rule) ||
+	       (rule->mode == REPLICAS_JUDGED && rule->counts.n_excused > 0);
 }
 
 bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us)
 {
 	/* A slow replica stays left out, or the next lock would wait for REPLICA_PATIENCE_S. */
 	if (now_us - rule->used_us > IDLE_US && !rule->retry_us)
-		raise_to(rule, rule->n_known);
+		raise_to(rule, n_all(rule));
 	return replica_rule_misses_replicas(rule);
 }
 
@@ -205,7 +219,8 @@ static void note_shortfall(struct replica_rule *rule, unsigned n_confirmed, int6
 static void note_success(struct replica_rule *rule, unsigned n_confirmed, int64_t took_us)
 {
 	rule->is_short = false;
-	rule->asked_us = 0;
+	if (!replica_rule_misses_replicas(rule))
+		rule->asked_us = 0;
 	rule->n_unpaused = 0;
 	rule->took_us = max_i64(took_us, 1);
 	if (took_us < SLICE_US && !rule->retry_us)
@@ -240,11 +255,17 @@ static bool has_lost_patience(const struct replica_rule *rule, int64_t now_us)
 	       rule->short_us >= REPLICA_PATIENCE_S * SECOND_US;
 }
 
+static bool is_renewal_due(const struct replica_rule *rule, int64_t now_us)
+{
+	return replica_rule_misses_replicas(rule) && now_us - rule->vouched_us >= RENEWAL_US;
+}
+
 bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64_t *since_us)
 {
 	if (rule->mode != REPLICAS_JUDGED)
 		return false;
-	if (rule->counts.n_in_step >= rule->n_needed && !has_lost_patience(rule, now_us))
+	if (rule->counts.n_in_step >= rule->n_needed && !has_lost_patience(rule, now_us) &&
+	    !is_renewal_due(rule, now_us))
 		return false;
 	if (!rule->asked_us || now_us - rule->asked_us > VERDICT_US)
 		rule->asked_us = now_us;
@@ -269,6 +290,7 @@ void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int6
 {
 	const unsigned n = n_candidates(rule, n_alive, now_us);
 
+	rule->vouched_us = rule->asked_us;
 	if (n < rule->n_needed) {
 		set_needed(rule, n);
 		rule->short_us = 0;
@@ -277,6 +299,8 @@ void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int6
 		set_needed(rule, rule->n_confirmed);
 		rule->retry_us = now_us + RETRY_US;
 		rule->is_short = false;
+	} else if (rule->counts.n_in_step >= rule->n_needed) {
+		rule->asked_us = 0; /* it was only a renewal */
 	} else if (rule->counts.n_listed < rule->n_needed && rule->n_unpaused < UNPAUSED_VERDICTS) {
 		rule->n_unpaused++;
 		rule->asked_us = now_us;

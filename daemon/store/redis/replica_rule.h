@@ -9,11 +9,11 @@
  * a dead replica from one that is being promoted on the other side of a split. Only the *judges*
  * know that: the sentinels, or the masters of a cluster. So with judges:
  *
- * 1. N rises without anybody's consent. It rises to the replicas that are in step. It rises to all
- *    that the master or the judges know, if the master is new, if a replica comes or goes, or if
- *    the replicas have not been counted for a while.
- * 2. N falls only after a *verdict*: the judges, asked afresh, vouch that they still reach the
- *    master, and are not replacing it. So a master that is cut off keeps its N, and grants nothing.
+ * 1. N is all replicas that the master or the judges know, unless a recent *verdict* allows fewer:
+ *    the judges, asked afresh, vouch that they still reach the master, and are not replacing it.
+ *    So a master that is cut off soon grants nothing, whatever has happened before.
+ * 2. A verdict is renewed while locks are taken. It ends early if a replica comes or goes, and N
+ *    always covers the replicas that are in step.
  * 3. After a verdict, N covers the replicas that are in step, and those that the judges reach and
  *    that are not excused. If locks have lacked confirmations for REPLICA_PATIENCE_S, N is the
  *    number that does confirm, and one more replica is tried from time to time.
@@ -54,7 +54,7 @@ struct replica_rule {
 	unsigned n_needed;
 	unsigned n_known; /* by the judges, dead or alive */
 	struct replica_counts counts;
-	int64_t counted_us;
+	int64_t vouched_us;  /* when the last verdict was asked for */
 	int64_t used_us;     /* by a batch of locks */
 	int64_t joined_us;   /* when a count last showed a further unexcused replica; 0: never */
 	int64_t asked_us;    /* a verdict must be younger than this; 0: none is awaited */
@@ -85,7 +85,7 @@ void replica_rule_take_counts(struct replica_rule *rule, const struct replica_co
 void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int64_t took_us,
 			    int64_t now_us);
 /*
- * Return: whether a verdict could lower N. If so, the caller asks the judges.
+ * Return: whether a verdict could lower N, or keep it low. If so, the caller asks the judges.
  * @since_us: out; only what the judges have said since then counts
  */
 bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64_t *since_us);
@@ -109,14 +109,8 @@ static inline bool replica_rule_awaits_verdict(const struct replica_rule *rule)
 	return rule->mode == REPLICAS_JUDGED && rule->asked_us != 0;
 }
 
-/*
- * Must the replicas be counted even while no locks are taken? A missing replica may return, and the
- * daemon has to notice that before a split hides the replica again.
- */
-static inline bool replica_rule_misses_replicas(const struct replica_rule *rule)
-{
-	return rule->mode == REPLICAS_JUDGED && rule->n_needed < rule->n_known;
-}
+/* Does N leave out a replica? Then counts between the locks keep the verdict recent. */
+bool replica_rule_misses_replicas(const struct replica_rule *rule);
 
 /*
  * To be called when such a count is due. An idle daemon stops counting: N rises to all known
@@ -125,7 +119,7 @@ static inline bool replica_rule_misses_replicas(const struct replica_rule *rule)
  */
 bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us);
 
-/* Must a count follow each batch of locks? An excused replica may catch up at any time. */
+/* Must a count follow each batch of locks? A replica that is left out may return at any time. */
 bool replica_rule_doubts_counts(const struct replica_rule *rule);
 
 /* Must a WAIT follow the next batch of locks? */

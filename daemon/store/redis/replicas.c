@@ -94,10 +94,9 @@ static void replicas_consult(struct replicas *replicas)
 	if (!replicas_ask_judges(replicas, now_us, &n_alive))
 		return;
 	replica_rule_take_verdict(rule, n_alive, now_us);
-	if (rule->n_needed == n_before) {
-		replicas_ask_judges(replicas, now_us, &n_alive); /* for the next call */
+	replicas_ask_judges(replicas, now_us, &n_alive); /* for the next call */
+	if (rule->n_needed == n_before)
 		return;
-	}
 	store_log(replicas->setup.store, LOG_LEVEL_INFO,
 		  "a replica is down or too slow, so locks wait for %u instead of %u",
 		  rule->n_needed, n_before);
