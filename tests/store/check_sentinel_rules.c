@@ -19,19 +19,26 @@ constexpr int64_t START_US = 1000 * SECOND_US;
 
 /* ------------------------------------------------------------------ replies */
 
-/* Return: an array of the words, to be freed. @is_nested: it is the only element of another one */
+/* Return: an array of the words, to be freed. @is_nested: one array for each part between bars */
 static redisReply *reply_of(const char *words, bool is_nested)
 {
 	redisReader *reader = redisReaderCreate();
-	char *command;
-	const int len = redisFormatCommand(&command, words);
+	char text[512], *rest = text, *part, *command;
+	unsigned n_parts = 1;
 	void *reply = NULL;
 
+	for (const char *bar = words; (bar = strchr(bar, '|')); bar++)
+		n_parts++;
 	if (is_nested)
-		redisReaderFeed(reader, "*1\r\n", 4);
-	redisReaderFeed(reader, command, (size_t)len);
+		redisReaderFeed(reader, text, snprintf(text, sizeof(text), "*%u\r\n", n_parts));
+	snprintf(text, sizeof(text), "%s", words);
+	while ((part = strsep(&rest, "|"))) {
+		const int len = redisFormatCommand(&command, part);
+
+		redisReaderFeed(reader, command, (size_t)len);
+		redisFreeCommand(command);
+	}
 	ck_assert_int_eq(redisReaderGetReply(reader, &reply), REDIS_OK);
-	redisFreeCommand(command);
 	redisReaderFree(reader);
 	return reply;
 }
@@ -85,6 +92,34 @@ START_TEST(replica_without_a_link_to_its_master_is_not_alive)
 
 	ck_assert_uint_eq(opinion.view.n_replicas_shown, 1);
 	ck_assert_uint_eq(opinion.view.n_replicas_alive, 0);
+}
+END_TEST
+
+#define FOLLOWS(port) "ip h port 3 master-link-status ok master-host h master-port " #port " flags slave"
+
+/* The former master has the port 1, and the new one the port 2. */
+static const struct {
+	const char *name, *replicas;
+	unsigned n_alive, n_lost;
+} replica_lists[] = {
+	{"just lost", FOLLOWS(2) ",disconnected last-ok-ping-reply 3200", 0, 1},
+	{"lost earlier", FOLLOWS(2) ",disconnected last-ok-ping-reply 3201", 0, 0},
+	{"lost without a link", "flags slave,disconnected master-link-status err", 0, 0},
+	{"the leader sees it stay", "ip h port 2 flags slave,promoted|" FOLLOWS(1), 0, 0},
+	{"the leader sees it follow", "ip h port 2 flags slave,promoted|" FOLLOWS(2), 1, 0},
+	{"another one sees it stay", FOLLOWS(1) "|ip h port 1 flags slave", 0, 0},
+	{"another one sees it follow", FOLLOWS(2) "|ip h port 1 flags slave", 1, 0},
+	{"the same port on another host", FOLLOWS(2) "|ip other port 2 flags slave", 1, 0},
+};
+
+START_TEST(replica_counts_only_if_it_follows_the_present_master)
+{
+	const struct opinion opinion =
+		opinion_of(opinion_read_replicas, replica_lists[_i].replicas);
+
+	ck_assert_msg(opinion.view.n_replicas_alive == replica_lists[_i].n_alive &&
+			      opinion.view.n_replicas_lost == replica_lists[_i].n_lost,
+		      "%s", replica_lists[_i].name);
 }
 END_TEST
 
@@ -275,6 +310,7 @@ END_TEST
 	.view.asked_us = START_US, .view.sender = (id), .view.n_sentinels_alive = (n_reached)
 #define CUT_OFF(id, n_reached) NAMES(A), KNOWS_ALL, VIEW(id, n_reached), .view.n_replicas_shown = 1
 #define FOR(id, n_reached) CUT_OFF(id, n_reached), .reaches_master = true
+#define AMONG(n, id) NAMES(A), .n_sentinels = (n), VIEW(id, 2), .reaches_master = true
 #define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
 #define BLIND                                                                                      \
 	NAMES(A), KNOWS_ALL, .reaches_master = true, .view.asked_us = START_US,                    \
@@ -295,6 +331,13 @@ static const struct {
 	{"a load balancer", OPINIONS({FOR(1, 3)}), 0},
 	{"its three addresses", OPINIONS({FOR(1, 3)}, {FOR(1, 3)}, {FOR(1, 3)}), 0},
 	{"the daemon reaches one", OPINIONS({FOR(1, 3)}, {MISSING}, {MISSING}), 0},
+	{"a new split", OPINIONS({FOR(1, 3)}, {MISSING, .lost_us = START_US}, {MISSING}), TOO_FEW},
+	{"one has been away for a while",
+	 OPINIONS({FOR(1, 3)}, {MISSING, .lost_us = START_US - 2200 * MS_US}, {MISSING}), 0},
+	{"one has just lost it", OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}), 1},
+	{"most answer", OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}, {FOR(2, 3)}), 0},
+	{"replaced ones", OPINIONS({FOR(1, 2)}, {AMONG(5, 2)}, {MISSING}), 0},
+	{"one knows only its side", OPINIONS({AMONG(2, 1)}, {AMONG(5, 2)}, {MISSING}), TOO_FEW},
 	{"a single one with quorum 2", OPINIONS({FORGETFUL}, {SPARE}, {SPARE}), 0},
 	{"all are down", OPINIONS({MISSING}, {MISSING}, {MISSING}), TOO_FEW},
 	{"a split", OPINIONS({FOR(1, 1)}, {MISSING}, {MISSING}), TOO_FEW},
@@ -358,6 +401,8 @@ static Suite *sentinel_rules_suite(void)
 	tcase_add_loop_test(tc, server_is_reached_if_it_has_answered_lately, 0,
 			    ARRAY_SIZE(servers));
 	tcase_add_test(tc, replica_without_a_link_to_its_master_is_not_alive);
+	tcase_add_loop_test(tc, replica_counts_only_if_it_follows_the_present_master, 0,
+			    ARRAY_SIZE(replica_lists));
 	tcase_add_test(tc, leader_of_a_failover_does_not_know_the_id_of_the_master);
 	tcase_add_loop_test(tc, leader_of_a_failover_stands_by_the_master_that_it_has_promoted, 0,
 			    ARRAY_SIZE(leaders));

@@ -14,6 +14,7 @@
 enum {
 	SILENCE_MS = 2000,	   /* a sentinel sends a PING every second */
 	REPLICA_SILENCE_MS = 5000, /* after this, a sentinel does not promote the replica */
+	JUST_LOST_MS = 3200,	   /* SILENCE_MS, and the time between two PINGs */
 	SAME_AGE_MS = 20,	   /* less than any pause between a reply and the next PING */
 	COMPARED_MAX = 64, /* the most replicas among which a second address is looked for */
 };
@@ -65,10 +66,22 @@ void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 	}
 }
 
+static bool replica_follows(const redisReply *replica)
+{
+	return !has_flag(replica, "promoted") &&
+	       strcmp(topology_read_field(replica, "master-link-status"), "ok") == 0;
+}
+
 static bool replica_is_alive(const redisReply *replica)
 {
-	return !has_flag(replica, "promoted") && is_reached(replica, REPLICA_SILENCE_MS) &&
-	       strcmp(topology_read_field(replica, "master-link-status"), "ok") == 0;
+	return replica_follows(replica) && is_reached(replica, REPLICA_SILENCE_MS);
+}
+
+/* Did the replica answer until a moment ago? */
+static bool replica_is_just_lost(const redisReply *replica)
+{
+	return replica_follows(replica) && !is_reached(replica, REPLICA_SILENCE_MS) &&
+	       read_number(replica, "last-ok-ping-reply") <= JUST_LOST_MS;
 }
 
 /* A sentinel keeps each address that a replica has had, such as its host name and its IP. */
@@ -87,6 +100,31 @@ static bool is_second_address(const redisReply *replicas, size_t i)
 	return false;
 }
 
+static bool is_replica_of(const redisReply *replica, const redisReply *other)
+{
+	return read_number(replica, "master-port") == read_number(other, "port") &&
+	       strcmp(topology_read_field(replica, "master-host"),
+		      topology_read_field(other, "ip")) == 0;
+}
+
+/*
+ * After a failover, a replica may follow the former master for minutes. The leader then lists the
+ * new master as promoted, and the other sentinels list the former one as a replica.
+ */
+static bool follows_former_master(const redisReply *replicas, const redisReply *replica)
+{
+	for (size_t k = 0; k < replicas->elements && k < COMPARED_MAX; k++) {
+		const redisReply *other = replicas->element[k];
+		const bool is_new_master = has_flag(other, "promoted");
+
+		if (other == replica)
+			continue;
+		if (is_new_master ? !is_replica_of(replica, other) : is_replica_of(replica, other))
+			return true;
+	}
+	return false;
+}
+
 void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 {
 	struct sentinel_view *view = &opinion->view;
@@ -99,9 +137,11 @@ void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 		const redisReply *replica = reply->element[i];
 
 		view->n_replicas_shown++;
+		view->n_replicas_lost += replica_is_just_lost(replica);
 		if (has_flag(replica, "promoted"))
 			view->reaches_promoted = is_reached(replica, SILENCE_MS);
-		else if (replica_is_alive(replica) && !is_second_address(reply, i))
+		else if (replica_is_alive(replica) && !is_second_address(reply, i) &&
+			 !follows_former_master(reply, replica))
 			view->n_replicas_alive++;
 	}
 }
@@ -141,6 +181,13 @@ void opinion_read_master(struct opinion *opinion, const redisReply *reply)
 	opinion->silence_ms = read_number(reply, "last-ok-ping-reply");
 	snprintf(opinion->run_id, sizeof(opinion->run_id), "%s",
 		 is_leader ? "" : topology_read_field(reply, "runid"));
+}
+
+void opinion_lose(struct opinion *opinion, enum opinion_state state, int64_t now_us)
+{
+	if (opinion->state == OPINION_GIVEN)
+		opinion->lost_us = now_us;
+	opinion->state = state;
 }
 
 void opinion_update(struct opinion *opinion, const struct opinion *answer)

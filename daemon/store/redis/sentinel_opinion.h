@@ -21,6 +21,7 @@ struct sentinel_view {
 	unsigned n_sentinels_alive; /* including itself */
 	unsigned n_replicas_shown;  /* a replica with "replica-announced no" is left out */
 	unsigned n_replicas_alive;  /* these answer, and follow their master */
+	unsigned n_replicas_lost;   /* these did so until a moment ago */
 	bool reaches_promoted;	    /* the replica that it has chosen in a failover */
 };
 
@@ -37,6 +38,7 @@ struct opinion {
 	bool reaches_master;
 	bool leads_failover; /* it is about to replace `master` */
 	int64_t silence_ms;  /* since the master last answered it */
+	int64_t lost_us;     /* when the daemon lost this opinion; 0: it has not */
 	struct sentinel_view view;
 };
 
@@ -48,6 +50,8 @@ void opinion_read_address(struct opinion *opinion, const redisReply *reply);
 /* To be called last. */
 void opinion_read_master(struct opinion *opinion, const redisReply *reply);
 
+/* The sentinel no longer answers. @state: OPINION_MISSING or OPINION_VACANT */
+void opinion_lose(struct opinion *opinion, enum opinion_state state, int64_t now_us);
 /* Replaces an opinion with the next answer from the same address. */
 void opinion_update(struct opinion *opinion, const struct opinion *answer);
 

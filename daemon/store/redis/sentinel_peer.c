@@ -39,7 +39,8 @@ static void peer_lose_opinion(struct sentinel_peer *peer, const char *why)
 {
 	const bool is_vacant = peer->is_further && !peer->ask.established_us;
 
-	peer->opinion->state = is_vacant ? OPINION_VACANT : OPINION_MISSING;
+	opinion_lose(peer->opinion, is_vacant ? OPINION_VACANT : OPINION_MISSING,
+		     peer_now_us(peer));
 	peer_report_failure(peer, why);
 }
 

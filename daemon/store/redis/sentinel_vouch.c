@@ -7,6 +7,11 @@
 #include "core/clock.h"
 #include "proto/basics.h"
 
+/* A sentinel needs this long to miss another one. */
+constexpr int64_t NOTICE_US = 2200 * MS_US;
+/* Fewer sentinels are no working set-up, but may be one side of a split. */
+constexpr unsigned SENTINELS_MIN = 3;
+
 /* Numbers of sentinels. Each counts once, even if several addresses lead to it. */
 struct turnout {
 	unsigned n_addressed; /* that the daemon tries to ask */
@@ -27,6 +32,16 @@ static bool is_repeat(const struct opinion *opinions, unsigned i)
 	return false;
 }
 
+/*
+ * A sentinel remembers each one that was replaced since its start, so the youngest knows best how
+ * many there are. But one that has started in a split knows only its own side.
+ */
+static bool opinion_knows_all(const struct opinion *opinion, unsigned n_addressed)
+{
+	return opinion->state == OPINION_GIVEN && !opinion->is_alone &&
+	       opinion->n_sentinels >= max_i64(n_addressed, SENTINELS_MIN);
+}
+
 static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
 {
 	struct turnout turnout = {0};
@@ -39,6 +54,9 @@ static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
 		turnout.n_all = (unsigned)max_i64(turnout.n_all, opinions[i].n_sentinels);
 	}
 	turnout.n_all = (unsigned)max_i64(turnout.n_all, turnout.n_addressed);
+	for (unsigned i = 0; i < n; i++)
+		if (opinion_knows_all(&opinions[i], turnout.n_addressed))
+			turnout.n_all = (unsigned)min_i64(turnout.n_all, opinions[i].n_sentinels);
 	return turnout;
 }
 
@@ -79,6 +97,16 @@ static bool opinion_is_in_touch(const struct opinion *opinion, unsigned n_all)
 	return 2 * opinion->view.n_sentinels_alive >= n_all;
 }
 
+/* Is the view too old to miss a sentinel that the daemon has lost? */
+static bool view_is_early(const struct sentinel_view *view, const struct opinion *opinions,
+			  unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		if (opinions[i].lost_us && view->asked_us < opinions[i].lost_us + NOTICE_US)
+			return true;
+	return false;
+}
+
 static unsigned opinion_count_alive(const struct opinion *opinion, unsigned n_listed)
 {
 	const struct sentinel_view *view = &opinion->view;
@@ -94,10 +122,11 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 {
 	const struct turnout turnout = count_turnout(opinions, n);
 	struct sentinel_verdict verdict = {.kind = VERDICT_TOO_FEW, .n_all = turnout.n_all};
-	unsigned n_in_touch = 0, n_compared = turnout.n_heard;
+	unsigned n_in_touch = 0, n_lately_alive = 0, n_compared = turnout.n_heard;
 
 	for (unsigned i = 0; i < n; i++) {
 		const struct opinion *opinion = &opinions[i];
+		unsigned n_alive;
 
 		if (opinion->state != OPINION_GIVEN)
 			continue;
@@ -110,15 +139,21 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		if (is_repeat(opinions, i) || !opinion_supports(opinion, master, since_us))
 			continue;
 		verdict.n_for++;
-		verdict.n_alive =
-			(unsigned)max_i64(verdict.n_alive, opinion_count_alive(opinion, n_listed));
-		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all);
+		n_alive = opinion_count_alive(opinion, n_listed);
+		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_alive);
+		n_lately_alive =
+			(unsigned)max_i64(n_lately_alive, n_alive + opinion->view.n_replicas_lost);
+		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all) &&
+			      !view_is_early(&opinion->view, opinions, n);
 	}
 	/*
 	 * Half of all sentinels are enough, since the others cannot elect a leader. The daemon may
 	 * not reach that many, as behind a load balancer. Then most of those that it hears will do,
-	 * if they are in touch with the rest.
+	 * if they are in touch with the rest. But a sentinel notices its broken connections one by
+	 * one, so a replica that it has only just lost may be the first sign of a split.
 	 */
+	if (2 * verdict.n_for < verdict.n_all)
+		verdict.n_alive = n_lately_alive;
 	if (verdict.n_for > 0 &&
 	    (2 * verdict.n_for >= verdict.n_all || 2 * n_in_touch > n_compared))
 		verdict.kind = VERDICT_VOUCHED;
