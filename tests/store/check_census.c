@@ -44,6 +44,8 @@ static const struct {
 	{A "state=online,offset=400,lag=25" A_AGAIN WELL, 500, 1, 1, 0, 1, NULL},
 	{A "state=send_bulk,offset=0,lag=0" A_AGAIN "state=wait_bgsave,offset=0,lag=0", 500, 1, 0,
 	 1, 0, "replica 10.0.0.1:1 is still copying the data"},
+	/* Kvrocks. */
+	{A "offset=400,lag=100", 500, 1, 1, 0, 0, "replica 10.0.0.1:1 lags by 0s and 100 bytes"},
 	/* Two replicas behind one NAT. */
 	{A WELL A_AGAIN WELL, 500, 2, 2, 0, 2, NULL},
 	/* The master has not written anything yet. */
@@ -119,6 +121,9 @@ END_TEST
 
 #define MASTER(flags, ping, rest) "m h:1@2 " flags " - " ping " 5000 1 " rest "\n"
 #define REPLICA(ping, link) "r h:3@4,name slave m " ping " 7 1 " link "\n"
+#define MYSELF(ping) "j h:5@6 myself,master - " ping " 5000 1 connected 9\n"
+
+enum { N_LISTED = 7 };
 
 static const struct {
 	const char *view;
@@ -137,13 +142,20 @@ static const struct {
 	{MASTER("master", "0", "connected") "r h:3@4 master - 0 7 2 connected 5\n", false, 0},
 	{MASTER("slave", "0", "connected"), false, 0},
 	{"", false, 0},
+	{MYSELF("0") MASTER("master", "4999", "connected 5"), false, 0},
+	/* Without gossip, each node has the same pings and links. */
+	{MYSELF("4999") MASTER("master", "4999", "connected 5") REPLICA("4999", "connected"), true,
+	 N_LISTED},
+	{MYSELF("4999") MASTER("master", "4999", "connected"), false, N_LISTED},
+	{MYSELF("4999") MASTER("slave", "4999", "connected"), false, N_LISTED},
 };
 
 START_TEST(view_vouches_only_for_a_master_that_answers_and_has_slots)
 {
 	unsigned n_alive;
 
-	ck_assert_int_eq(cluster_view_vouches(views[_i].view, "m", &n_alive), views[_i].vouches);
+	ck_assert_int_eq(cluster_view_vouches(views[_i].view, "m", N_LISTED, &n_alive),
+			 views[_i].vouches);
 	ck_assert_uint_eq(n_alive, views[_i].n_alive);
 }
 END_TEST

@@ -188,9 +188,11 @@ struct judges node_judges(struct node *node);
 void judge_free(struct judge *judge);
 /*
  * Does a reply to CLUSTER NODES show the node as a master that answers, and that has hash slots?
+ * @n_listed: the master's own count, for nodes that don't watch each other
  * @n_alive: out; the number of its replicas that answer
  */
-bool cluster_view_vouches(const char *view, const char *master_id, unsigned *n_alive);
+bool cluster_view_vouches(const char *view, const char *master_id, unsigned n_listed,
+			  unsigned *n_alive);
 /* Return: one number for the n_alive of @n judges, of whom a verdict needs @n_needed. Sorts them.
  */
 unsigned cluster_settle_count(unsigned *counts, unsigned n, unsigned n_needed);

@@ -77,12 +77,25 @@ static int64_t view_latest_ms(const char *view)
 	return latest_ms;
 }
 
+/* No node pings itself. A view that says so, as in Kvrocks, is of nodes that don't gossip. */
+static bool view_lacks_gossip(const char *view)
+{
+	struct view_line line;
+
+	while (view_next_line(&view, &line))
+		if (strstr(line.flags, "myself"))
+			return line.ping_ms != 0;
+	return false;
+}
+
 /*
  * A silent or loading node is "connected" too, but has an unanswered ping. While a ping may only be
  * on its way, the safe guess is that the master is silent, and that the replica is alive.
  */
-bool cluster_view_vouches(const char *view, const char *master_id, unsigned *n_alive)
+bool cluster_view_vouches(const char *view, const char *master_id, unsigned n_listed,
+			  unsigned *n_alive)
 {
+	const bool lacks_gossip = view_lacks_gossip(view);
 	const int64_t overdue_ms = view_latest_ms(view) - PING_OVERDUE_MS;
 	struct view_line line;
 	bool is_well = false;
@@ -93,11 +106,13 @@ bool cluster_view_vouches(const char *view, const char *master_id, unsigned *n_a
 			continue;
 		/* A master whose replica has taken over is still a master, but without slots. */
 		if (strcmp(line.id, master_id) == 0)
-			is_well = line.ping_ms == 0 && line.has_slots &&
+			is_well = (line.ping_ms == 0 || lacks_gossip) && line.has_slots &&
 				  strstr(line.flags, "master") && !strstr(line.flags, ",fail");
 		if (strcmp(line.master_id, master_id) == 0)
 			*n_alive += line.ping_ms == 0 || line.ping_ms > overdue_ms;
 	}
+	if (lacks_gossip)
+		*n_alive = n_listed;
 	return is_well;
 }
 
@@ -222,12 +237,12 @@ static bool node_can_judge(const struct node *other, const struct node *node)
 
 /* @judge: may be NULL. @n_alive: out; the node's replicas that the judge reaches */
 static bool judge_vouches(const struct judge *judge, const struct node *node, int64_t since_us,
-			  unsigned *n_alive)
+			  unsigned n_listed, unsigned *n_alive)
 {
 	if (!judge || !judge->viewed_us || judge->viewed_us < since_us)
 		return false;
 	if (judge->view)
-		return cluster_view_vouches(judge->view, node->id, n_alive);
+		return cluster_view_vouches(judge->view, node->id, n_listed, n_alive);
 	/* The refusal still shows that the daemon is not cut off from that master. */
 	*n_alive = node->n_replicas;
 	return true;
@@ -248,7 +263,7 @@ static bool node_is_worth_asking(const struct node *other, const struct node *no
 		return false;
 	if (!judge)
 		return true;
-	if (judge->is_asked || judge_vouches(judge, node, since_us, &n_alive))
+	if (judge->is_asked || judge_vouches(judge, node, since_us, 0, &n_alive))
 		return false;
 	return judge->asked_us < since_us ||
 	       cluster_now_us(node->cluster) - judge->asked_us >= JUDGE_PAUSE_MS * MS_US;
@@ -308,7 +323,7 @@ static bool cluster_vouch(void *arg, int64_t since_us, unsigned n_listed, unsign
 		if (!node_can_judge(other, node))
 			continue;
 		n_others++;
-		if (judge_vouches(other->judge, node, since_us, &counts[n_for]))
+		if (judge_vouches(other->judge, node, since_us, n_listed, &counts[n_for]))
 			n_for++;
 		else
 			n_awaited += judge_is_awaited(other->judge, now_us);

@@ -72,11 +72,13 @@ static void census_add(struct census *census, const char *line)
 	const char *host = line_value(line, "ip=");
 	const int host_len = (int)strcspn(host, ",");
 	const long long port = line_number(line, ",port=");
+	/* Kvrocks lists only replicas that are online, with no state, and with a lag in writes. */
+	const bool has_state = strstr(line, ",state=") != NULL;
+	const bool is_online = !has_state || strstr(line, ",state=online");
 	struct census_replica replica = {
-		.lag_s = line_number(line, ",lag="),
+		.lag_s = has_state ? line_number(line, ",lag=") : 0,
 		.offset = line_number(line, ",offset="),
 	};
-	const bool is_online = strstr(line, ",state=online") != NULL;
 
 	/* A tool such as `redis-cli --replica` confirms nothing, and cannot be promoted. */
 	if (port == 0 && replica.offset == 0)
