@@ -160,6 +160,15 @@ START_TEST(view_vouches_only_for_a_master_that_answers_and_has_slots)
 }
 END_TEST
 
+START_TEST(replica_of_a_cluster_needs_a_link_within_25_s)
+{
+	ck_assert(!cluster_info_shows_no_link("master_link_status:up\r\n"));
+	ck_assert(!cluster_info_shows_no_link("master_link_down_since_seconds:24\r\n"));
+	ck_assert(cluster_info_shows_no_link("master_link_down_since_seconds:25\r\n"));
+	ck_assert(cluster_info_shows_no_link("master_link_down_since_seconds:-1\r\n"));
+}
+END_TEST
+
 START_TEST(only_a_large_cluster_ignores_a_few_judges)
 {
 	ck_assert_uint_eq(cluster_settle_count((unsigned[]){1}, 0, 0), 0);
@@ -317,6 +326,7 @@ int main(void)
 	tcase_add_test(tcase, unreported_replica_is_asked_once_and_not_required);
 	tcase_add_loop_test(tcase, view_vouches_only_for_a_master_that_answers_and_has_slots, 0,
 			    ARRAY_SIZE(views));
+	tcase_add_test(tcase, replica_of_a_cluster_needs_a_link_within_25_s);
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);
 	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);
 	tcase_add_test(tcase, idle_daemon_stops_counting_and_needs_a_new_verdict);

@@ -168,7 +168,7 @@ static void node_close(struct node *node)
 			hash_slot->redirect->unsettled = NULL;
 	}
 	store_free(node->store);
-	judge_free(node->judge);
+	node_free_judges(node);
 	free(node->host);
 	free(node->shown_host);
 	free(node);

@@ -13,6 +13,7 @@
 
 #include "store/redis/log_throttle.h"
 #include "store/redis/redis.h"
+#include "store/redis/topology.h"
 #include "store/redis/watch.h"
 #include "store/url.h"
 #include "util/alloc.h"
@@ -36,6 +37,9 @@ enum {
 struct cluster;
 struct judge;
 
+/* The most replicas of one master that are asked about their link. */
+enum { ASKED_REPLICAS_MAX = 16 };
+
 /* A node that serves hash slots, or that served some until a moment ago. */
 struct node {
 	LIST_ENTRY(node) entry;
@@ -53,6 +57,8 @@ struct node {
 	unsigned n_replicas;	 /* in the last map */
 	bool lacks_votes;    /* too few masters have vouched for it, when that was last needed */
 	struct judge *judge; /* owned; NULL: the node was never asked about another one */
+	struct node_replica
+		*replicas[ASKED_REPLICAS_MAX]; /* owned; the first n_replicas are in use */
 };
 
 /* The state of a hash slot while it moves to another node, or has an unsettled command. */
@@ -185,7 +191,11 @@ void cluster_refresh(struct cluster *cluster);
 /* ------------------------------------------------------------------ judges.c */
 /* Return: the other masters, as the judges of this one. */
 struct judges node_judges(struct node *node);
-void judge_free(struct judge *judge);
+void node_free_judges(struct node *node);
+/* Keeps the address of replica number @i from the map. @server: port 0: it is not known */
+void node_name_replica(struct node *node, unsigned i, const struct named_server *server);
+/* Does a replica's INFO show that it has had no link to its master for REPLICA_PATIENCE_S? */
+bool cluster_info_shows_no_link(const char *info);
 /*
  * Does a reply to CLUSTER NODES show the node as a master that answers, and that has hash slots?
  * @n_listed: the master's own count, for nodes that don't watch each other

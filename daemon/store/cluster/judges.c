@@ -6,6 +6,10 @@
  *
  * All masters that a verdict needs are asked at the same time. Each gets a connection for that,
  * since a WAIT may block its links. The connection is closed when the questions have stopped.
+ *
+ * Unlike a sentinel, a master does not know whether another one's replica has its link. So while a
+ * master lists fewer replicas than the map, these are asked themselves, by connections of the same
+ * kind.
  */
 #include "config.h"
 
@@ -28,10 +32,16 @@ enum {
 struct judge {
 	struct conn conn;
 	struct node *node;
+	bool is_replica;   /* of the node; it is asked for INFO instead of CLUSTER NODES */
 	bool is_asked;	   /* and has not answered yet */
 	int64_t asked_us;  /* when it was asked last */
 	int64_t viewed_us; /* when the question was asked that it has answered last; 0: none */
-	char *view;	   /* that answer; owned; NULL: the node does not allow CLUSTER NODES */
+	char *view;	   /* that answer; owned; NULL: the node refuses the command */
+};
+
+struct node_replica {
+	struct named_server server;
+	struct judge *judge; /* owned; NULL: the replica was never asked */
 };
 
 /* ------------------------------------------------------------------ one master's view */
@@ -125,7 +135,9 @@ static struct judge *judge_of(struct conn *conn)
 
 static void judge_opened(struct conn *conn)
 {
-	resp_command(&conn->out, "CLUSTER NODES", 0);
+	const char *command = judge_of(conn)->is_replica ? "INFO replication" : "CLUSTER NODES";
+
+	resp_command(&conn->out, command, 0);
 }
 
 static void judge_closed(struct conn *conn, const char *)
@@ -142,6 +154,8 @@ static void judge_keep_view(struct judge *judge, const char *view)
 	free(judge->view);
 	judge->view = view ? xstrdup(view) : NULL;
 	judge->viewed_us = judge->asked_us;
+	if (judge->is_replica)
+		return;
 	if (!view && !cluster->refuses_views)
 		store_log(&cluster->store, LOG_LEVEL_WARNING, WARNING_NO_VIEWS);
 	cluster->refuses_views = !view;
@@ -167,7 +181,7 @@ static void judge_reply(struct conn *conn, const redisReply *reply)
 	conn_wake_in(conn, JUDGE_UNUSED_MS);
 }
 
-/* The answer is overdue, or the connection is no longer used. */
+/* The answer is overdue, or the connection is no longer of use. */
 static void judge_woken(struct conn *conn)
 {
 	struct judge *judge = judge_of(conn);
@@ -192,22 +206,23 @@ static const struct conn_class judge_class = {
 	.gives_up = judge_gives_up,
 };
 
-static void node_ask(struct node *node)
+static struct judge *judge_new(struct node *node, bool is_replica)
 {
-	struct cluster *cluster = node->cluster;
-	const int64_t timeout_ms = cluster->settings.connect_timeout_ms;
-	const struct conn_address address = {
-		.host = node->host,
-		.port = node->port,
-		.tls = cluster->tls,
-	};
-	struct judge *judge = node->judge;
+	struct judge *judge = xcalloc(1, sizeof(*judge));
 
-	if (!judge) {
-		judge = node->judge = xcalloc(1, sizeof(*judge));
-		judge->node = node;
-		conn_init(&judge->conn, cluster->env, &cluster->setup.login, &judge_class);
-	}
+	judge->node = node;
+	judge->is_replica = is_replica;
+	conn_init(&judge->conn, node->cluster->env, &node->cluster->setup.login, &judge_class);
+	return judge;
+}
+
+/* @host: borrowed while the connection is open */
+static void judge_ask(struct judge *judge, const char *host, int port)
+{
+	struct cluster *cluster = judge->node->cluster;
+	const int64_t timeout_ms = cluster->settings.connect_timeout_ms;
+	const struct conn_address address = {.host = host, .port = port, .tls = cluster->tls};
+
 	judge->is_asked = true;
 	judge->asked_us = cluster_now_us(cluster);
 	if (!judge->conn.established) {
@@ -219,13 +234,67 @@ static void node_ask(struct node *node)
 	conn_flush_later(&judge->conn);
 }
 
-void judge_free(struct judge *judge)
+static void judge_free(struct judge *judge)
 {
 	if (!judge)
 		return;
 	conn_deinit(&judge->conn);
 	free(judge->view);
 	free(judge);
+}
+
+void node_free_judges(struct node *node)
+{
+	judge_free(node->judge);
+	for (unsigned i = 0; i < ASKED_REPLICAS_MAX && node->replicas[i]; i++) {
+		judge_free(node->replicas[i]->judge);
+		free(node->replicas[i]);
+	}
+}
+
+/* ------------------------------------------------------------------ replicas without a link */
+
+void node_name_replica(struct node *node, unsigned i, const struct named_server *server)
+{
+	struct node_replica *replica = node->replicas[i];
+
+	if (!replica)
+		replica = node->replicas[i] = xcalloc(1, sizeof(*replica));
+	if (replica->judge && !named_server_equals(&replica->server, server))
+		judge_woken(&replica->judge->conn);
+	replica->server = *server;
+}
+
+bool cluster_info_shows_no_link(const char *info)
+{
+	static const char key[] = "master_link_down_since_seconds:";
+	const char *at = strstr(info, key);
+	const long long seconds = at ? strtoll(at + strlen(key), NULL, 10) : 0;
+
+	return seconds == -1 /* it never had a link */ || seconds >= REPLICA_PATIENCE_S;
+}
+
+/* Return: how many replicas have lately said that they have no link. Asks the others. */
+static unsigned node_count_unlinked(struct node *node, int64_t since_us)
+{
+	const int64_t lately_us = since_us - JUDGE_PAUSE_MS * MS_US;
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < node->n_replicas && i < ASKED_REPLICAS_MAX; i++) {
+		struct node_replica *replica = node->replicas[i];
+		struct judge *judge;
+
+		if (!replica->server.port)
+			continue;
+		if (!replica->judge)
+			replica->judge = judge_new(node, true);
+		judge = replica->judge;
+		if (judge->viewed_us >= lately_us)
+			n += judge->view && cluster_info_shows_no_link(judge->view);
+		else if (!judge->is_asked && judge->asked_us < lately_us)
+			judge_ask(judge, replica->server.host, replica->server.port);
+	}
+	return n;
 }
 
 /* ------------------------------------------------------------------ the verdict */
@@ -278,10 +347,12 @@ static unsigned cluster_ask_about(struct node *node, int64_t since_us, int64_t n
 	LIST_FOREACH (other, &node->cluster->nodes, entry) {
 		if (n_asked >= n)
 			break;
-		if (node_can_judge(other, node) && node_is_worth_asking(other, node, since_us)) {
-			node_ask(other);
-			n_asked++;
-		}
+		if (!node_can_judge(other, node) || !node_is_worth_asking(other, node, since_us))
+			continue;
+		if (!other->judge)
+			other->judge = judge_new(other, false);
+		judge_ask(other->judge, other->host, other->port);
+		n_asked++;
 	}
 	return n_asked;
 }
@@ -315,10 +386,11 @@ static bool cluster_vouch(void *arg, int64_t since_us, unsigned n_listed, unsign
 {
 	struct node *node = arg, *other;
 	const int64_t now_us = cluster_now_us(node->cluster);
-	unsigned counts[NODES_MAX], n_others = 0, n_for = 0, n_awaited = 0, n_needed;
+	unsigned counts[NODES_MAX], n_others = 0, n_for = 0, n_awaited = 0, n_needed, n_unlinked;
 
 	if (node->n_hash_slots == 0)
 		return false;
+	n_unlinked = n_listed < node->n_replicas ? node_count_unlinked(node, since_us) : 0;
 	LIST_FOREACH (other, &node->cluster->nodes, entry) {
 		if (!node_can_judge(other, node))
 			continue;
@@ -342,6 +414,8 @@ static bool cluster_vouch(void *arg, int64_t since_us, unsigned n_listed, unsign
 	if (n_awaited > 0 && n_for < n_needed + n_outliers(n_needed))
 		return false;
 	*n_alive = cluster_settle_count(counts, n_for, n_needed);
+	if (n_unlinked > 0)
+		*n_alive = (unsigned)min_i64(*n_alive, node->n_replicas - n_unlinked);
 	if (node->cluster->refuses_views)
 		*n_alive = (unsigned)max_i64(*n_alive, n_listed);
 	return true;

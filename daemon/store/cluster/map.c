@@ -162,6 +162,19 @@ static void cluster_end_round(struct cluster *cluster)
 	}
 }
 
+static void map_replicas(struct node *node, const redisReply *range, unsigned n_replicas)
+{
+	node->n_replicas = n_replicas;
+	for (unsigned i = 0; i < n_replicas && i < ASKED_REPLICAS_MAX; i++) {
+		struct named_server replica = {0};
+
+		if (topology_read_replica(range, i, &replica) && !*replica.host)
+			snprintf(replica.host, sizeof(replica.host), "%s",
+				 node->cluster->asked.host);
+		node_name_replica(node, i, &replica);
+	}
+}
+
 static void map_range(struct cluster *cluster, struct node **map, const redisReply *reply)
 {
 	struct hash_slot_range range;
@@ -174,7 +187,7 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 	node = cluster_node(cluster, host, range.master.port);
 	if (!node)
 		return;
-	node->n_replicas = range.n_replicas;
+	map_replicas(node, reply, range.n_replicas);
 	snprintf(node->id, sizeof(node->id), "%s", range.master_id);
 	/* Stop at an overlap. Thousands of overlapping ranges would hold up the event loop. */
 	for (unsigned i = range.first; i <= range.last && !map[i]; i++)

@@ -68,13 +68,22 @@ bool topology_is_announcement(const redisReply *reply)
 	return count_elements(reply) == 3 && strcmp(text_of(reply->element[0]), "message") == 0;
 }
 
+static bool read_node(const redisReply *node, struct named_server *server)
+{
+	const char *host;
+
+	if (count_elements(node) < 2)
+		return false;
+	host = text_of(node->element[0]);
+	return set_server(server, host, strlen(host), integer_of(node->element[1]));
+}
+
 /* A range has its first and last hash slot, the master (host, port, ...), and the replicas. */
 bool topology_read_range(const redisReply *reply, unsigned n_hash_slots,
 			 struct hash_slot_range *range)
 {
 	const redisReply *master;
 	long long first, last;
-	const char *host;
 
 	if (count_elements(reply) < 3)
 		return false;
@@ -83,16 +92,18 @@ bool topology_read_range(const redisReply *reply, unsigned n_hash_slots,
 	if (first < 0 || first > last || last >= n_hash_slots)
 		return false;
 	master = reply->element[2];
-	if (count_elements(master) < 2)
-		return false;
-	host = text_of(master->element[0]);
-	if (!set_server(&range->master, host, strlen(host), integer_of(master->element[1])))
+	if (!read_node(master, &range->master))
 		return false;
 	range->first = (unsigned)first;
 	range->last = (unsigned)last;
 	range->master_id = count_elements(master) > 2 ? text_of(master->element[2]) : "";
 	range->n_replicas = (unsigned)count_elements(reply) - 3;
 	return true;
+}
+
+bool topology_read_replica(const redisReply *reply, unsigned i, struct named_server *replica)
+{
+	return 3 + (size_t)i < count_elements(reply) && read_node(reply->element[3 + i], replica);
 }
 
 /* https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#moved-redirection */

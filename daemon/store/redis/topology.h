@@ -31,6 +31,8 @@ bool topology_is_announcement(const redisReply *reply);
 /* One element of the reply to CLUSTER SLOTS. Return: false if it is invalid, or names no server. */
 bool topology_read_range(const redisReply *reply, unsigned n_hash_slots,
 			 struct hash_slot_range *range);
+/* Replica number @i, from 0, of such an element. Return: false if it names no server. */
+bool topology_read_replica(const redisReply *reply, unsigned i, struct named_server *replica);
 /* An error such as "MOVED 3999 host:port". Return: false if it names no server. */
 bool topology_read_redirection(const char *error, struct named_server *target);
 
