@@ -96,6 +96,32 @@ class Failover(RiskCase):
         self.assert_named(FAILOVER, 1)
         self.assertRegex(self.status(), rf"warning: {PLAIN_URL}: {FAILOVER}.*\nhint: set 'wait_replicas' to")
 
+    def test_refused_wait_is_named_and_no_number_is_offered(self) -> None:
+        add_replica(self.redis)
+        for user in ("default", "app"):
+            self.redis.ask("ACL", "SETUSER", user, "-wait")
+        for url in (PLAIN_URL, start_sentinel()):
+            self.start_service(f"[mutex *]\nurl = {url}\n")
+            screens = self.status(), self.command("status", url=url).stdout
+            self.service.until_it_logs("refuses WAIT")
+            for text in (*screens, self.service.log_text()):
+                self.assertRegex(text, f"(?s)the server refuses WAIT; {FAILOVER}.*hint: allow that command")
+                self.assertNotRegex(text, "number of replicas|=N")
+
+    def test_no_number_is_offered_while_the_replica_is_down(self) -> None:
+        add_replica(self.redis)
+        self.start_service(f"[mutex *]\nurl = {PLAIN_URL}\n")
+        self.assertIn("number of replicas", self.status())
+        self.redis.ask("ACL", "SETUSER", "default", "-psync", "-sync")
+        self.redis.ask("CLIENT", "KILL", "TYPE", "replica")
+
+        def status_after_a_lock() -> str:
+            self.command("-s", self.service.path, "run", "a", "true", url=None)
+            return self.status()
+
+        world.until("another hint", lambda: "number of replicas" not in status_after_a_lock())
+        self.assertIn(FAILOVER, self.status())
+
     def test_sentinel_is_named_only_if_wait_is_refused(self) -> None:
         add_replica(self.redis)
         self.start_service(f"[mutex *]\nurl = {start_sentinel()}\n")
@@ -125,7 +151,7 @@ class Failover(RiskCase):
         self.assert_named(FAILOVER, 0)
         master.ask("ACL", "SETUSER", "default", "-info")
         self.start_service(f"[mutex *]\nurl = {url}\n")
-        self.assert_named(FAILOVER, 1)
+        self.assert_named(f"the server refuses INFO replication; {FAILOVER}", 1)
 
     def test_independent_servers_are_not_named(self) -> None:
         add_replica(self.redis)

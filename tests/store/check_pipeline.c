@@ -24,7 +24,8 @@ static struct fake_redis fake;
 static struct store_key keys[N_KEYS];
 static struct answer answers[N_KEYS];
 static int64_t test_now_us;
-static bool is_greeted, can_fail_over;
+static bool is_greeted;
+static enum failover_risk risk;
 static char heard[64]; /* a letter for each command: W for WAIT, I for INFO, and o for an op */
 
 static int64_t read_test_clock(struct clock *)
@@ -145,7 +146,7 @@ static void setup(void)
 	const struct redis_owner owner = {
 		.done = pass_answer,
 		.judges = {know_one, never_vouch, never_object, &fake},
-		.can_fail_over = &can_fail_over,
+		.failover_risk = &risk,
 	};
 	struct url url;
 	char why[256];

@@ -11,19 +11,44 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
+/* Return: the hint. It offers only what is known to work: a number needs WAIT, and a replica. */
+static const char *failover_hint(enum failover_risk risk, bool is_for_url)
+{
+	switch (risk) {
+	case FAILOVER_RISK_NEEDS_NUMBER:
+		return is_for_url ? "add wait_replicas=N to the URL for N replicas, which must "
+				    "then all stay up, or =auto to accept the risk"
+				  : "set 'wait_replicas' to the number of replicas, which must "
+				    "then all stay up, or to auto to accept the risk";
+	case FAILOVER_RISK_NO_INFO:
+	case FAILOVER_RISK_NO_WAIT:
+		return is_for_url ? "allow that command, or add wait_replicas=auto to the URL to "
+				    "accept the risk"
+				  : "allow that command, or set 'wait_replicas = auto' to accept "
+				    "the risk";
+	default:
+		return is_for_url ? "read safety.md, and add wait_replicas=auto to the URL to "
+				    "accept the risk"
+				  : "read safety.md, and set 'wait_replicas = auto' to accept the "
+				    "risk";
+	}
+}
+
 char *risk_of_failover(const struct server_store *store)
 {
-	const char *hint = "set 'wait_replicas' to the number of replicas, which must then all "
-			   "stay up, or to auto to accept the risk";
+	const enum failover_risk risk = store->store->failover_risk;
+	const char *refusal = "";
 
-	if (!store->lacks_wait_replicas || !store->store->can_fail_over)
+	if (!store->lacks_wait_replicas || risk == FAILOVER_RISK_NONE)
 		return NULL;
-	if (store->server->store_env.is_for_url)
-		hint = "add wait_replicas=N to the URL for N replicas, which must then all stay "
-		       "up, or =auto to accept the risk";
-	return xasprintf("%s: a failover can lose locks that no replica has yet, so two jobs can "
+	if (risk == FAILOVER_RISK_NO_WAIT)
+		refusal = "the server refuses WAIT; ";
+	else if (risk == FAILOVER_RISK_NO_INFO)
+		refusal = "the server refuses INFO replication; ";
+	return xasprintf("%s: %sa failover can lose locks that no replica has yet, so two jobs can "
 			 "overlap" PROTO_TEXT_HINT "%s",
-			 store->store->name, hint);
+			 store->store->name, refusal,
+			 failover_hint(risk, store->server->store_env.is_for_url));
 }
 
 void long_leases_add(struct long_leases *leases, const struct section *section)
@@ -80,13 +105,22 @@ static void log_long_leases(struct server *server)
 	free(text);
 }
 
+/* A risk is logged once, and again if the server turns out to refuse a command. */
+static bool has_logged(const struct server_store *store, enum failover_risk risk)
+{
+	if (risk >= FAILOVER_RISK_NO_INFO)
+		return store->logged_risk >= risk;
+	return store->logged_risk != FAILOVER_RISK_NONE;
+}
+
 /* Sections with different settings have a store each, even if their url is the same. */
-static bool is_failover_logged(const struct server *server, const char *name)
+static bool is_failover_logged(const struct server *server, const struct store *of)
 {
 	const struct server_store *store;
 
 	LIST_FOREACH (store, &server->stores, entry) {
-		if (store->has_logged_failover && strcmp(store->store->name, name) == 0)
+		if (has_logged(store, of->failover_risk) &&
+		    strcmp(store->store->name, of->name) == 0)
 			return true;
 	}
 	return false;
@@ -98,10 +132,10 @@ static void log_failover(struct server_store *store)
 
 	if (!text)
 		return;
-	if (!is_failover_logged(store->server, store->store->name))
+	if (!is_failover_logged(store->server, store->store))
 		log_write(LOG_LEVEL_WARNING, &(struct log_about){.store = store->store->name}, "%s",
 			  text);
-	store->has_logged_failover = true;
+	store->logged_risk = store->store->failover_risk;
 	free(text);
 }
 
@@ -113,7 +147,7 @@ void risks_log(struct server *server)
 		log_long_leases(server);
 	/* A store learns of its replicas only when it has connected. */
 	LIST_FOREACH (store, &server->stores, entry) {
-		if (!store->has_logged_failover)
+		if (!has_logged(store, store->store->failover_risk))
 			log_failover(store);
 	}
 }

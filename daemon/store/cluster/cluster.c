@@ -121,7 +121,7 @@ static struct node *node_open(struct cluster *cluster, const char *host, int por
 		.n_nodes = &cluster->n_nodes,
 		.tls = cluster->tls,
 		.judges = node_judges(node),
-		.can_fail_over = &cluster->front->can_fail_over,
+		.failover_risk = &cluster->front->failover_risk,
 	};
 
 	node->cluster = cluster;

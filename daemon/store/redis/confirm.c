@@ -96,10 +96,13 @@ bool confirmation_begin_probe(struct confirmation *confirmation, bool is_in_outa
 /* ------------------------------------------------------------------ replies */
 
 /* A WAIT also fails on a master that has become a replica, and that server does support it. */
-static bool means_unsupported(const char *error)
+static bool means_unsupported(const redisReply *reply, const char *error)
 {
-	const enum server_error class = server_error_classify(error);
+	enum server_error class;
 
+	if (reply->type != REDIS_REPLY_ERROR)
+		return true;
+	class = server_error_classify(error);
 	if (class == SERVER_ERROR_OTHER)
 		return !strstr(error, "UNBLOCKED") && !strstr(error, "cannot be used with");
 	return class == SERVER_ERROR_DENIED || class == SERVER_ERROR_NO_COMMAND;
@@ -109,10 +112,9 @@ static void take_wait_error(struct confirmation *confirmation, const redisReply 
 			    const char *error, bool is_current)
 {
 	const bool is_error = reply->type == REDIS_REPLY_ERROR;
-	const bool is_unsupported = !is_error || means_unsupported(error);
 
 	confirmation->n_confirmed = 0;
-	if (is_unsupported && confirmation->replicas->setup.is_auto) {
+	if (means_unsupported(reply, error) && confirmation->replicas->setup.is_auto) {
 		if (is_current)
 			replicas_give_up(confirmation->replicas);
 		confirmation->n_required = 0;
@@ -211,6 +213,22 @@ bool confirmation_abandon(struct confirmation *confirmation, bool is_current)
 		replicas_take_wait(replicas, 0, 0);
 	confirmation->next = confirmation->after_next = CONFIRM_NOTHING;
 	return confirmation->n_confirmed >= confirmation->n_required;
+}
+
+/* ------------------------------------------------------------------ headcounts */
+
+void confirmation_write_headcount(struct confirmation *confirmation)
+{
+	resp_command(confirmation->out, "WAIT 0 0", 0);
+}
+
+void confirmation_take_headcount(struct confirmation *confirmation, const redisReply *reply,
+				 const char *error)
+{
+	if (reply->type == REDIS_REPLY_INTEGER)
+		replicas_take_headcount(confirmation->replicas, count_of(reply));
+	else if (means_unsupported(reply, error))
+		replicas_give_up(confirmation->replicas);
 }
 
 /* ------------------------------------------------------------------ passed WAITs */

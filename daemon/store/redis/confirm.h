@@ -58,6 +58,10 @@ bool confirmation_begin_probe(struct confirmation *confirmation, bool is_in_outa
  */
 bool confirmation_take(struct confirmation *confirmation, const redisReply *reply,
 		       const char *error, const struct confirm_facts *facts);
+/* Writes a headcount, see replicas.h. It is no part of a batch, and its reply comes here. */
+void confirmation_write_headcount(struct confirmation *confirmation);
+void confirmation_take_headcount(struct confirmation *confirmation, const redisReply *reply,
+				 const char *error);
 /* Is the batch's first WAIT its only outstanding command? */
 bool confirmation_is_one_wait(const struct confirmation *confirmation);
 /* Further ops follow that WAIT. Its reply goes to confirmation_take_passed(). */

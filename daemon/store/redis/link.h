@@ -36,7 +36,8 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *	counter_ttl	the result of counters_choose() when the op was written
  *	again		the server did nothing with the op, so it is sent with the script's text
  *	returned	a node has redirected the op, or a former master has refused it
- *	probes_publish	the first of the n_ahead replies is to a PUBLISH, see link_pubsub.c
+ *	follows_headcount  the first of the n_ahead replies is to a WAIT, see replicas.h
+ *	probes_publish	the next of them is to a PUBLISH, see link_pubsub.c
  *	probes_loss	the next of them is to the probe of the loss channel
  *	waits		a success is answered only when the replicas have confirmed the batch
  *	follows_wait	before all of the op's replies comes one to a WAIT, see link_pipeline.c

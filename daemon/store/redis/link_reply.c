@@ -27,6 +27,13 @@ static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const
 	if (op->link.n_ahead == 0)
 		return false;
 	op->link.n_ahead--;
+	if (op->link.follows_headcount) {
+		op->link.follows_headcount = false;
+		if (link->state == LINK_UP)
+			confirmation_take_headcount(&link->confirmation, reply,
+						    link->conn.error.raw);
+		return true;
+	}
 	if (link_takes_pubsub_reply(link, op, reply))
 		return true;
 	if (reply->type == REDIS_REPLY_ERROR)

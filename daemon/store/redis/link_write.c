@@ -43,6 +43,16 @@ static void link_write_prefix(struct link *link, struct store_op *op)
 	op->link.n_ahead++;
 }
 
+static void link_write_headcount(struct link *link, struct store_op *op)
+{
+	op->link.follows_headcount = replicas_begin_headcount(
+		link->setup->replicas, op->verb == STORE_LOOK, link_now_us(link));
+	if (!op->link.follows_headcount)
+		return;
+	confirmation_write_headcount(&link->confirmation);
+	op->link.n_ahead++;
+}
+
 static void link_write_probe(struct link *link, const struct store_key *key)
 {
 	resp_command(&link->conn.out, "SET", 3);
@@ -89,6 +99,7 @@ static void link_write_first(struct link *link)
 
 	TAILQ_REMOVE(&link->waiting, op, entry);
 	link_note_listens(link, op);
+	link_write_headcount(link, op);
 	link_write_pubsub_probes(link, op);
 	link_write_prefix(link, op);
 	if (link_probes(op)) {

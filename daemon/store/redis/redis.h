@@ -30,7 +30,7 @@ struct redis_owner {
 	const unsigned *n_nodes;   /* the number of its nodes */
 	struct tls *tls;	   /* borrowed; NULL: no TLS */
 	struct judges judges;
-	bool *can_fail_over; /* of the whole cluster */
+	enum failover_risk *failover_risk; /* of the whole cluster */
 };
 
 /*

@@ -17,6 +17,8 @@ enum { PROBE_PAUSE_MS = 4000 };
 constexpr int64_t CENSUS_US = SECOND_US;
 constexpr int64_t CENSUS_ALONE_US = 60 * SECOND_US;
 
+constexpr int64_t HEADCOUNT_US = 60 * SECOND_US; /* the least pause between two */
+
 static int64_t replicas_now_us(const struct replicas *replicas)
 {
 	return clock_now_us(replicas->setup.env->clock);
@@ -106,10 +108,29 @@ static void replicas_consult(struct replicas *replicas)
 	replicas_plan_probe(replicas);
 }
 
+static enum failover_risk replicas_risk(const struct replicas *replicas)
+{
+	if (!replicas->setup.is_auto || replicas->rule.mode == REPLICAS_JUDGED ||
+	    !replicas_exist(replicas))
+		return FAILOVER_RISK_NONE;
+	if (replicas->refuses_wait)
+		return FAILOVER_RISK_NO_WAIT;
+	if (replicas->setup.judges.arg && !replicas->census.is_known)
+		return FAILOVER_RISK_NO_INFO;
+	if (replicas->allows_wait && replicas->census.counts.n_in_step > 0)
+		return FAILOVER_RISK_NEEDS_NUMBER;
+	return FAILOVER_RISK_NO_JUDGES;
+}
+
+/* Of a cluster's masters, the one with the highest risk reports it. */
 static void replicas_check_risk(struct replicas *replicas)
 {
-	if (replicas->setup.is_auto && replicas->rule.mode != REPLICAS_JUDGED)
-		*replicas->setup.can_fail_over |= replicas_exist(replicas);
+	const enum failover_risk risk = replicas_risk(replicas);
+	enum failover_risk *reported = replicas->setup.risk;
+
+	if (*reported == replicas->risk || *reported < risk)
+		*reported = risk;
+	replicas->risk = risk;
 }
 
 static void replicas_keep_census(struct replicas *replicas, const struct census *census)
@@ -141,7 +162,7 @@ static void replicas_after_census(struct replicas *replicas)
 
 static enum replica_mode replicas_choose_mode(const struct replicas *replicas)
 {
-	if (!replicas->census.is_known)
+	if (!replicas->census.is_known || replicas->refuses_wait)
 		return REPLICAS_FIXED;
 	if (replicas->setup.judges.arg)
 		return REPLICAS_JUDGED;
@@ -150,21 +171,28 @@ static enum replica_mode replicas_choose_mode(const struct replicas *replicas)
 	return REPLICAS_FIXED;
 }
 
+static void replicas_start_rule(struct replicas *replicas)
+{
+	replica_rule_init(&replicas->rule, replicas_choose_mode(replicas), &replicas->census.counts,
+			  replicas_n_known(replicas), replicas_now_us(replicas));
+}
+
 void replicas_meet(struct replicas *replicas, const struct census *census, bool is_new)
 {
 	struct replica_rule *rule = &replicas->rule;
-	const int64_t now_us = replicas_now_us(replicas);
 
 	replicas_keep_census(replicas, census);
-	if (is_new)
+	if (is_new) {
 		replicas->departed[0] = '\0';
+		replicas->allows_wait = replicas->refuses_wait = false;
+		replicas->headcount_due_us = 0;
+	}
 	if (!replicas->setup.is_auto)
 		return;
 	if (is_new || rule->mode == REPLICAS_FIXED)
-		replica_rule_init(rule, replicas_choose_mode(replicas), &census->counts,
-				  replicas_n_known(replicas), now_us);
+		replicas_start_rule(replicas);
 	else if (census->is_known)
-		replica_rule_take_counts(rule, &census->counts, now_us);
+		replica_rule_take_counts(rule, &census->counts, replicas_now_us(replicas));
 	replicas_after_census(replicas);
 }
 
@@ -200,7 +228,39 @@ void replicas_take_census(struct replicas *replicas, const char *info)
 
 void replicas_take_wait(struct replicas *replicas, unsigned n_confirmed, int64_t took_us)
 {
+	replicas->allows_wait = true;
+	replicas->refuses_wait = false;
 	replica_rule_take_wait(&replicas->rule, n_confirmed, took_us, replicas_now_us(replicas));
+	replicas_check_risk(replicas);
+}
+
+static bool replicas_need_headcount(const struct replicas *replicas, bool is_look)
+{
+	if (!replicas_exist(replicas))
+		return false;
+	return replicas->refuses_wait || (is_look && !replicas->allows_wait);
+}
+
+bool replicas_begin_headcount(struct replicas *replicas, bool is_look, int64_t now_us)
+{
+	if (!replicas->setup.is_auto || now_us < replicas->headcount_due_us ||
+	    !replicas_need_headcount(replicas, is_look))
+		return false;
+	replicas->headcount_due_us = now_us + HEADCOUNT_US;
+	return true;
+}
+
+void replicas_take_headcount(struct replicas *replicas, unsigned n)
+{
+	replicas->allows_wait = true;
+	replicas->refuses_wait = false;
+	replicas->has_seen_any |= n > 0;
+	if (replicas->rule.mode == REPLICAS_FIXED) {
+		replicas_start_rule(replicas);
+		if (replicas->rule.mode != REPLICAS_FIXED && replicas->census.is_known)
+			replicas->census_due_us = 0; /* the last one may be old */
+	}
+	replicas_check_risk(replicas);
 }
 
 void replicas_give_up(struct replicas *replicas)
@@ -208,6 +268,9 @@ void replicas_give_up(struct replicas *replicas)
 	if (!replicas->setup.is_auto)
 		return;
 	replica_rule_init_fixed(&replicas->rule, 0);
+	replicas->allows_wait = false;
+	replicas->refuses_wait = true;
+	replicas->headcount_due_us = replicas_now_us(replicas) + HEADCOUNT_US;
 	replicas->census_due_us = CLOCK_NEVER;
 	replicas_check_risk(replicas);
 }

@@ -8,6 +8,9 @@
  * An outage begins when the WAIT for a lock fails, and ends when one succeeds. An idle daemon would
  * never see the end, so it probes the server during the outage. WAIT counts the replicas that have
  * the writes of its own connection, so the probes use the link whose write was not confirmed.
+ *
+ * A *headcount* is a WAIT for no replicas, written ahead of an op. The server answers at once, with
+ * the number of replicas that have the connection's earlier writes. That shows whether WAIT works.
  */
 #include <event2/event_struct.h>
 
@@ -44,7 +47,7 @@ struct replicas_setup {
 	bool is_auto;
 	unsigned n_fixed; /* unless is_auto */
 	struct judges judges;
-	bool *can_fail_over; /* see struct store; set, but never cleared */
+	enum failover_risk *risk; /* in struct store; a cluster's masters share it */
 	/* Sends a probe if it can. @failed_link: NULL: there is no outage */
 	void (*probe)(void *arg, struct link *failed_link);
 	void *arg;
@@ -57,6 +60,9 @@ struct replicas {
 	char departed[CENSUS_ADDRESS_SIZE]; /* the last replica that has left it; may be empty */
 	bool has_seen_any;		    /* this master or an earlier one has listed a replica */
 	int64_t census_due_us;		    /* from then on, a census follows the next lock */
+	int64_t headcount_due_us;	    /* no headcount is written before */
+	bool allows_wait, refuses_wait;	    /* by its last reply to WAIT; neither: none has come */
+	enum failover_risk risk;	    /* of this server */
 
 	struct link *failed_link;	  /* NULL: there is no outage */
 	const char *refusal;		  /* for store_refusal(); NULL: there is no outage */
@@ -84,7 +90,10 @@ bool replicas_prepare(struct replicas *replicas, int64_t now_us);
 void replicas_take_census(struct replicas *replicas, const char *info);
 /* See replica_rule_take_wait(). */
 void replicas_take_wait(struct replicas *replicas, unsigned n_confirmed, int64_t took_us);
-/* The server does not support WAIT. With "auto", locks go without it until the next connection. */
+/* Must a headcount go ahead of the next op? If so, write one. @is_look: it may be for `status` */
+bool replicas_begin_headcount(struct replicas *replicas, bool is_look, int64_t now_us);
+void replicas_take_headcount(struct replicas *replicas, unsigned n);
+/* The server does not support WAIT. With "auto", locks go without it until a headcount succeeds. */
 void replicas_give_up(struct replicas *replicas);
 
 /* Writes the error for a lock that too few replicas have confirmed. */

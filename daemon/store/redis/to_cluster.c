@@ -95,7 +95,7 @@ void redis_become_cluster(struct redis *redis)
 					     leaves_late_commands(redis));
 	store->class = &forward_class;
 	store->has_hash_slots = true;
-	store->can_fail_over = false; /* the other masters may be judges */
+	store->failover_risk = FAILOVER_RISK_NONE; /* the other masters may be judges */
 	watcher_pass_on(&redis->watcher, redis->cluster);
 	/* The waiting ops go first: the answers to ops in flight may cause later ones. */
 	for (unsigned i = 0; i < redis->setup.n_links; i++)
