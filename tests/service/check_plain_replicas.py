@@ -13,7 +13,9 @@ from typing import Any
 
 import releases
 from connection import Connection
-from url_case import DAEMON, PORT, UrlCase, own_machine, start_server, world
+from url_case import DAEMON, PORT, URL, UrlCase, own_machine, start_server, world
+
+from mocks import Proxy
 
 PLAIN_URL = f"redis://127.0.0.1:{PORT}"
 N_LOCKS = 20
@@ -50,18 +52,32 @@ class PlainCase(UrlCase):
     def section(self, service: Any) -> Any:
         return json.loads(self.command("-s", service.path, "status", "--json", url=None).stdout)["sections"][0]
 
+    def replica_is_level(self) -> bool:
+        offsets = re.findall(rb"(?:,offset=|master_repl_offset:)(\d+)", self.redis.ask("INFO", "replication"))
+        return len(set(offsets)) == 1
+
+    def assert_each_daemon_waits_and_warns(self, url: str) -> None:
+        self.redis.ask(
+            "CONFIG", "SET", "repl-ping-replica-period", 3600
+        )  # each is a write that the replica must report
+        ini = Path(own_machine.HOMES, "me/.config/redmutexd.ini")
+        ini.parent.mkdir(exist_ok=True)
+        ini.write_text(f"[mutex *]\nurl = {url}\n")
+        service = world.Daemon(f"[mutex *]\nurl = {url}\n", program=DAEMON)
+        for words, variable in ((["-s", service.path], None), ([], url), (["--user"], None)):
+            self.daemon_kind = "user" if words == ["--user"] else "url"
+            world.until("the replica's report", self.replica_is_level)
+            self.command(*words, "wait", "a", url=variable)
+            self.assertIn("a failover can lose locks", self.command(*words, "status", url=variable).stdout, words)
+            self.redis.ask("CONFIG", "RESETSTAT")
+            self.command(*words, "run", "a", "true", url=variable)
+            self.assertEqual(self.n_calls("wait"), 1, words)
+
 
 class Waiting(PlainCase):
     def test_each_kind_of_daemon_waits_by_default(self) -> None:
         self.add_replica()
-        ini = Path(own_machine.HOMES, "me/.config/redmutexd.ini")
-        ini.parent.mkdir(exist_ok=True)
-        ini.write_text(f"[mutex *]\nurl = {PLAIN_URL}\n")
-        for words in (["-s", self.service().path], ["--url", PLAIN_URL], ["--user"]):
-            self.daemon_kind = "user" if words == ["--user"] else "url"
-            self.redis.ask("CONFIG", "RESETSTAT")
-            self.command(*words, "run", "a", "true", url=None)
-            self.assertEqual(self.n_calls("wait"), 1, words)
+        self.assert_each_daemon_waits_and_warns(PLAIN_URL)
 
     def test_status_and_metrics_show_one_of_two_replicas(self) -> None:
         self.add_replica()
@@ -140,10 +156,33 @@ class NoWaiting(PlainCase):
         self.take_locks()
         self.assertLessEqual(self.n_calls("wait"), 1)
 
-    def test_refused_info_fails_no_lock(self) -> None:
-        self.add_replica()
+    def test_server_without_replicas_and_info_delays_no_lock(self) -> None:
         self.redis.ask("ACL", "SETUSER", "default", "-info")
-        self.service("pool_size = 1")
+        service = self.service("pool_size = 1")
         self.take_locks()
         self.redis.ask("ACL", "SETUSER", "default", "+info")
-        self.assertEqual(self.n_calls("wait"), 0)
+        self.assertLess(self.n_calls("wait"), N_LOCKS / 2)  # those are for no replicas, and don't block
+        self.assertNotIn("wait_replicas", self.section(service))
+
+
+class HiddenReplicas(PlainCase):
+    """The proxies are mocks of the replies to INFO. Behind them is Redis."""
+
+    def proxy_url(self, line: bytes) -> str:
+        def rewrite(data: bytes) -> bytes:
+            return re.sub(rb"slave0:[^\r]*", lambda old: line.ljust(len(old[0])), data)
+
+        return f"redis://127.0.0.1:{Proxy(self.redis, rewrite=rewrite).port}"
+
+    def test_acl_without_info(self) -> None:
+        self.add_replica()
+        self.redis.ask("ACL", "SETUSER", "app", "-info")
+        self.assert_each_daemon_waits_and_warns(URL)
+
+    def test_placeholder_as_of_azure(self) -> None:
+        self.add_replica()
+        self.assert_each_daemon_waits_and_warns(self.proxy_url(b"slave0:ip=0.0.0.0,port=0,state=online,offset=0,lag=0"))
+
+    def test_replica_without_a_state_as_of_kvrocks(self) -> None:
+        self.add_replica()
+        self.assert_each_daemon_waits_and_warns(self.proxy_url(b"slave0:ip=127.0.0.1,port=7101,offset=1,lag=500"))

@@ -203,6 +203,38 @@ START_TEST(without_judges_a_slow_replica_is_tried_briefly_and_rarely)
 }
 END_TEST
 
+START_TEST(placeholder_is_no_replica_and_no_tool)
+{
+	struct census census;
+
+	census_read(&census,
+		    "connected_slaves:1\r\nslave0:ip=0.0.0.0,port=0,state=online,offset=0,lag=0");
+	ck_assert(census.has_placeholder);
+	ck_assert_uint_eq(census.counts.n_listed, 0);
+	census_read(&census,
+		    "connected_slaves:1\r\nslave0:ip=10.0.0.0,port=0,state=online,offset=0,lag=0");
+	ck_assert(!census.has_placeholder);
+}
+END_TEST
+
+/* _i: the number of replicas that confirm */
+START_TEST(hidden_replica_counts_once_a_short_try_has_succeeded)
+{
+	const struct replica_counts counts = {.are_hidden = true};
+	const int64_t now_us = 100 * SECOND_US;
+	struct replica_rule rule;
+
+	replica_rule_init(&rule, REPLICAS_OPTIONAL, &counts, 0, now_us);
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us), 1);
+	ck_assert_int_eq(replica_rule_wait_us(&rule, SECOND_US, SECOND_US, false), 100 * MS_US);
+	replica_rule_take_wait(&rule, _i, MS_US, now_us);
+	replica_rule_take_counts(&rule, &counts, now_us);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 0);
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us + 9 * SECOND_US), _i);
+	ck_assert_uint_eq(replica_rule_begin_wait(&rule, now_us + 10 * SECOND_US), 1);
+}
+END_TEST
+
 START_TEST(idle_daemon_stops_counting_and_needs_a_new_verdict)
 {
 	const struct replica_counts none = {0};
@@ -329,6 +361,8 @@ int main(void)
 	tcase_add_test(tcase, replica_of_a_cluster_needs_a_link_within_25_s);
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);
 	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);
+	tcase_add_test(tcase, placeholder_is_no_replica_and_no_tool);
+	tcase_add_loop_test(tcase, hidden_replica_counts_once_a_short_try_has_succeeded, 0, 2);
 	tcase_add_test(tcase, idle_daemon_stops_counting_and_needs_a_new_verdict);
 	tcase_add_test(tcase, verdict_lasts_for_ten_seconds);
 	tcase_add_test(tcase, verdict_is_renewed_every_two_seconds);

@@ -80,6 +80,7 @@ static void census_add(struct census *census, const char *line)
 		.offset = line_number(line, ",offset="),
 	};
 
+	census->has_placeholder |= port == 0 && strncmp(host, "0.0.0.0,", 8) == 0;
 	/* A tool such as `redis-cli --replica` confirms nothing, and cannot be promoted. */
 	if (port == 0 && replica.offset == 0)
 		return;
@@ -103,6 +104,7 @@ void census_read(struct census *census, const char *info)
 	const char *at = strstr(info, "connected_slaves:");
 
 	*census = (struct census){
+		.has_info = true,
 		.is_known = at != NULL,
 		.offset = line_number(info, "\nmaster_repl_offset:"),
 	};

@@ -18,7 +18,9 @@ struct census_replica {
 };
 
 struct census {
-	bool is_known; /* false: the server does not tell its replicas */
+	bool has_info;	      /* the server has answered INFO */
+	bool is_known;	      /* false: the server does not tell its replicas */
+	bool has_placeholder; /* a proxy shows one line, whether or not there are replicas */
 	struct replica_counts counts;
 	int64_t offset; /* of the master */
 	unsigned n_named;

@@ -116,8 +116,14 @@ static void judged_take_counts(struct replica_rule *rule, const struct replica_c
 		rule->retry_us = 0; /* the slow replica has gone */
 }
 
-static void optional_take_counts(struct replica_rule *rule, const struct replica_counts *counts)
+static void optional_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
+				 int64_t now_us)
 {
+	if (counts->are_hidden) {
+		if (rule->n_needed == 0 && !rule->retry_us)
+			rule->retry_us = now_us;
+		return;
+	}
 	if (counts->n_in_step == 0)
 		rule->retry_us = 0;
 	/* A second replica would add no certainty, only its delay. */
@@ -130,7 +136,7 @@ void replica_rule_take_counts(struct replica_rule *rule, const struct replica_co
 	if (rule->mode == REPLICAS_JUDGED)
 		judged_take_counts(rule, counts, now_us);
 	else if (rule->mode == REPLICAS_OPTIONAL)
-		optional_take_counts(rule, counts);
+		optional_take_counts(rule, counts, now_us);
 	rule->counts = *counts;
 }
 

@@ -22,7 +22,8 @@
  * WAIT makes the former report at once. So one WAIT includes it, even though N does not.
  *
  * Without judges, no N makes a split safe. A lock then waits for one replica, but is granted
- * without it too. After a slow confirmation, locks stop waiting, except for those tries.
+ * without it too. After a slow confirmation, locks stop waiting, except for those tries. If
+ * the master hides its replicas, one is presumed, and it counts once such a try has succeeded.
  */
 #include <stdint.h>
 
@@ -40,6 +41,7 @@ struct replica_counts {
 	unsigned n_excused;	 /* are still copying the data, or silent for REPLICA_PATIENCE_S */
 	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
 	unsigned n_unreported;	 /* of the excused: were sent the data, and have yet to report */
+	bool are_hidden;	 /* there may be replicas, but the master does not list them */
 };
 
 enum replica_mode {

@@ -17,7 +17,12 @@ enum { PROBE_PAUSE_MS = 4000 };
 constexpr int64_t CENSUS_US = SECOND_US;
 constexpr int64_t CENSUS_ALONE_US = 60 * SECOND_US;
 
-constexpr int64_t HEADCOUNT_US = 60 * SECOND_US; /* the least pause between two */
+/*
+ * The pause between headcounts doubles. Before Redis 7.2, one misses a replica that has yet to
+ * report another client's last write, which takes up to a second.
+ */
+constexpr int64_t HEADCOUNT_MIN_US = SECOND_US;
+constexpr int64_t HEADCOUNT_MAX_US = 60 * SECOND_US;
 
 static int64_t replicas_now_us(const struct replicas *replicas)
 {
@@ -33,7 +38,28 @@ static unsigned replicas_n_known(const struct replicas *replicas)
 
 static bool replicas_exist(const struct replicas *replicas)
 {
-	return replicas->has_seen_any || replicas_n_known(replicas) > 0;
+	return replicas->has_seen_any || replicas->census.has_placeholder ||
+	       replicas_n_known(replicas) > 0;
+}
+
+/* May there be replicas of which only WAIT can tell? */
+static bool replicas_are_hidden(const struct replicas *replicas)
+{
+	const struct census *census = &replicas->census;
+
+	if (!census->is_known)
+		return replicas_exist(replicas);
+	/* Judges that know a replica make up for a placeholder. */
+	return census->has_placeholder && census->counts.n_listed == 0 &&
+	       replicas_n_known(replicas) == 0;
+}
+
+static struct replica_counts replicas_counts(const struct replicas *replicas)
+{
+	struct replica_counts counts = replicas->census.counts;
+
+	counts.are_hidden = replicas_are_hidden(replicas);
+	return counts;
 }
 
 /* ------------------------------------------------------------------ probes */
@@ -152,7 +178,7 @@ static void replicas_after_census(struct replicas *replicas)
 	const bool is_alone = mode == REPLICAS_OPTIONAL && !replicas->has_seen_any;
 
 	replicas->census_due_us = CLOCK_NEVER;
-	if (mode != REPLICAS_FIXED)
+	if (mode != REPLICAS_FIXED && replicas->census.is_known)
 		replicas->census_due_us =
 			replicas_now_us(replicas) + (is_alone ? CENSUS_ALONE_US : CENSUS_US);
 	replicas_check_risk(replicas);
@@ -162,9 +188,11 @@ static void replicas_after_census(struct replicas *replicas)
 
 static enum replica_mode replicas_choose_mode(const struct replicas *replicas)
 {
-	if (!replicas->census.is_known || replicas->refuses_wait)
+	const bool are_hidden = replicas_are_hidden(replicas);
+
+	if (replicas->refuses_wait || (!replicas->census.is_known && !are_hidden))
 		return REPLICAS_FIXED;
-	if (replicas->setup.judges.arg)
+	if (replicas->setup.judges.arg && !are_hidden)
 		return REPLICAS_JUDGED;
 	if (replica_rule_fits_timeout(replicas->setup.command_timeout_ms * MS_US))
 		return REPLICAS_OPTIONAL;
@@ -173,26 +201,42 @@ static enum replica_mode replicas_choose_mode(const struct replicas *replicas)
 
 static void replicas_start_rule(struct replicas *replicas)
 {
-	replica_rule_init(&replicas->rule, replicas_choose_mode(replicas), &replicas->census.counts,
+	const struct replica_counts counts = replicas_counts(replicas);
+
+	replica_rule_init(&replicas->rule, replicas_choose_mode(replicas), &counts,
 			  replicas_n_known(replicas), replicas_now_us(replicas));
+}
+
+static void replicas_pass_counts(struct replicas *replicas)
+{
+	const struct replica_counts counts = replicas_counts(replicas);
+
+	replica_rule_take_counts(&replicas->rule, &counts, replicas_now_us(replicas));
+}
+
+/* Can the rule do more than it could when it began? */
+static bool replicas_have_better_mode(const struct replicas *replicas)
+{
+	const enum replica_mode mode = replicas->rule.mode,
+				possible = replicas_choose_mode(replicas);
+
+	return mode != possible && (mode == REPLICAS_FIXED || possible == REPLICAS_JUDGED);
 }
 
 void replicas_meet(struct replicas *replicas, const struct census *census, bool is_new)
 {
-	struct replica_rule *rule = &replicas->rule;
-
 	replicas_keep_census(replicas, census);
 	if (is_new) {
 		replicas->departed[0] = '\0';
 		replicas->allows_wait = replicas->refuses_wait = false;
-		replicas->headcount_due_us = 0;
+		replicas->headcount_due_us = replicas->headcount_pause_us = 0;
 	}
 	if (!replicas->setup.is_auto)
 		return;
-	if (is_new || rule->mode == REPLICAS_FIXED)
+	if (is_new || replicas_have_better_mode(replicas))
 		replicas_start_rule(replicas);
 	else if (census->is_known)
-		replica_rule_take_counts(rule, &census->counts, replicas_now_us(replicas));
+		replicas_pass_counts(replicas);
 	replicas_after_census(replicas);
 }
 
@@ -222,7 +266,7 @@ void replicas_take_census(struct replicas *replicas, const char *info)
 	if (census.is_known)
 		replicas_keep_census(replicas, &census);
 	replica_rule_take_known(&replicas->rule, replicas_n_known(replicas), now_us);
-	replica_rule_take_counts(&replicas->rule, &replicas->census.counts, now_us);
+	replicas_pass_counts(replicas);
 	replicas_after_census(replicas);
 }
 
@@ -236,8 +280,9 @@ void replicas_take_wait(struct replicas *replicas, unsigned n_confirmed, int64_t
 
 static bool replicas_need_headcount(const struct replicas *replicas, bool is_look)
 {
+	/* Without INFO, nothing else can show a replica. */
 	if (!replicas_exist(replicas))
-		return false;
+		return !replicas->census.has_info && !replicas->refuses_wait;
 	return replicas->refuses_wait || (is_look && !replicas->allows_wait);
 }
 
@@ -246,7 +291,9 @@ bool replicas_begin_headcount(struct replicas *replicas, bool is_look, int64_t n
 	if (!replicas->setup.is_auto || now_us < replicas->headcount_due_us ||
 	    !replicas_need_headcount(replicas, is_look))
 		return false;
-	replicas->headcount_due_us = now_us + HEADCOUNT_US;
+	replicas->headcount_pause_us =
+		min_i64(2 * replicas->headcount_pause_us + HEADCOUNT_MIN_US, HEADCOUNT_MAX_US);
+	replicas->headcount_due_us = now_us + replicas->headcount_pause_us;
 	return true;
 }
 
@@ -255,9 +302,9 @@ void replicas_take_headcount(struct replicas *replicas, unsigned n)
 	replicas->allows_wait = true;
 	replicas->refuses_wait = false;
 	replicas->has_seen_any |= n > 0;
-	if (replicas->rule.mode == REPLICAS_FIXED) {
+	if (replicas_have_better_mode(replicas)) {
 		replicas_start_rule(replicas);
-		if (replicas->rule.mode != REPLICAS_FIXED && replicas->census.is_known)
+		if (replicas->census.is_known)
 			replicas->census_due_us = 0; /* the last one may be old */
 	}
 	replicas_check_risk(replicas);
@@ -270,7 +317,7 @@ void replicas_give_up(struct replicas *replicas)
 	replica_rule_init_fixed(&replicas->rule, 0);
 	replicas->allows_wait = false;
 	replicas->refuses_wait = true;
-	replicas->headcount_due_us = replicas_now_us(replicas) + HEADCOUNT_US;
+	replicas->headcount_due_us = replicas_now_us(replicas) + HEADCOUNT_MAX_US;
 	replicas->census_due_us = CLOCK_NEVER;
 	replicas_check_risk(replicas);
 }

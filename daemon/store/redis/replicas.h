@@ -10,7 +10,8 @@
  * the writes of its own connection, so the probes use the link whose write was not confirmed.
  *
  * A *headcount* is a WAIT for no replicas, written ahead of an op. The server answers at once, with
- * the number of replicas that have the connection's earlier writes. That shows whether WAIT works.
+ * the number of replicas that have the connection's earlier writes. That shows whether WAIT works,
+ * and finds the replicas of a server that refuses INFO.
  */
 #include <event2/event_struct.h>
 
@@ -61,8 +62,9 @@ struct replicas {
 	bool has_seen_any;		    /* this master or an earlier one has listed a replica */
 	int64_t census_due_us;		    /* from then on, a census follows the next lock */
 	int64_t headcount_due_us;	    /* no headcount is written before */
-	bool allows_wait, refuses_wait;	    /* by its last reply to WAIT; neither: none has come */
-	enum failover_risk risk;	    /* of this server */
+	int64_t headcount_pause_us;
+	bool allows_wait, refuses_wait; /* by its last reply to WAIT; neither: none has come */
+	enum failover_risk risk;	/* of this server */
 
 	struct link *failed_link;	  /* NULL: there is no outage */
 	const char *refusal;		  /* for store_refusal(); NULL: there is no outage */
