@@ -88,7 +88,7 @@ void link_probe_replicas(struct link *link, bool is_in_outage)
 		return;
 	link_expect(link, PHASE_CONFIRM);
 	link_arm_deadline(link);
-	conn_flush(&link->conn);
+	conn_flush_later(&link->conn);
 }
 
 static void link_write_first(struct link *link)

@@ -377,6 +377,17 @@ void replicas_note_outcome(struct replicas *replicas, struct link *link,
 	}
 }
 
+unsigned replicas_check_missing(const struct replicas *replicas)
+{
+	const unsigned n_listed = replicas->census.counts.n_listed;
+	const unsigned n_known = replicas_n_known(replicas);
+
+	if (replicas->rule.mode != REPLICAS_JUDGED || replicas->failed_link || n_known <= n_listed)
+		return 0;
+	replicas->setup.probe(replicas->setup.arg, NULL);
+	return n_known - n_listed;
+}
+
 int replicas_n_confirming(const struct replicas *replicas)
 {
 	const unsigned n = replicas->rule.n_needed;

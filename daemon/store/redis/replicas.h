@@ -104,6 +104,11 @@ void replicas_describe_shortfall(const struct replicas *replicas, unsigned n_con
 /* Logs the beginning and the end of an outage. */
 void replicas_note_outcome(struct replicas *replicas, struct link *link,
 			   const struct replicas_outcome *outcome);
+/*
+ * Return: how many replicas the judges know, but the master did not list, outside an outage. If
+ * there are any, the master is asked again, so that the next result is up to date.
+ */
+unsigned replicas_check_missing(const struct replicas *replicas);
 /* See store_n_confirming(). */
 int replicas_n_confirming(const struct replicas *replicas);
 

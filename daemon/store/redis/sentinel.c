@@ -33,6 +33,9 @@
 	"%s, so locks cannot do without a missing replica; hint: check the other sentinels; see "  \
 	"troubleshooting.md"
 
+#define WARNING_MISSING "the sentinels remember %u missing replica%s, so locks will stop if most sentinels go down; " \
+	"hint: restore each one; if it is gone for good, use SENTINEL RESET as troubleshooting.md describes"
+
 enum {
 	PEERS_MAX = 2 * URL_HOSTS_MAX,
 	/* Once views are needed, all questions include them for this long: until the next probe. */
@@ -210,13 +213,16 @@ static bool sentinel_is_denied(const struct sentinel *sentinel)
 	return false;
 }
 
-void sentinel_warnings(struct sentinel *sentinel, const struct store *store, store_warning_fn *fn,
-		       void *arg)
+void sentinel_warnings(struct sentinel *sentinel, unsigned n_missing, const struct store *store,
+		       store_warning_fn *fn, void *arg)
 {
 	const char *objection = sentinel_objection(sentinel);
 
 	if (objection && sentinel->too_few.is_told)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_TOO_FEW, objection);
+	else if (n_missing > 0)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_MISSING, n_missing,
+			       n_missing == 1 ? "" : "s");
 	if (sentinel_is_denied(sentinel)) {
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_NO_VIEW);
 		sentinel_ask_views(sentinel); /* so that the warning does not outlast its cause */

@@ -66,8 +66,11 @@ bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_list
 /* Return: a borrowed text if too few sentinels have vouched lately; otherwise NULL. */
 const char *sentinel_objection(const struct sentinel *sentinel);
 
-/* For store_warnings() of @store: reports what keeps the sentinels from vouching. */
-void sentinel_warnings(struct sentinel *sentinel, const struct store *store, store_warning_fn *fn,
-		       void *arg);
+/*
+ * For store_warnings() of @store: reports what keeps the sentinels from vouching.
+ * @n_missing: the replicas that they know, but that the master does not list
+ */
+void sentinel_warnings(struct sentinel *sentinel, unsigned n_missing, const struct store *store,
+		       store_warning_fn *fn, void *arg);
 
 #endif
