@@ -117,6 +117,9 @@ static void try_topology(const redisReply *reply)
 		if (!topology_read_range(reply->element[i], N_HASH_SLOTS, &range))
 			continue;
 		check_server(&range.master);
+		for (unsigned k = 0; k < range.n_replicas; k++)
+			if (topology_read_replica(reply->element[i], k, &server))
+				check_server(&server);
 		CHECK(range.first <= range.last && range.last < N_HASH_SLOTS);
 	}
 }
