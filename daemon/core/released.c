@@ -9,11 +9,13 @@
 
 #include "util/alloc.h"
 
-void released_note(struct released_list *list, const char *mutex, const struct claim *claim)
+void released_note(struct released_list *list, const char *mutex, const struct claim *claim,
+		   int64_t now_us)
 {
 	const size_t size = strlen(mutex) + 1;
 	struct released *released = xcalloc(1, sizeof(*released) + size), **at;
 
+	released->removed_us = now_us;
 	released->gone_us = claim_gone_us(claim);
 	released->hold_until_us = claim->hold_until_us;
 	released->slot_no = claim->slot_no;
@@ -32,6 +34,20 @@ void released_note(struct released_list *list, const char *mutex, const struct c
 const struct released *released_at(const struct released_list *list, uint64_t i)
 {
 	return i < list->n && i + RELEASED_MAX >= list->n ? list->ring[i % RELEASED_MAX] : NULL;
+}
+
+bool released_is_followed(const struct released_list *list, uint64_t i)
+{
+	const struct released *released = released_at(list, i);
+
+	while (!released->shared && ++i < list->n) {
+		const struct released *later = released_at(list, i);
+
+		if (later->slot_no == released->slot_no &&
+		    strcmp(later->mutex, released->mutex) == 0)
+			return true;
+	}
+	return false;
 }
 
 void released_deinit(struct released_list *list)

@@ -16,6 +16,7 @@
 enum { RELEASED_MAX = 16384 };
 
 struct released {
+	int64_t removed_us;    /* when the store answered */
 	int64_t gone_us;       /* if the value comes back, it has expired by this time */
 	int64_t hold_until_us; /* as in struct claim */
 	int64_t period;	       /* as in struct claim */
@@ -29,15 +30,20 @@ struct released {
 struct released_list {
 	struct released **ring; /* RELEASED_MAX entries; NULL: no value was removed yet */
 	uint64_t n;		/* number of values so far; value i is at ring[i % RELEASED_MAX] */
+	uint64_t n_repeated;	/* table_confirm_releases() has dealt with the values before this
+				   number */
 };
 
 /* Notes that a store has removed the value of this claim. */
-void released_note(struct released_list *list, const char *mutex, const struct claim *claim);
+void released_note(struct released_list *list, const char *mutex, const struct claim *claim,
+		   int64_t now_us);
 /*
  * Return: value number i, or NULL if it was never noted or has been overwritten. It is valid until
  * the next released_note().
  */
 const struct released *released_at(const struct released_list *list, uint64_t i);
+/* Has a later value been removed from the same key as value number i, which was exclusive? */
+bool released_is_followed(const struct released_list *list, uint64_t i);
 void released_deinit(struct released_list *list);
 
 #endif

@@ -65,6 +65,7 @@ void command_goodbye(struct session *session, const struct request *request)
 		return;
 	}
 	goodbye->was_said = goodbye->is_open = true;
+	goodbye->has_repeated = false;
 	goodbye->due_us = wait_ms == PROTO_WAIT_FOREVER ? CLOCK_NEVER
 							: server_now_us(server) + wait_ms * MS_US;
 	snprintf(goodbye->tag, sizeof(goodbye->tag), "%.*s", (int)request->tag.len,
@@ -86,6 +87,11 @@ static bool is_confirmed(struct session *session)
 	TAILQ_FOREACH (call, &session->calls, entry) {
 		if (call_may_leave_unconfirmed(call))
 			return false;
+	}
+	/* The session's own releases have been answered, but a failover can still undo them. */
+	if (!session->goodbye.has_repeated && !unconfirmed_first(session)) {
+		session->goodbye.has_repeated = true;
+		unconfirmed_repeat_releases(session);
 	}
 	return !unconfirmed_first(session) && !shared_history_delays_exit(session);
 }

@@ -49,6 +49,11 @@ void unconfirmed_track_lock(struct session *session, const struct lock *lock)
 		     lock_stays_until_us(lock));
 }
 
+void unconfirmed_repeat_releases(struct session *session)
+{
+	table_confirm_releases(session->server->table, note, &session->goodbye);
+}
+
 static bool applies(struct server *server, const struct unconfirmed_value *entry)
 {
 	const struct mutex *mutex = table_peek(server->table, entry->name, strlen(entry->name));

@@ -25,6 +25,8 @@ void unconfirmed_track_mutex(struct session *session, const struct mutex *mutex)
 void unconfirmed_track_answer(const struct call *call);
 /* Tracks the value of a lock that is lost, or whose lease is cut. Does not call the core. */
 void unconfirmed_track_lock(struct session *session, const struct lock *lock);
+/* Removes the values again that a failover could bring back, and tracks them. */
+void unconfirmed_repeat_releases(struct session *session);
 /* Return: the oldest value that is still unconfirmed, or NULL if there is none. */
 const struct unconfirmed_value *unconfirmed_first(struct session *session);
 /* Forgets the values that are confirmed or have expired. Return: how many are left. */

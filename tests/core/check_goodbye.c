@@ -119,6 +119,86 @@ START_TEST(shutdown_shortens_a_claim_that_outlasts_its_lock)
 }
 END_TEST
 
+/* ------------------------------------------------------------------ repeated releases */
+
+static void begin_with_sentinel(void)
+{
+	world_store.has_judges = true;
+	world_store.failover_risk = FAILOVER_RISK_NONE;
+	world_store.changed_us = 0;
+	world_store_refusal = NULL;
+	world_n_confirming = 1;
+	world_begin();
+	world_hold(&acquire_a, &a);
+	world_release_ok(acquire_a.token);
+}
+
+/* Return: the number of values for which a GOODBYE has to wait. */
+static unsigned confirm_releases(void)
+{
+	struct unconfirmed unconfirmed = {0};
+
+	table_confirm_releases(table, count_unconfirmed, &unconfirmed);
+	return unconfirmed.n;
+}
+
+START_TEST(last_release_is_repeated_once_for_all_who_leave)
+{
+	world_hold(&acquire_b, &b);
+	world_release_ok(acquire_b.token);
+	ck_assert_uint_eq(confirm_releases(), 1);
+	ck_assert_uint_eq(confirm_releases(), 1);
+	ck_assert_uint_eq(world_n_open(), 1);
+	ck_assert_str_eq(world_expect(STORE_RELEASE)->value, acquire_b.token);
+	ck_assert(world_first()->release.awaits_replicas);
+	confirm_cleanup(true);
+	ck_assert_uint_eq(confirm_releases(), 0);
+	ck_assert_uint_eq(world_n_open(), 0);
+}
+END_TEST
+
+START_TEST(repeat_goes_on_until_the_new_master_has_answered)
+{
+	confirm_releases();
+	world_expect(STORE_RELEASE)->is_unreplicated = true;
+	world_reply(STORE_RELEASE, STORE_UNKNOWN);
+	ck_assert_uint_eq(find_unconfirmed().n, 1);
+	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	world_pass_ms(200);
+	ck_assert(!world_expect(STORE_RELEASE)->release.awaits_replicas);
+	while (world_n_open() > 0) {
+		confirm_cleanup(true);
+		world_pass_ms(1);
+	}
+	ck_assert_uint_eq(find_unconfirmed().n, 0);
+}
+END_TEST
+
+START_TEST(release_before_a_known_failover_is_repeated_at_once)
+{
+	world_n_confirming = 0;
+	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	ck_assert_uint_eq(confirm_releases(), 1);
+	ck_assert(!world_expect(STORE_RELEASE)->release.awaits_replicas);
+	confirm_cleanup(true);
+}
+END_TEST
+
+enum { PLAIN_URL, NO_REPLICA, HIDDEN_REPLICA, OUTAGE, LONG_AGO, N_EXCEPTIONS };
+
+START_TEST(release_is_not_repeated_where_that_would_be_useless)
+{
+	world_store.has_judges = _i != PLAIN_URL;
+	world_n_confirming = _i != NO_REPLICA;
+	world_store.failover_risk =
+		_i == HIDDEN_REPLICA ? FAILOVER_RISK_NO_INFO : FAILOVER_RISK_NONE;
+	world_store_refusal = _i == OUTAGE ? "too_few_replicas" : NULL;
+	world_pass_ms(_i == LONG_AGO ? 3001 : 0);
+	ck_assert_uint_eq(confirm_releases(), 0);
+	ck_assert_uint_eq(world_n_open(), 0);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/goodbye");
@@ -130,6 +210,14 @@ int main(void)
 	tcase_add_test(tc, a_lost_acquire_is_a_stray_while_it_can_still_arrive);
 	tcase_add_loop_test(tc, a_later_request_gets_a_short_lease_that_covers_its_hold, 0, 3);
 	tcase_add_test(tc, shutdown_shortens_a_claim_that_outlasts_its_lock);
+	suite_add_tcase(suite, tc);
+	tc = tcase_create("repeats");
+	tcase_add_checked_fixture(tc, begin_with_sentinel, world_end);
+	tcase_add_test(tc, last_release_is_repeated_once_for_all_who_leave);
+	tcase_add_test(tc, repeat_goes_on_until_the_new_master_has_answered);
+	tcase_add_test(tc, release_before_a_known_failover_is_repeated_at_once);
+	tcase_add_loop_test(tc, release_is_not_repeated_where_that_would_be_useless, 0,
+			    N_EXCEPTIONS);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

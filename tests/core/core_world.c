@@ -97,13 +97,20 @@ static void free_store(struct store *)
 }
 
 const char *world_store_refusal;
+int world_n_confirming = -1;
 
 static const char *refusal(struct store *, const struct store_key *)
 {
 	return world_store_refusal;
 }
 
+static int n_confirming(const struct store *)
+{
+	return world_n_confirming;
+}
+
 static const struct store_class class = {
+	.n_confirming = n_confirming,
 	.submit = submit,
 	.watch = watch,
 	.unwatch = unwatch,

@@ -39,6 +39,7 @@ extern struct call release, second_release, extend, second_extend, breaking, inf
 extern struct call exists, second_exists, third_exists, waiting, second_waiting;
 extern struct store world_store;
 extern const char *world_store_refusal; /* the result of store_refusal() */
+extern int world_n_confirming;		/* the result of store_n_confirming() */
 /* Makes the store act as one with several servers. @may_follow: its answer to store_may_follow() */
 void world_be_several(bool may_follow);
 extern int64_t world_now_us;

@@ -513,6 +513,7 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 		.name = cluster->url.name,
 		.has_queue = true,
 		.has_hash_slots = true,
+		.has_judges = true,
 	};
 	cluster->setup = (struct link_setup){
 		.env = env,

@@ -200,6 +200,7 @@ bool confirmation_take(struct confirmation *confirmation, const redisReply *repl
 	replicas_describe_shortfall(replicas, confirmation->n_confirmed, confirmation->n_required,
 				    confirmation->failure);
 	confirmation->outcome.failure = confirmation->failure;
+	confirmation->outcome.is_lag = replicas->census.counts.n_listed >= confirmation->n_required;
 	return true;
 }
 

@@ -52,7 +52,9 @@ void link_answer_unconfirmed(struct link *link, const char *failure)
 	while ((op = TAILQ_FIRST(&link->unconfirmed))) {
 		TAILQ_REMOVE(&link->unconfirmed, op, entry);
 		link_count_reply(link, op);
-		if (failure) {
+		/* A promoted replica leaves its master, so a lag puts no release in doubt. */
+		if (failure &&
+		    !(op->release.awaits_replicas && link->confirmation.outcome.is_lag)) {
 			message_format(link->text, sizeof(link->text), "%s: %s", link->setup->name,
 				       failure);
 			link_fail_op(op, STORE_UNKNOWN, false, link->text);

@@ -158,7 +158,8 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 	if (link_is_confirming(link))
 		link_time_batch_reply(link, op);
 	/* A success is answered after the replicas have confirmed it, other answers at once. */
-	waits = op->link.waits && is_read && op->status == STORE_OK;
+	waits = op->link.waits && is_read &&
+		(op->status == STORE_OK || op->release.awaits_replicas);
 	if (!waits)
 		link_count_reply(link, op);
 	if (link_has_again(link) && !is_error && link_overtakes(link, op, is_read))

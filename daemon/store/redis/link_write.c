@@ -177,7 +177,8 @@ static void link_write_batch(struct link *link)
 		    (op_would_overtake(op, &link->sent) ||
 		     op_would_overtake(op, &link->unconfirmed)))
 			break;
-		op->link.waits = script_needs_replicas(op) || op->verb == STORE_COOLDOWN;
+		op->link.waits = script_needs_replicas(op) || op->verb == STORE_COOLDOWN ||
+				 op->release.awaits_replicas;
 		if (op->link.waits) {
 			filter_add(&filter, bit);
 			n++;

@@ -76,6 +76,7 @@ struct replicas {
 struct replicas_outcome {
 	const char *failure; /* NULL: enough replicas have the connection's writes */
 	bool is_refused;     /* the reply to WAIT was no number of replicas */
+	bool is_lag;	     /* the master still lists the replicas that have not confirmed */
 	bool is_for_lock;    /* a command of the batch has stored or renewed a lock */
 };
 

@@ -94,7 +94,7 @@ void redis_become_cluster(struct redis *redis)
 	redis->cluster = redis->open_cluster(redis->setup.env, &redis->settings, store,
 					     leaves_late_commands(redis));
 	store->class = &forward_class;
-	store->has_hash_slots = true;
+	store->has_hash_slots = store->has_judges = true;
 	store->failover_risk = FAILOVER_RISK_NONE; /* the other masters may be judges */
 	watcher_pass_on(&redis->watcher, redis->cluster);
 	/* The waiting ops go first: the answers to ops in flight may cause later ones. */
