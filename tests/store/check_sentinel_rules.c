@@ -96,6 +96,7 @@ START_TEST(replica_without_a_link_to_its_master_is_not_alive)
 END_TEST
 
 #define FOLLOWS(port) "ip h port 3 master-link-status ok master-host h master-port " #port " flags slave"
+#define UNLINKED(ms) "flags slave master-port 2 master-link-status err master-link-down-time " #ms
 
 /* The former master has the port 1, and the new one the port 2. */
 static const struct {
@@ -105,6 +106,9 @@ static const struct {
 	{"just lost", FOLLOWS(2) ",disconnected last-ok-ping-reply 3200", 0, 1},
 	{"lost earlier", FOLLOWS(2) ",disconnected last-ok-ping-reply 3201", 0, 0},
 	{"lost without a link", "flags slave,disconnected master-link-status err", 0, 0},
+	{"its link has just broken", UNLINKED(2000) " info-refresh 1200", 1, 0},
+	{"its link broke earlier", UNLINKED(2000) " info-refresh 1201", 0, 0},
+	{"it never had a link", UNLINKED(-1000), 0, 0},
 	{"the leader sees it stay", "ip h port 2 flags slave,promoted|" FOLLOWS(1), 0, 0},
 	{"the leader sees it follow", "ip h port 2 flags slave,promoted|" FOLLOWS(2), 1, 0},
 	{"another one sees it stay", FOLLOWS(1) "|ip h port 1 flags slave", 0, 0},

@@ -66,10 +66,25 @@ void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 	}
 }
 
+/* The sentinel may learn of a split from the replica, before it misses the master itself. */
+static bool replica_had_link_just_now(const redisReply *replica)
+{
+	/* The port is 0 until the first INFO, and the time is negative if there never was a link.
+	 */
+	if (read_number(replica, "master-port") == 0 ||
+	    *topology_read_field(replica, "master-link-down-time") == '-')
+		return false;
+	return read_number(replica, "master-link-down-time") +
+		       read_number(replica, "info-refresh") <=
+	       JUST_LOST_MS;
+}
+
 static bool replica_follows(const redisReply *replica)
 {
-	return !has_flag(replica, "promoted") &&
-	       strcmp(topology_read_field(replica, "master-link-status"), "ok") == 0;
+	if (has_flag(replica, "promoted"))
+		return false;
+	return strcmp(topology_read_field(replica, "master-link-status"), "ok") == 0 ||
+	       replica_had_link_just_now(replica);
 }
 
 static bool replica_is_alive(const redisReply *replica)
