@@ -314,7 +314,7 @@ END_TEST
 	.view.asked_us = START_US, .view.sender = (id), .view.n_sentinels_alive = (n_reached)
 #define CUT_OFF(id, n_reached) NAMES(A), KNOWS_ALL, VIEW(id, n_reached), .view.n_replicas_shown = 1
 #define FOR(id, n_reached) CUT_OFF(id, n_reached), .reaches_master = true
-#define AMONG(n, id) NAMES(A), .n_sentinels = (n), VIEW(id, 2), .reaches_master = true
+#define AMONG(n, id) SAYS(A, 0), .n_sentinels = (n), VIEW(id, 2), .reaches_master = true
 #define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
 #define BLIND                                                                                      \
 	NAMES(A), KNOWS_ALL, .reaches_master = true, .view.asked_us = START_US,                    \
@@ -383,10 +383,16 @@ static const struct {
 } counts[] = {
 	{"nobody has answered", OPINIONS({AWAITED}, {MISSING}, {MISSING}), 0},
 	{"no replicas", OPINIONS({NAMES(A), .n_sentinels = 3}, {MISSING}, {MISSING}), 0},
+	{"a quorum of 1", OPINIONS({NAMES(A), .n_sentinels = 1, .quorum = 1}, {MISSING}, {MISSING}),
+	 0},
 	{"the highest number", OPINIONS({FOR(1, 3)}, {NAMES(A), .n_replicas = 2}), 2},
 	{"an earlier answer", OPINIONS({FORGETFUL}, {MISSING, .n_replicas = 2}), 2},
 	{"a single one with quorum 2", OPINIONS({FORGETFUL}), 0},
 	{"a split and an emptied one", OPINIONS({FORGETFUL}, {MISSING}, {MISSING}), 1},
+	{"the same, with a replica", OPINIONS({FORGETFUL, .n_replicas = 1}, {MISSING}, {MISSING}),
+	 2},
+	{"two emptied ones of five",
+	 OPINIONS({AMONG(2, 1)}, {AMONG(2, 2)}, {MISSING}, {MISSING}, {MISSING}), 1},
 };
 
 START_TEST(replicas_count_if_any_sentinel_may_know_them)

@@ -60,6 +60,14 @@ static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
 	return turnout;
 }
 
+/* Does the sentinel know most others? With a quorum of 1, it may never have had any. */
+static bool opinion_is_informed(const struct opinion *opinion, unsigned n_all)
+{
+	if (opinion->n_sentinels == 0 || opinion->is_alone)
+		return false;
+	return opinion->quorum <= 1 || 2 * opinion->n_sentinels > n_all;
+}
+
 unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n)
 {
 	const struct turnout turnout = count_turnout(opinions, n);
@@ -69,12 +77,11 @@ unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n)
 	/* The last answer of a sentinel that is out of reach counts, too. */
 	for (unsigned i = 0; i < n; i++) {
 		n_replicas = (unsigned)max_i64(n_replicas, opinions[i].n_replicas);
-		is_informed |= opinions[i].n_sentinels > 0 && !opinions[i].is_alone;
+		is_informed |= opinion_is_informed(&opinions[i], turnout.n_all);
 	}
 	/* A sentinel that lost its state in a split has forgotten the replicas beyond the split. */
-	if (n_replicas == 0 && !is_informed && turnout.n_heard > 0 &&
-	    2 * turnout.n_heard < turnout.n_all)
-		return 1;
+	if (!is_informed && turnout.n_heard > 0 && 2 * turnout.n_heard < turnout.n_all)
+		return n_replicas + 1;
 	return n_replicas;
 }
 
