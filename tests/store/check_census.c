@@ -98,6 +98,20 @@ START_TEST(old_connection_of_a_replica_does_not_excuse_another_one)
 }
 END_TEST
 
+/* The judges reach one replica. If they know only the silent one, it must be that. */
+START_TEST(silent_replica_does_not_excuse_one_that_has_left)
+{
+	const unsigned n_known = 1 + _i;
+	struct replica_rule rule;
+	struct census census;
+
+	census_read(&census, "connected_slaves:1\r\n" A "state=online,offset=1,lag=30");
+	replica_rule_init(&rule, REPLICAS_JUDGED, &census.counts, n_known, 100 * SECOND_US);
+	replica_rule_take_verdict(&rule, 1, 100 * SECOND_US);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), n_known - 1);
+}
+END_TEST
+
 START_TEST(unreported_replica_is_asked_once_and_not_required)
 {
 	const int64_t now_us = 100 * SECOND_US;
@@ -355,6 +369,7 @@ int main(void)
 			    ARRAY_SIZE(censuses));
 	tcase_add_test(tcase, another_replica_is_noticed_although_the_numbers_are_the_same);
 	tcase_add_test(tcase, old_connection_of_a_replica_does_not_excuse_another_one);
+	tcase_add_loop_test(tcase, silent_replica_does_not_excuse_one_that_has_left, 0, 2);
 	tcase_add_test(tcase, unreported_replica_is_asked_once_and_not_required);
 	tcase_add_loop_test(tcase, view_vouches_only_for_a_master_that_answers_and_has_slots, 0,
 			    ARRAY_SIZE(views));

@@ -285,9 +285,11 @@ static unsigned n_candidates(const struct replica_rule *rule, unsigned n_alive, 
 	const struct replica_counts *counts = &rule->counts;
 	const bool has_newcomer =
 		counts->n_in_step > 0 && rule->joined_us && now_us - rule->joined_us <= JOINING_US;
-	/* The judges may not count a newcomer yet, and they may or may not count an excused one. */
+	/* The judges may not count a newcomer yet. */
 	const int64_t n_listed = min_i64(n_alive + has_newcomer, n_unexcused(counts));
-	const int64_t n_reached = max_i64((int64_t)n_alive - counts->n_excused, n_listed);
+	/* What they count may be an excused replica, but also one that has just left the master. */
+	const int64_t n_possible = max_i64(rule->n_known, counts->n_listed) - counts->n_excused;
+	const int64_t n_reached = max_i64(min_i64(n_alive, n_possible), n_listed);
 
 	return (unsigned)max_i64(counts->n_in_step, n_reached);
 }
