@@ -84,6 +84,21 @@ START_TEST(another_replica_is_noticed_although_the_numbers_are_the_same)
 }
 END_TEST
 
+START_TEST(late_replica_that_returns_does_not_stand_in_for_another)
+{
+	struct replica_rule rule;
+	struct census census;
+
+	census_read(&census, "connected_slaves:2\r\n" A WELL B "state=online,offset=1,lag=9");
+	replica_rule_init(&rule, REPLICAS_JUDGED, &census.counts, 2, 100 * SECOND_US);
+	replica_rule_take_verdict(&rule, 1, 100 * SECOND_US);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
+	census_read(&census, "connected_slaves:2\r\n" A "state=online,offset=1,lag=4" B WELL);
+	replica_rule_take_counts(&rule, &census.counts, 104 * SECOND_US);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 2);
+}
+END_TEST
+
 /* The judges reach two replicas, but the master has lost one of them. */
 START_TEST(old_connection_of_a_replica_does_not_excuse_another_one)
 {
@@ -368,6 +383,7 @@ int main(void)
 	tcase_add_loop_test(tcase, census_counts_the_replicas_and_names_the_last, 0,
 			    ARRAY_SIZE(censuses));
 	tcase_add_test(tcase, another_replica_is_noticed_although_the_numbers_are_the_same);
+	tcase_add_test(tcase, late_replica_that_returns_does_not_stand_in_for_another);
 	tcase_add_test(tcase, old_connection_of_a_replica_does_not_excuse_another_one);
 	tcase_add_loop_test(tcase, silent_replica_does_not_excuse_one_that_has_left, 0, 2);
 	tcase_add_test(tcase, unreported_replica_is_asked_once_and_not_required);

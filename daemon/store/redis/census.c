@@ -45,8 +45,8 @@ static void counts_change(struct replica_counts *counts, const struct census_rep
 	if (replica_is_excused(replica))
 		counts->n_excused += n;
 	else
-		counts->unexcused_hash +=
-			n * keyed_hash(replica->address, strlen(replica->address));
+		counts->unexcused_hash += n * (1 + replica_is_in_step(replica)) *
+					  keyed_hash(replica->address, strlen(replica->address));
 }
 
 /*

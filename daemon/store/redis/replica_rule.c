@@ -94,16 +94,12 @@ void replica_rule_take_known(struct replica_rule *rule, unsigned n_known, int64_
 static void judged_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
 			       int64_t now_us)
 {
-	const bool are_others = counts->unexcused_hash != rule->counts.unexcused_hash;
-
 	/* WAIT only counts, so a newcomer's confirmation could pass for that of another replica. */
-	if (are_others) {
+	if (counts->unexcused_hash != rule->counts.unexcused_hash) {
 		raise_to(rule, n_unexcused(counts));
 		raise_to(rule, rule->n_known);
+		rule->asked_us = 0; /* earlier words of the judges were about other replicas */
 	}
-	/* What the judges have said so far was about other replicas. */
-	if (are_others || counts->n_in_step < rule->counts.n_in_step)
-		rule->asked_us = 0;
 	if (n_unexcused(counts) > n_unexcused(&rule->counts)) {
 		rule->joined_us = now_us;
 		rule->short_us = 0; /* the newcomer gets the full patience */

@@ -12,8 +12,8 @@
  * 1. N is all replicas that the master or the judges know, unless a recent *verdict* allows fewer:
  *    the judges, asked afresh, vouch that they still reach the master, and are not replacing it.
  *    So a master that is cut off soon grants nothing, whatever has happened before.
- * 2. A verdict is renewed while locks are taken. It ends early if a replica comes or goes, and N
- *    always covers the replicas that are in step.
+ * 2. A verdict is renewed while locks are taken. It ends early if a replica comes, goes, falls
+ *    behind or catches up, and N always covers the replicas that are in step.
  * 3. After a verdict, N covers the replicas that are in step, and those that the judges reach and
  *    that are not excused. If locks have lacked confirmations for REPLICA_PATIENCE_S, N is the
  *    number that does confirm, and one more replica is tried from time to time.
@@ -39,7 +39,7 @@ struct replica_counts {
 	unsigned n_listed;
 	unsigned n_in_step;	 /* have the data, and have reported in the last REPLICA_LAG_S */
 	unsigned n_excused;	 /* are still copying the data, or silent for REPLICA_PATIENCE_S */
-	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
+	uint64_t unexcused_hash; /* tells which the others are, and which of them are in step */
 	unsigned n_unreported;	 /* of the excused: were sent the data, and have yet to report */
 	bool are_hidden;	 /* there may be replicas, but the master does not list them */
 };
