@@ -375,6 +375,26 @@ START_TEST(replica_that_stays_slow_is_left_out_until_it_is_quick)
 }
 END_TEST
 
+START_TEST(second_replica_that_lags_gets_a_patience_of_its_own)
+{
+	const struct replica_counts counts = {.n_listed = 2, .n_in_step = 2, .unexcused_hash = 1};
+	struct replica_rule rule;
+	int64_t now_us = 100 * SECOND_US, since_us;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &counts, 2, now_us);
+	for (unsigned n_confirmed = 2; n_confirmed-- > 0;) {
+		for (int s = 0; s <= REPLICA_PATIENCE_S; s++) {
+			ck_assert_uint_eq(replica_rule_n_required(&rule), n_confirmed + 1);
+			now_us += SECOND_US;
+			replica_rule_take_wait(&rule, n_confirmed, 100 * MS_US, now_us);
+			if (replica_rule_wants_verdict(&rule, now_us, &since_us))
+				replica_rule_take_verdict(&rule, 2, now_us);
+		}
+		ck_assert_uint_eq(replica_rule_n_required(&rule), n_confirmed);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_census");
@@ -399,6 +419,7 @@ int main(void)
 	tcase_add_test(tcase, verdict_is_renewed_every_two_seconds);
 	tcase_add_test(tcase, first_verdicts_that_keep_a_lost_replica_get_no_pause);
 	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
+	tcase_add_test(tcase, second_replica_that_lags_gets_a_patience_of_its_own);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

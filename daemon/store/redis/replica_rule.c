@@ -207,8 +207,11 @@ bool replica_rule_fits_timeout(int64_t timeout_us)
 static void note_shortfall(struct replica_rule *rule, unsigned n_confirmed, int64_t now_us)
 {
 	const int64_t pause_us = now_us - rule->last_short_us;
+	/* The patience was used up on other replicas than the one that fails now. */
+	const bool is_another =
+		rule->short_us >= REPLICA_PATIENCE_S * SECOND_US && n_confirmed < rule->n_confirmed;
 
-	if (pause_us > UNRELATED_US)
+	if (pause_us > UNRELATED_US || is_another)
 		rule->short_us = 0;
 	else if (rule->is_short)
 		rule->short_us += min_i64(pause_us, SHORTFALL_US);
