@@ -315,6 +315,7 @@ END_TEST
 #define CUT_OFF(id, n_reached) NAMES(A), KNOWS_ALL, VIEW(id, n_reached), .view.n_replicas_shown = 1
 #define FOR(id, n_reached) CUT_OFF(id, n_reached), .reaches_master = true
 #define AMONG(n, id) SAYS(A, 0), .n_sentinels = (n), VIEW(id, 2), .reaches_master = true
+#define ONE_OF_TWO(id) .view.n_replicas_alive = 1, .view.alive_hash = (id), .view.n_replicas_lost = 1
 #define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
 #define BLIND                                                                                      \
 	NAMES(A), KNOWS_ALL, .reaches_master = true, .view.asked_us = START_US,                    \
@@ -340,6 +341,12 @@ static const struct {
 	 OPINIONS({FOR(1, 3)}, {MISSING, .lost_us = START_US - 2200 * MS_US}, {MISSING}), 0},
 	{"one has just lost it", OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}), 1},
 	{"most answer", OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}, {FOR(2, 3)}), 0},
+	{"they have lost different ones",
+	 OPINIONS({FOR(1, 3), ONE_OF_TWO(1)}, {FOR(2, 3), ONE_OF_TWO(2)}), 2},
+	{"they have lost the same one",
+	 OPINIONS({FOR(1, 3), ONE_OF_TWO(1)}, {FOR(2, 3), ONE_OF_TWO(1)}), 1},
+	{"a third has lost the master",
+	 OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}, {FOR(2, 3)}, {CUT_OFF(3, 3)}), 1},
 	{"replaced ones", OPINIONS({FOR(1, 2)}, {AMONG(5, 2)}, {MISSING}), 0},
 	{"one knows only its side", OPINIONS({AMONG(2, 1)}, {AMONG(5, 2)}, {MISSING}), TOO_FEW},
 	{"a single one with quorum 2", OPINIONS({FORGETFUL}, {SPARE}, {SPARE}), 0},

@@ -47,6 +47,13 @@ static bool is_reached(const redisReply *server, unsigned silence_ms)
 	return reply_ms <= silence_ms;
 }
 
+static uint64_t hash_id(const redisReply *server)
+{
+	const char *id = topology_read_field(server, "runid");
+
+	return keyed_hash(id, strlen(id));
+}
+
 /* The reply lists all sentinels but its sender, so their ids identify the sender. */
 void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 {
@@ -59,9 +66,7 @@ void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 	view->sender = 1;
 	view->n_sentinels_alive = 1;
 	for (size_t i = 0; i < reply->elements; i++) {
-		const char *id = topology_read_field(reply->element[i], "runid");
-
-		view->sender += keyed_hash(id, strlen(id));
+		view->sender += hash_id(reply->element[i]);
 		view->n_sentinels_alive += is_reached(reply->element[i], SILENCE_MS);
 	}
 }
@@ -140,6 +145,12 @@ static bool follows_former_master(const redisReply *replicas, const redisReply *
 	return false;
 }
 
+static void view_add_alive(struct sentinel_view *view, const redisReply *replica)
+{
+	view->n_replicas_alive++;
+	view->alive_hash += hash_id(replica);
+}
+
 void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 {
 	struct sentinel_view *view = &opinion->view;
@@ -157,7 +168,7 @@ void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 			view->reaches_promoted = is_reached(replica, SILENCE_MS);
 		else if (replica_is_alive(replica) && !is_second_address(reply, i) &&
 			 !follows_former_master(reply, replica))
-			view->n_replicas_alive++;
+			view_add_alive(view, replica);
 	}
 }
 

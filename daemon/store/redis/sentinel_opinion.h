@@ -21,6 +21,7 @@ struct sentinel_view {
 	unsigned n_sentinels_alive; /* including itself */
 	unsigned n_replicas_shown;  /* a replica with "replica-announced no" is left out */
 	unsigned n_replicas_alive;  /* these answer, and follow their master */
+	uint64_t alive_hash;	    /* tells which those are */
 	unsigned n_replicas_lost;   /* these did so until a moment ago */
 	bool reaches_promoted;	    /* the replica that it has chosen in a failover */
 };

@@ -114,6 +114,21 @@ static bool view_is_early(const struct sentinel_view *view, const struct opinion
 	return false;
 }
 
+/* Do all sentinels that answer reach the master, and the same replicas? */
+static bool opinions_agree(const struct opinion *opinions, unsigned n)
+{
+	const struct opinion *first = NULL;
+
+	for (const struct opinion *opinion = opinions; opinion < opinions + n; opinion++) {
+		if (opinion->state != OPINION_GIVEN)
+			continue;
+		first = first ? first : opinion;
+		if (!opinion->reaches_master || opinion->view.alive_hash != first->view.alive_hash)
+			return false;
+	}
+	return true;
+}
+
 static unsigned opinion_count_alive(const struct opinion *opinion, unsigned n_listed)
 {
 	const struct sentinel_view *view = &opinion->view;
@@ -154,13 +169,16 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 			      !view_is_early(&opinion->view, opinions, n);
 	}
 	/*
+	 * A sentinel notices its broken connections one by one. So a replica that it has only just
+	 * lost may be the first sign of a split, unless many sentinels see the same.
+	 */
+	if (2 * verdict.n_for < verdict.n_all || !opinions_agree(opinions, n))
+		verdict.n_alive = n_lately_alive;
+	/*
 	 * Half of all sentinels are enough, since the others cannot elect a leader. The daemon may
 	 * not reach that many, as behind a load balancer. Then most of those that it hears will do,
-	 * if they are in touch with the rest. But a sentinel notices its broken connections one by
-	 * one, so a replica that it has only just lost may be the first sign of a split.
+	 * if they are in touch with the rest.
 	 */
-	if (2 * verdict.n_for < verdict.n_all)
-		verdict.n_alive = n_lately_alive;
 	if (verdict.n_for > 0 &&
 	    (2 * verdict.n_for >= verdict.n_all || 2 * n_in_touch > n_compared))
 		verdict.kind = VERDICT_VOUCHED;
