@@ -174,6 +174,19 @@ START_TEST(leader_of_a_failover_stands_by_the_master_that_it_has_promoted)
 }
 END_TEST
 
+START_TEST(former_id_of_an_emptied_sentinel_does_not_count)
+{
+	struct opinion opinion =
+		opinion_of(opinion_read_sentinels, "flags sentinel port 0|flags sentinel port 1");
+	redisReply *reply = reply_of("num-other-sentinels 2", false);
+
+	opinion_read_master(&opinion, reply);
+	freeReplyObject(reply);
+	ck_assert_uint_eq(opinion.view.n_sentinels_alive, 2);
+	ck_assert_uint_eq(opinion.n_sentinels, 2);
+}
+END_TEST
+
 START_TEST(sentinels_that_one_has_forgotten_still_count)
 {
 	struct opinion opinion = opinion_of(opinion_read_master, "quorum 2 num-other-sentinels 4");
@@ -423,6 +436,7 @@ static Suite *sentinel_rules_suite(void)
 	tcase_add_test(tc, leader_of_a_failover_does_not_know_the_id_of_the_master);
 	tcase_add_loop_test(tc, leader_of_a_failover_stands_by_the_master_that_it_has_promoted, 0,
 			    ARRAY_SIZE(leaders));
+	tcase_add_test(tc, former_id_of_an_emptied_sentinel_does_not_count);
 	tcase_add_test(tc, sentinels_that_one_has_forgotten_still_count);
 	tcase_add_loop_test(tc, master_is_chosen_by_epoch_and_votes, 0, ARRAY_SIZE(choices));
 	tcase_add_test(tc, emptied_sentinel_does_not_make_an_old_failover_look_new);

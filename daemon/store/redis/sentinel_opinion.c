@@ -66,8 +66,14 @@ void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 	view->sender = 1;
 	view->n_sentinels_alive = 1;
 	for (size_t i = 0; i < reply->elements; i++) {
-		view->sender += hash_id(reply->element[i]);
-		view->n_sentinels_alive += is_reached(reply->element[i], SILENCE_MS);
+		const redisReply *other = reply->element[i];
+
+		view->sender += hash_id(other);
+		/* Redis 6 keeps the former id of an emptied sentinel, with the port 0. */
+		if (strcmp(topology_read_field(other, "port"), "0") == 0)
+			view->n_former_ids++;
+		else
+			view->n_sentinels_alive += is_reached(other, SILENCE_MS);
 	}
 }
 
@@ -195,10 +201,11 @@ void opinion_read_master(struct opinion *opinion, const redisReply *reply)
 {
 	const bool is_leader = has_flag(reply, "failover_in_progress");
 	const bool has_promoted = names_promoted(opinion, reply);
+	const int64_t n_others = read_number(reply, "num-other-sentinels");
 
 	opinion->epoch = strtoll(topology_read_field(reply, "config-epoch"), NULL, 10);
 	opinion->quorum = read_number(reply, "quorum");
-	opinion->n_sentinels = 1 + read_number(reply, "num-other-sentinels");
+	opinion->n_sentinels = 1 + (unsigned)max_i64(n_others - opinion->view.n_former_ids, 0);
 	opinion->n_replicas = read_number(reply, "num-slaves");
 	opinion->is_alone = opinion->n_sentinels < opinion->quorum;
 	opinion->reaches_master =

@@ -19,6 +19,7 @@ struct sentinel_view {
 	bool is_refused;	    /* the members below mean nothing */
 	uint64_t sender;	    /* the same in all views of one sentinel; 0: not known */
 	unsigned n_sentinels_alive; /* including itself */
+	unsigned n_former_ids;	    /* of sentinels that it also knows by a new one */
 	unsigned n_replicas_shown;  /* a replica with "replica-announced no" is left out */
 	unsigned n_replicas_alive;  /* these answer, and follow their master */
 	uint64_t alive_hash;	    /* tells which those are */
