@@ -124,9 +124,9 @@ static unsigned know_one(void *)
 	return 1;
 }
 
-static bool never_vouch(void *, int64_t, unsigned n_listed, unsigned *n_alive)
+static bool never_vouch(void *, int64_t, const struct replica_counts *counts, unsigned *n_alive)
 {
-	*n_alive = n_listed;
+	*n_alive = counts->n_listed;
 	return false;
 }
 

@@ -354,12 +354,10 @@ static const struct {
 	 OPINIONS({FOR(1, 3)}, {MISSING, .lost_us = START_US - 2200 * MS_US}, {MISSING}), 0},
 	{"one has just lost it", OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}), 1},
 	{"most answer", OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}, {FOR(2, 3)}), 0},
-	{"they have lost different ones",
-	 OPINIONS({FOR(1, 3), ONE_OF_TWO(1)}, {FOR(2, 3), ONE_OF_TWO(2)}), 2},
-	{"they have lost the same one",
-	 OPINIONS({FOR(1, 3), ONE_OF_TWO(1)}, {FOR(2, 3), ONE_OF_TWO(1)}), 1},
-	{"a third has lost the master",
-	 OPINIONS({FOR(1, 3), .view.n_replicas_lost = 1}, {FOR(2, 3)}, {CUT_OFF(3, 3)}), 1},
+	{"they reach another one than the master",
+	 OPINIONS({FOR(1, 3), ONE_OF_TWO(1)}, {FOR(2, 3), ONE_OF_TWO(1)}), 2},
+	{"they reach the same one",
+	 OPINIONS({FOR(1, 3), ONE_OF_TWO(0)}, {FOR(2, 3), ONE_OF_TWO(0)}), 1},
 	{"replaced ones", OPINIONS({FOR(1, 2)}, {AMONG(5, 2)}, {MISSING}), 0},
 	{"one knows only its side", OPINIONS({AMONG(2, 1)}, {AMONG(5, 2)}, {MISSING}), TOO_FEW},
 	{"a single one with quorum 2", OPINIONS({FORGETFUL}, {SPARE}, {SPARE}), 0},
@@ -386,8 +384,9 @@ static const struct {
 START_TEST(sentinels_vouch_only_for_a_master_that_cannot_be_replaced)
 {
 	const struct named_server master = {.port = A};
-	const struct sentinel_verdict verdict = opinions_vouch(
-		vouchings[_i].opinions, vouchings[_i].n, &master, START_US, N_LISTED);
+	const struct sentinel_verdict verdict =
+		opinions_vouch(vouchings[_i].opinions, vouchings[_i].n, &master, START_US,
+			       &(struct replica_counts){.n_listed = N_LISTED});
 	const int refusal = verdict.kind == VERDICT_OPEN ? OPEN : TOO_FEW;
 	const int result = verdict.kind == VERDICT_VOUCHED ? (int)verdict.n_alive : refusal;
 

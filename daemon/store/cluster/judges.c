@@ -382,8 +382,10 @@ unsigned cluster_settle_count(unsigned *counts, unsigned n, unsigned n_needed)
 	return n > 0 ? counts[n - 1 - n_ignored] : 0;
 }
 
-static bool cluster_vouch(void *arg, int64_t since_us, unsigned n_listed, unsigned *n_alive)
+static bool cluster_vouch(void *arg, int64_t since_us, const struct replica_counts *listed,
+			  unsigned *n_alive)
 {
+	const unsigned n_listed = listed->n_listed;
 	struct node *node = arg, *other;
 	const int64_t now_us = cluster_now_us(node->cluster);
 	unsigned counts[NODES_MAX], n_others = 0, n_for = 0, n_awaited = 0, n_needed, n_unlinked;

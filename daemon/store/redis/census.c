@@ -23,6 +23,11 @@ static int64_t line_number(const char *line, const char *key)
 	return max_i64(strtoll(line_value(line, key), NULL, 10), 0);
 }
 
+uint64_t census_hash_address(const char *host, size_t len, int64_t port)
+{
+	return keyed_hash(host, len) ^ keyed_hash(&port, sizeof(port));
+}
+
 static bool replica_is_excused(const struct census_replica *replica)
 {
 	return replica->is_copying || replica->lag_s >= REPLICA_PATIENCE_S;
@@ -38,15 +43,16 @@ static void counts_change(struct replica_counts *counts, const struct census_rep
 			  int n)
 {
 	counts->n_listed += n;
-	if (replica_is_in_step(replica))
+	if (replica_is_in_step(replica)) {
 		counts->n_in_step += n;
+		counts->in_step_hash += n * replica->hash;
+	}
 	if (replica->is_unreported)
 		counts->n_unreported += n;
 	if (replica_is_excused(replica))
 		counts->n_excused += n;
 	else
-		counts->unexcused_hash += n * (1 + replica_is_in_step(replica)) *
-					  keyed_hash(replica->address, strlen(replica->address));
+		counts->unexcused_hash += n * replica->hash;
 }
 
 /*
@@ -78,6 +84,7 @@ static void census_add(struct census *census, const char *line)
 	struct census_replica replica = {
 		.lag_s = has_state ? line_number(line, ",lag=") : 0,
 		.offset = line_number(line, ",offset="),
+		.hash = census_hash_address(host, host_len, port),
 	};
 
 	census->has_placeholder |= port == 0 && strncmp(host, "0.0.0.0,", 8) == 0;

@@ -11,6 +11,7 @@ enum { CENSUS_NAMED_MAX = 8, CENSUS_ADDRESS_SIZE = 64 };
 
 struct census_replica {
 	char address[CENSUS_ADDRESS_SIZE];
+	uint64_t hash; /* of the address, even if that is too long for the text */
 	bool is_copying;
 	bool is_unreported; /* the master has sent it all data, so the copy may be complete */
 	int64_t lag_s;	    /* since its last report */
@@ -28,6 +29,8 @@ struct census {
 };
 
 void census_read(struct census *census, const char *info);
+/* The hashes in struct replica_counts are sums of these. */
+uint64_t census_hash_address(const char *host, size_t len, int64_t port);
 /* Return: the address of a replica that @before lists and @after does not, or NULL. */
 const char *census_find_departed(const struct census *before, const struct census *after);
 /*

@@ -95,7 +95,8 @@ static void judged_take_counts(struct replica_rule *rule, const struct replica_c
 			       int64_t now_us)
 {
 	/* WAIT only counts, so a newcomer's confirmation could pass for that of another replica. */
-	if (counts->unexcused_hash != rule->counts.unexcused_hash) {
+	if (counts->unexcused_hash != rule->counts.unexcused_hash ||
+	    counts->in_step_hash != rule->counts.in_step_hash) {
 		raise_to(rule, n_unexcused(counts));
 		raise_to(rule, rule->n_known);
 		rule->asked_us = 0; /* earlier words of the judges were about other replicas */

@@ -38,8 +38,9 @@ enum {
 struct replica_counts {
 	unsigned n_listed;
 	unsigned n_in_step;	 /* have the data, and have reported in the last REPLICA_LAG_S */
+	uint64_t in_step_hash;	 /* tells which those are; 0: there is none */
 	unsigned n_excused;	 /* are still copying the data, or silent for REPLICA_PATIENCE_S */
-	uint64_t unexcused_hash; /* tells which the others are, and which of them are in step */
+	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
 	unsigned n_unreported;	 /* of the excused: were sent the data, and have yet to report */
 	bool are_hidden;	 /* there may be replicas, but the master does not list them */
 };

@@ -108,7 +108,7 @@ static bool replicas_ask_judges(struct replicas *replicas, int64_t now_us, unsig
 	int64_t since_us;
 
 	return replica_rule_wants_verdict(&replicas->rule, now_us, &since_us) &&
-	       judges->vouch(judges->arg, since_us, replicas->rule.counts.n_listed, n_alive);
+	       judges->vouch(judges->arg, since_us, &replicas->rule.counts, n_alive);
 }
 
 /* Lets the judges lower the number, if the rule wants that. */

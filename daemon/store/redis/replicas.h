@@ -31,10 +31,11 @@ struct judges {
 	/*
 	 * Have enough of them vouched for the master since @since_us? If not, they are asked, and
 	 * a later call may succeed.
-	 * @n_listed: the master's own count, for judges that cannot tell theirs
+	 * @counts: the master's own, to compare with theirs, or for judges that have none
 	 * @n_alive: out; the most replicas that one of them still reaches
 	 */
-	bool (*vouch)(void *arg, int64_t since_us, unsigned n_listed, unsigned *n_alive);
+	bool (*vouch)(void *arg, int64_t since_us, const struct replica_counts *counts,
+		      unsigned *n_alive);
 	/* Return: how few of them have vouched, for people; NULL: it was not too few. Borrowed. */
 	const char *(*objection)(void *arg);
 	void *arg; /* NULL: there are no judges */

@@ -180,12 +180,11 @@ static void sentinel_note_too_few(struct sentinel *sentinel, const struct sentin
 	}
 }
 
-bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_listed,
-		    unsigned *n_alive)
+bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us,
+		    const struct replica_counts *counts, unsigned *n_alive)
 {
-	const struct sentinel_verdict verdict =
-		opinions_vouch(sentinel->opinions, sentinel->n_peers, &sentinel->choice.master,
-			       since_us, n_listed);
+	const struct sentinel_verdict verdict = opinions_vouch(
+		sentinel->opinions, sentinel->n_peers, &sentinel->choice.master, since_us, counts);
 
 	if (verdict.kind == VERDICT_VOUCHED) {
 		sentinel->too_few.until_us = 0;

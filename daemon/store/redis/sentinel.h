@@ -9,6 +9,7 @@
 #include "core/store.h"
 #include "store/redis/conn.h"
 #include "store/redis/login.h"
+#include "store/redis/replica_rule.h"
 #include "store/url.h"
 
 struct sentinel;
@@ -58,10 +59,10 @@ unsigned sentinel_n_replicas(const struct sentinel *sentinel);
 
 /*
  * Have the sentinels vouched for the master since @since_us? If not, they are asked, and the caller
- * tries again later. sentinel_vouch.h describes @n_listed and @n_alive.
+ * tries again later. sentinel_vouch.h describes @counts and @n_alive.
  */
-bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us, unsigned n_listed,
-		    unsigned *n_alive);
+bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us,
+		    const struct replica_counts *counts, unsigned *n_alive);
 
 /* Return: a borrowed text if too few sentinels have vouched lately; otherwise NULL. */
 const char *sentinel_objection(const struct sentinel *sentinel);

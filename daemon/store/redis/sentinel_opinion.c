@@ -47,13 +47,6 @@ static bool is_reached(const redisReply *server, unsigned silence_ms)
 	return reply_ms <= silence_ms;
 }
 
-static uint64_t hash_id(const redisReply *server)
-{
-	const char *id = topology_read_field(server, "runid");
-
-	return keyed_hash(id, strlen(id));
-}
-
 /* The reply lists all sentinels but its sender, so their ids identify the sender. */
 void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 {
@@ -67,8 +60,9 @@ void opinion_read_sentinels(struct opinion *opinion, const redisReply *reply)
 	view->n_sentinels_alive = 1;
 	for (size_t i = 0; i < reply->elements; i++) {
 		const redisReply *other = reply->element[i];
+		const char *id = topology_read_field(other, "runid");
 
-		view->sender += hash_id(other);
+		view->sender += keyed_hash(id, strlen(id));
 		/* Redis 6 keeps the former id of an emptied sentinel, with the port 0. */
 		if (strcmp(topology_read_field(other, "port"), "0") == 0)
 			view->n_former_ids++;
@@ -153,8 +147,10 @@ static bool follows_former_master(const redisReply *replicas, const redisReply *
 
 static void view_add_alive(struct sentinel_view *view, const redisReply *replica)
 {
+	const char *host = topology_read_field(replica, "ip");
+
 	view->n_replicas_alive++;
-	view->alive_hash += hash_id(replica);
+	view->alive_hash += census_hash_address(host, strlen(host), read_number(replica, "port"));
 }
 
 void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)

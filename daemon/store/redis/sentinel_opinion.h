@@ -22,7 +22,7 @@ struct sentinel_view {
 	unsigned n_former_ids;	    /* of sentinels that it also knows by a new one */
 	unsigned n_replicas_shown;  /* a replica with "replica-announced no" is left out */
 	unsigned n_replicas_alive;  /* these answer, and follow their master */
-	uint64_t alive_hash;	    /* tells which those are */
+	uint64_t alive_hash;	    /* tells which those are, like in_step_hash in replica_rule.h */
 	unsigned n_replicas_lost;   /* these did so until a moment ago */
 	bool reaches_promoted;	    /* the replica that it has chosen in a failover */
 };

@@ -114,21 +114,6 @@ static bool view_is_early(const struct sentinel_view *view, const struct opinion
 	return false;
 }
 
-/* Do all sentinels that answer reach the master, and the same replicas? */
-static bool opinions_agree(const struct opinion *opinions, unsigned n)
-{
-	const struct opinion *first = NULL;
-
-	for (const struct opinion *opinion = opinions; opinion < opinions + n; opinion++) {
-		if (opinion->state != OPINION_GIVEN)
-			continue;
-		first = first ? first : opinion;
-		if (!opinion->reaches_master || opinion->view.alive_hash != first->view.alive_hash)
-			return false;
-	}
-	return true;
-}
-
 static unsigned opinion_count_alive(const struct opinion *opinion, unsigned n_listed)
 {
 	const struct sentinel_view *view = &opinion->view;
@@ -140,11 +125,12 @@ static unsigned opinion_count_alive(const struct opinion *opinion, unsigned n_li
 
 struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned n,
 				       const struct named_server *master, int64_t since_us,
-				       unsigned n_listed)
+				       const struct replica_counts *counts)
 {
 	const struct turnout turnout = count_turnout(opinions, n);
 	struct sentinel_verdict verdict = {.kind = VERDICT_TOO_FEW, .n_all = turnout.n_all};
 	unsigned n_in_touch = 0, n_lately_alive = 0, n_compared = turnout.n_heard;
+	bool sees_others = false; /* a sentinel reaches other replicas than the master does */
 
 	for (unsigned i = 0; i < n; i++) {
 		const struct opinion *opinion = &opinions[i];
@@ -161,7 +147,8 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		if (is_repeat(opinions, i) || !opinion_supports(opinion, master, since_us))
 			continue;
 		verdict.n_for++;
-		n_alive = opinion_count_alive(opinion, n_listed);
+		n_alive = opinion_count_alive(opinion, counts->n_listed);
+		sees_others |= opinion->view.alive_hash != counts->in_step_hash;
 		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_alive);
 		n_lately_alive =
 			(unsigned)max_i64(n_lately_alive, n_alive + opinion->view.n_replicas_lost);
@@ -170,9 +157,10 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 	}
 	/*
 	 * A sentinel notices its broken connections one by one. So a replica that it has only just
-	 * lost may be the first sign of a split, unless many sentinels see the same.
+	 * lost may be the first sign of a split, unless half of the sentinels see just
+	 * what the master sees.
 	 */
-	if (2 * verdict.n_for < verdict.n_all || !opinions_agree(opinions, n))
+	if (2 * verdict.n_for < verdict.n_all || sees_others)
 		verdict.n_alive = n_lately_alive;
 	/*
 	 * Half of all sentinels are enough, since the others cannot elect a leader. The daemon may
