@@ -15,7 +15,7 @@ from urllib.parse import unquote
 from contest import LONG, PREFIX, RENEWED, TOO_FEW_REPLICAS, Attempt, Contest
 from history import Grant
 from nemesis import LONGEST_S, NAMES, Nemesis
-from stores import CONTEST_TAG, SOON_MS, Server
+from stores import CONTEST_TAG, SOON_MS, UNVOUCHED_S, Sentinel, Server
 
 import world
 from connection import Connection
@@ -181,6 +181,58 @@ class Events:
             self.split_shard(contest, [master, loyal])
             self.fail_over_to_freshest(contest, others)
 
+    # ---- a split that leaves a sentinel with the master
+
+    def split_with_sentinel(self, contest: Contest, master: Server, resets: bool) -> Sentinel:
+        """Return the sentinel. It is the youngest, which remembers the fewest others."""
+        near = self.store.sentinels[-1]
+        self.network.split_off(contest.host, master.machine, near.machine, resets=resets)
+        return near
+
+    def promote_beyond(self, contest: Contest, near: Sentinel, replica: Server) -> None:
+        self.take_from_old_master(contest, 0)
+        with self.store.without(near):
+            self.fail_over(contest, replica, [])
+
+    def firewall_resets_connections(self) -> None:
+        with self.shard() as (contest, master, (replica,)):
+            contest.take(RENEWED)
+            self.promote_beyond(contest, self.split_with_sentinel(contest, master, resets=True), replica)
+
+    def replica_reconnects_before_a_split(self) -> None:
+        with self.shard() as (contest, master, (replica,)):
+            replica.kill()
+            contest.take(RENEWED)
+            self.store.restart_replica(replica, master)
+            world.until("its report", lambda: contest.until_served(contest.holder) or master.has_replica_report())
+            contest.take()
+            self.promote_beyond(contest, self.split_with_sentinel(contest, master, resets=True), replica)
+
+    def replica_restarts_beyond_a_split(self) -> None:
+        with self.shard() as (contest, master, (replica,)):
+            replica.kill()
+            contest.take(RENEWED)
+            near = self.split_with_sentinel(contest, master, resets=False)
+            self.store.restart_replica(replica, master)
+            time.sleep(UNVOUCHED_S)  # safety.md makes no claim for the locks of this time
+            self.promote_beyond(contest, near, replica)
+
+    def pods_replaced_before_a_split(self) -> None:
+        """In between, locks must work while a pod with a sentinel and the replica is away."""
+        for index in range(len(self.store.sentinels)):
+            self.store.replace_sentinel(index)
+        self.announce_url(self.nemesis.daemons)
+        master, (replica,) = self.store.shard(CONTEST_TAG)
+        self.until_all_hosts_are_served()
+        for process in (replica, self.store.sentinels[0]):
+            process.kill()
+        self.until_all_hosts_are_served()
+        self.store.sentinels[0].start()
+        self.store.restart_replica(replica, master)
+        self.store.until_sentinels_see(replica)
+        self.store.until_it_follows(replica)
+        self.firewall_resets_connections()
+
     # ---- clusters
 
     def master_dies_while_a_hash_slot_moves(self) -> None:
@@ -262,6 +314,9 @@ class Events:
 
     def reload(self, daemons: Sequence[world.Daemon], servers: Sequence[Server]) -> None:
         self.store.use(servers)
+        self.announce_url(daemons)
+
+    def announce_url(self, daemons: Sequence[world.Daemon]) -> None:
         for daemon in daemons:
             self.nemesis.configure(daemon)
             daemon.signal(signal.SIGHUP)

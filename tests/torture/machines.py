@@ -2,13 +2,17 @@
 """The network of the torture test, which can be split between any of its machines.
 
 Each server and each daemon has a network namespace. The test's own namespace is the router between them, and drops
-packets in silence, so connections stay half-open. Unix sockets in the file system reach every machine.
+packets in silence, so connections stay half-open. Or it hands them to a firewall, which resets their connections. Unix
+sockets in the file system reach every machine.
 """
 
+import contextlib
 import itertools
 import os
+import socket
 import subprocess
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
 from typing import Optional
 
 import world
@@ -20,6 +24,7 @@ SET_UP = (
     "mount --make-rprivate / && ip link set lo up && "
     f"ip address add {ROUTER}/32 dev lo && echo 1 >/proc/sys/net/ipv4/ip_forward"
 )
+FIREWALL_TABLE = 7
 numbers = itertools.count()
 
 
@@ -38,20 +43,30 @@ def ip(commands: Iterable[str], before: Sequence[str] = ()) -> None:
     subprocess.run([*before, "ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
 
 
-def change_rules(verb: str, pairs: Sequence[tuple[str, str]]) -> None:
-    if pairs:
-        ip(f"rule {verb} priority 1 from {sender} to {to} blackhole" for sender, to in pairs)
+def change_rules(verb: str, rules: Sequence[str]) -> None:
+    if rules:
+        ip(f"rule {verb} priority 1 {rule}" for rule in rules)
+
+
+@contextlib.contextmanager
+def in_namespace(descriptor: Optional[int]) -> Iterator[None]:
+    """Moves this thread to a network namespace for a while. descriptor: None: a new one"""
+    with open("/proc/self/ns/net", "rb") as own:
+        if (
+            world.libc.unshare(CLONE_NEWNET) if descriptor is None else world.libc.setns(descriptor, CLONE_NEWNET)
+        ) != 0:
+            raise OSError("cannot enter a network namespace")
+        try:
+            yield
+        finally:
+            if world.libc.setns(own.fileno(), CLONE_NEWNET) != 0:
+                raise OSError("cannot return to the router's network namespace")
 
 
 def new_namespace() -> int:
     """Return: a descriptor that keeps a new network namespace alive."""
-    with open("/proc/self/ns/net", "rb") as own:
-        if world.libc.unshare(CLONE_NEWNET) != 0:
-            raise OSError("cannot create a network namespace")
-        new = os.open("/proc/self/ns/net", os.O_RDONLY)
-        if world.libc.setns(own.fileno(), CLONE_NEWNET) != 0:
-            raise OSError("cannot return to the router's network namespace")
-    return new
+    with in_namespace(None):
+        return os.open("/proc/self/ns/net", os.O_RDONLY)
 
 
 class Machine:
@@ -82,9 +97,26 @@ class Machine:
         ip(at_router)
         ip(at_machine, self.before)
 
+    def listen(self) -> socket.socket:
+        """Return a socket that listens on this machine, at a free port."""
+        with in_namespace(self.namespace):
+            return socket.create_server((self.address, 0))
+
     def unplug(self) -> None:
         ip([f"link delete {self.cable}"])
         os.close(self.namespace)
+
+
+class Firewall(Machine):
+    """Takes each packet for its own. It has no sockets, so it answers with a reset, in the receiver's name."""
+
+    def __init__(self) -> None:
+        super().__init__(is_apart=True)
+        takes_all = ["route add local 10.79.1.0/24 dev lo", "rule add priority 1 iif cable lookup local"]
+        ip([*takes_all, "rule delete priority 0"], self.before)
+        ip([f"route add default via {self.address} dev {self.cable} onlink table {FIREWALL_TABLE}"])
+        Path(f"/proc/sys/net/ipv4/conf/{self.cable}/rp_filter").write_text("0")
+        Path("/proc/sys/net/ipv4/conf/all/rp_filter").write_text("0")
 
 
 class Network:
@@ -93,36 +125,49 @@ class Network:
     def __init__(self, is_apart: bool) -> None:
         self.is_apart = is_apart
         self.machines: list[Machine] = []
-        self.dropped: list[tuple[str, str]] = []  # the addresses of sender and receiver
+        self.firewall: Optional[Firewall] = None
+        self.rules: dict[str, tuple[str, str]] = {}  # of the router, with the addresses of sender and receiver
 
     def new_machine(self) -> Machine:
         self.machines.append(Machine(self.is_apart))
         return self.machines[-1]
 
-    def cut(self, these: Sequence[Machine], those: Sequence[Machine]) -> None:
-        """Drops the packets between these machines and those, until heal()."""
-        pairs = [(this.address, that.address) for this in these for that in those]
-        self.drop(pairs + [(to, sender) for sender, to in pairs])
+    def cut(self, these: Sequence[Machine], those: Sequence[Machine], resets: bool = False) -> None:
+        """Drops the packets between these machines and those, or answers them with resets, until heal()."""
+        pairs = [pair for this in these for that in those for pair in ((this, that), (that, this))]
+        if not resets:
+            self.drop((sender.address, to.address) for sender, to in pairs)
+            return
+        self.require_own()
+        self.firewall = self.firewall or Firewall()
+        self.add_rules(
+            {f"iif {one.cable} to {to.address} lookup {FIREWALL_TABLE}": (one.address, to.address) for one, to in pairs}
+        )
 
-    def split_off(self, *side: Machine) -> None:
+    def split_off(self, *side: Machine, resets: bool = False) -> None:
         """These machines reach only each other, until heal(). Programs on the router don't reach them either."""
-        self.cut(side, [machine for machine in self.machines if machine not in side])
+        self.cut(side, [machine for machine in self.machines if machine not in side], resets)
         self.drop([(ROUTER, machine.address) for machine in side])
 
     def drop(self, pairs: Iterable[tuple[str, str]]) -> None:
+        self.add_rules({f"from {sender} to {to} blackhole": (sender, to) for sender, to in pairs})
+
+    def require_own(self) -> None:
         if not self.is_apart:
             raise RuntimeError("refusing to change a network that is not the test's own")
-        new = [pair for pair in pairs if pair not in self.dropped]
-        change_rules("add", new)
-        self.dropped += new
+
+    def add_rules(self, rules: dict[str, tuple[str, str]]) -> None:
+        self.require_own()
+        change_rules("add", [rule for rule in rules if rule not in self.rules])
+        self.rules.update(rules)
 
     def heal(self, but: Optional[Machine] = None) -> None:
         """Ends all cuts, except those of this machine."""
-        kept = [pair for pair in self.dropped if but and but.address in pair]
-        change_rules("delete", [pair for pair in self.dropped if pair not in kept])
-        self.dropped = kept
+        kept = {rule: pair for rule, pair in self.rules.items() if but and but.address in pair}
+        change_rules("delete", [rule for rule in self.rules if rule not in kept])
+        self.rules = kept
 
     def end(self) -> None:
         self.heal()
-        for machine in self.machines if self.is_apart else ():
+        for machine in filter(None, [*self.machines, self.firewall]) if self.is_apart else ():
             machine.unplug()

@@ -14,7 +14,7 @@ import shutil
 import signal
 import socket
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Optional
 
@@ -26,6 +26,7 @@ BUSY = "for i = 1, 5000000 do end"
 # The time after which a silent master is replaced. That loses locks, so it must not happen by itself.
 NEVER_MS = 600000
 SOON_MS = 1000
+UNVOUCHED_S = 12  # the sentinels may vouch for 2 s after a split, and their verdict lasts for 10 s
 
 
 @dataclass(frozen=True)
@@ -108,6 +109,10 @@ class Server(world.Redis):
     def replication(self) -> bytes:
         return self.ask("INFO", "replication") or b""
 
+    def n_calls(self, command: str) -> int:
+        found = re.search(rf"cmdstat_{re.escape(command)}:calls=(\d+)", self.ask("INFO", "commandstats").decode())
+        return int(found[1]) if found else 0
+
     def has_replica_report(self) -> bool:
         """Has a replica reported to this master that it has the data?"""
         return bool(re.search(rb"state=online,offset=[1-9]", self.replication()))
@@ -129,6 +134,7 @@ class Server(world.Redis):
 
 class Sentinel(world.Sentinel):
     def __init__(self, machine, master):
+        self.machine = machine
         self.host = machine.address
         self.port = free_port(machine)
         self.address = f"{self.host}:{self.port}"
@@ -314,9 +320,42 @@ class Replicated(Store):
         self.sentinels = [Sentinel(self.network.new_machine(), self.servers[0]) for _ in range(3)]
         for sentinel in self.sentinels:
             world.until("the other sentinels", lambda s=sentinel: self.knows(s))
-        hosts = ",".join(sentinel.address for sentinel in self.sentinels)
-        self.url = f"redis-sentinel://{hosts}/mymaster"
         self.foreign = f"sentinel:{self.sentinels[0].address}"
+
+    @property
+    def url(self) -> str:
+        return f"redis-sentinel://{','.join(sentinel.address for sentinel in self.sentinels)}/mymaster"
+
+    def replace_sentinel(self, index: int) -> None:
+        """As on Kubernetes, the new one has another address and no file. The others remember the old one."""
+        master = self.master()
+        self.sentinels[index].end()
+        self.sentinels[index] = Sentinel(self.network.new_machine(), master)
+        self.until_sentinels_have_met()
+        world.until("the replicas", lambda: self.knows(self.sentinels[index]))
+
+    def restart_replica(self, replica: Server, master: Server) -> None:
+        """Starts a replica that was killed. Only this start gets the option, since a failover may follow."""
+        arguments = replica.arguments
+        replica.arguments += ("--replicaof", master.host, str(master.port))
+        replica.start()
+        replica.arguments = arguments
+
+    def until_sentinels_see(self, replica: Server) -> None:
+        def sees(sentinel: Sentinel) -> bool:
+            replicas = sentinel.ask("SENTINEL", "REPLICAS", "mymaster")
+            return any({replica.address.encode(), b"ok", b"slave"} <= set(one) for one in replicas)
+
+        for sentinel in self.sentinels:
+            world.until("the replica's link", lambda: sees(sentinel))
+
+    @contextlib.contextmanager
+    def without(self, absent: Sentinel) -> Iterator[None]:
+        """The other methods ignore this sentinel meanwhile."""
+        everybody = self.sentinels
+        self.sentinels = [sentinel for sentinel in everybody if sentinel is not absent]
+        yield
+        self.sentinels = everybody
 
     def until_it_follows(self, replica):
         world.until("a replica", lambda: has_data(replica))
@@ -329,7 +368,18 @@ class Replicated(Store):
 
     def knows(self, sentinel):
         about = self.about(sentinel)
-        return about[b"num-other-sentinels"] == b"2" and int(about[b"num-slaves"]) == self.setup.n_replicas
+        return int(about[b"num-other-sentinels"]) >= 2 and int(about[b"num-slaves"]) == self.setup.n_replicas
+
+    def until_sentinels_have_met(self) -> None:
+        """Each reaches all others, whatever former ones it remembers."""
+        addresses = {sentinel.host.encode() for sentinel in self.sentinels}
+
+        def reached_by(sentinel: Sentinel) -> set[bytes]:
+            others = [dict(zip(one[::2], one[1::2])) for one in sentinel.ask("SENTINEL", "SENTINELS", "mymaster")]
+            return {sentinel.host.encode(), *(one[b"ip"] for one in others if one[b"flags"] == b"sentinel")}
+
+        for sentinel in self.sentinels:
+            world.until("the other sentinels", lambda: addresses <= reached_by(sentinel))
 
     def only_master(self):
         """The master that the sentinels name; None while they disagree."""
@@ -415,6 +465,14 @@ class Replicated(Store):
     def master_failed_over(self):
         """An ordered failover. With a short timeout the sentinels would replace the new master at once, too."""
         self.fail_over(lambda _: world.until("a failover", lambda: self.ask_for_failover() == b"OK"), lambda old: None)
+
+    def order_failover(self) -> None:
+        """On a busy machine, the sentinels would otherwise abandon or undo the promotion."""
+        for sentinel in self.sentinels:
+            sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", NEVER_MS)
+            with contextlib.suppress(AssertionError):  # Redis 6 has no such command
+                sentinel.ask("SENTINEL", "DEBUG", "publish-period", 2000)
+        world.until("the order", lambda: self.ask_for_failover() == b"OK")
 
     def ask_for_failover(self):
         try:

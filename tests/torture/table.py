@@ -58,13 +58,17 @@ def replicated(n_replicas: int, wait_replicas: Optional[int] = None) -> list[Set
     return [Setup(store, n_replicas=n_replicas, wait_replicas=wait_replicas) for store in ("sentinel", "cluster")]
 
 
-def replicated_row(store: str) -> Row:
+def replicated_row(store: str, *splits: Callable[[Events], None]) -> Row:
     """With default settings. Some events need a second replica."""
     one, two = (Setup(store, n_replicas=n) for n in (1, 2))
     return Row(
         crashes=[Claim(two, Events.crashes, 1)],
         failover=[Claim(one, Events.master_dies, 1), Claim(two, Events.stale_replica_promoted, 1)],
-        split=[Claim(one, Events.master_split_off, 1), Claim(two, Events.master_split_off_with_a_replica, 1)],
+        split=[
+            Claim(one, Events.master_split_off, 1),
+            Claim(two, Events.master_split_off_with_a_replica, 1),
+            *(Claim(one, split, 1) for split in splits),
+        ],
     )
 
 
@@ -79,7 +83,13 @@ ROWS = {
         failover=[(Events.server_replaced_after_leases, 1), (Events.server_replaced_at_once, 2)],
         split=[(Events.host_split_off, 1)],
     ),
-    "Sentinel": replicated_row("sentinel"),
+    "Sentinel": replicated_row(
+        "sentinel",
+        Events.firewall_resets_connections,
+        Events.replica_reconnects_before_a_split,
+        Events.replica_restarts_beyond_a_split,
+        Events.pods_replaced_before_a_split,
+    ),
     "A cluster": replicated_row("cluster"),
 }
 CELLS = [claim for cells in ROWS.values() for claims in cells for claim in claims]
