@@ -130,6 +130,7 @@ extended_tests = \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \
 	tests/service/check_sentinel_replicas.py \
+	tests/service/check_sentinel_verdicts.py \
 	tests/service/check_stale_sentinels.py \
 	tests/service/check_survival.py \
 	tests/sim/mistakes.sh \

@@ -15,8 +15,10 @@ from typing import Any
 import machines
 import stores
 import world
-from sentinel_case import IS_APART, Host, restart, restart_slowly
+from sentinel_case import IS_APART, AnyHost, Host, hosts_of_each_kind, restart, restart_slowly
 from timeouts import default_timeouts
+
+from mocks import Proxy
 
 TAG = stores.CONTEST_TAG  # all locks of a test are on one master
 KEY_OF_EACH_MASTER = ("a", "b", "c")
@@ -24,11 +26,6 @@ NOT_CONFIRMED = "^ERR unavailable .*replicas"
 JOB = "ttl=60000 renew=yes"
 # A try then has 5 s for the other masters' word, even on a busy machine.
 PATIENT = "command_timeout_ms = 10000"
-
-
-def n_calls(server: Any, command: str) -> int:
-    found = re.search(rf"cmdstat_{re.escape(command)}:calls=(\d+)", server.ask("INFO", "commandstats").decode())
-    return int(found[1]) if found else 0
 
 
 @default_timeouts
@@ -44,6 +41,10 @@ class NetworkCase(unittest.TestCase):
         name = next(self.names)
         self.assertRegex(host.ask(f"ACQUIRE {name}"), "^OK", host.log_text())
         return name
+
+    def assert_grants_soon(self, host: AnyHost) -> None:
+        """The wait ends before the patience of 25 s does."""
+        self.assertRegex(host.ask(f"ACQUIRE {next(self.names)} wait=15000"), "^OK", host.log_text())
 
 
 class ClusterCase(NetworkCase):
@@ -77,16 +78,16 @@ class ClusterCase(NetworkCase):
         self.assert_confirmed_lock(host)
         return host
 
-    def next_lock(self, host: Host, options: str = "") -> str:
+    def next_lock(self, host: AnyHost, options: str = "") -> str:
         name = next(self.names)
         host.lock(name, options)
         return name
 
-    def assert_confirmed_lock(self, host: Host) -> None:
+    def assert_confirmed_lock(self, host: AnyHost) -> None:
         name = self.next_lock(host)
         self.assertEqual(self.replica.ask("KEYS", name), [name.encode()])
 
-    def assert_grants_nothing(self, *hosts: Host) -> None:
+    def assert_grants_nothing(self, *hosts: AnyHost) -> None:
         for host in hosts:
             host.client.say(f"ACQUIRE {next(self.names)} wait=3000")
         for host in hosts:
@@ -121,7 +122,7 @@ class Failovers(ClusterCase):
         words = ("run", "-w", "30", "--once", "1h", next(self.names), "echo", "the job has run")
         self.master.ask("CONFIG", "RESETSTAT")
         self.assertIn("the job has run", host.command(*words).stdout)
-        self.assertGreaterEqual(n_calls(self.master, "wait"), 2)  # for the lock and for the mark
+        self.assertGreaterEqual(self.master.n_calls("wait"), 2)  # for the lock and for the mark
         host.kill()
         self.master.kill()
         self.store.promote(self.replica, [])
@@ -193,6 +194,28 @@ class Outages(ClusterCase):
         self.assertGreater(time.monotonic() - began, 20)
         self.assertRegex(host.ask(f"EXTEND {job} {token}"), "^OK")
 
+    def test_replicas_that_cannot_log_in_fail_no_try(self) -> None:
+        replicas = [self.replica, self.store.add_node(), self.store.add_node()]
+        for replica in replicas[1:]:
+            replica.ask("CLUSTER", "MEET", self.master.host, self.master.port)
+            self.store.make_replica(replica, self.master)
+
+        def n_replicas_known_to(server: Any) -> int:
+            self.master.ask("PUBLISH", "any", "message")  # so that each replica has an offset to tell
+            return max(len(one) for one in server.ask("CLUSTER", "SLOTS")) - 3
+
+        for server in (self.master, *self.other_masters):
+            world.until("the replicas in the map", lambda: n_replicas_known_to(server) == len(replicas))
+        for replica in replicas:
+            replica.ask("CONFIG", "SET", "masteruser", "nobody")
+            replica.ask("CONFIG", "SET", "masterauth", "wrong")
+        self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+        for replica in replicas:
+            world.until("25 s", lambda: re.search(rb"down_since_seconds:(2[5-9]|[3-9]\d)", replica.replication()))
+        for host in hosts_of_each_kind(self.network, self.store.url):
+            self.assert_grants_soon(host)
+        self.assert_try_succeeds(self.host(PATIENT))
+
     def test_other_masters_are_needed_only_if_the_replica_is_down(self) -> None:
         host = self.working_host()
         self.network.cut([host.machine], [server.machine for server in self.other_masters])
@@ -213,6 +236,50 @@ class Outages(ClusterCase):
         self.assert_grants_nothing(host)
         self.assertIn("hint: add +cluster|nodes", host.command("status").stdout)
         self.assertEqual(host.log_text().count("+cluster|nodes"), 1)
+
+
+class WithoutGossip(ClusterCase):
+    """A mock of Kvrocks: proxies rewrite each node's view, and its list of replicas, as that server shows them."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.is_replaced = False
+        for server in self.store.masters():
+            proxy = Proxy(server, rewrite=self.rewrite, listener=server.machine.listen())
+            server.ask("CONFIG", "SET", "cluster-announce-port", proxy.port)
+        for server in self.store.masters():
+            world.until("the proxies", lambda: all(one[2][1] != 6379 for one in server.ask("CLUSTER", "SLOTS")))
+
+    def rewrite(self, data: bytes) -> bytes:
+        if b"myself," not in data:
+            return re.sub(rb"state=online,", b"x" * 12 + b",", data)
+        lines = [line.split() for line in data.split(b"\r\n")[1].splitlines()]
+        for words in lines:
+            words[4:6], words[7] = (b"4999", b"5000"), b"connected"
+            if self.is_replaced and words[0].decode() == self.store.ids[self.master]:
+                del words[8:]
+        view = b"".join(b" ".join(words) + b"\n" for words in lines)
+        return b"$%d\r\n%s\r\n" % (len(view), view)
+
+    def hosts(self) -> list[AnyHost]:
+        ports = {one[2][0].decode(): one[2][1] for one in self.master.ask("CLUSTER", "SLOTS")}
+        return hosts_of_each_kind(self.network, f"redis-cluster://{self.master.host}:{ports[self.master.host]}")
+
+    def test_replica_confirms_each_lock_until_it_dies(self) -> None:
+        hosts = self.hosts()
+        self.master.ask("CONFIG", "RESETSTAT")
+        for host in hosts:
+            self.assert_confirmed_lock(host)
+        self.assertGreaterEqual(self.master.n_calls("wait"), len(hosts))
+        self.replica.kill()
+        for host in hosts:
+            self.assert_grants_soon(host)
+
+    def test_master_that_was_replaced_grants_nothing(self) -> None:
+        hosts = self.hosts()
+        self.is_replaced = True
+        self.replica.kill()
+        self.assert_grants_nothing(*hosts)
 
 
 class ManyMasters(NetworkCase):

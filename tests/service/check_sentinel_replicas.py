@@ -3,12 +3,10 @@
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import os
 import re
 import subprocess
-import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -18,14 +16,10 @@ import own_machine
 import stores
 import world
 from holders import REDMUTEX
-from resp import ServerError
-from sentinel_case import Host, Relay, SentinelCase, empty, restart, restart_slowly, url_of
+from sentinel_case import JOB, NOT_CONFIRMED, Host, Relay, SentinelCase, empty, restart, restart_slowly, url_of
 from shared_clock import SharedClock
 
 PATIENCE_S = 25  # after which a replica that the sentinels reach no longer counts
-SOON_S = 18  # tells a gap of a few seconds from that patience, even on a busy machine
-NOT_CONFIRMED = "^ERR unavailable"
-JOB = "ttl=60000 renew=yes"
 NEW_RULES = ("+sentinel|replicas", "+sentinel|sentinels")
 
 
@@ -34,23 +28,6 @@ class ReplicaCase(SentinelCase):
         host = self.host(*arguments)
         self.assertEqual(self.replica.ask("EXISTS", self.next_lock(host)), 1)
         return host
-
-    def next_lock(self, host: Host) -> str:
-        name = next(self.names)
-        host.lock(name)
-        return name
-
-    def assert_grants_soon(self, *hosts: Host) -> None:
-        began = time.monotonic()
-        for host in hosts:
-            self.next_lock(host)
-        self.assertLess(time.monotonic() - began, SOON_S)
-
-    def assert_grants_nothing(self, *hosts: Host, wait_s: int = 3) -> None:
-        for host in hosts:
-            host.client.say(f"ACQUIRE {next(self.names)} wait={wait_s * 1000}")
-        for host in hosts:
-            self.assertRegex(host.client.reply(), NOT_CONFIRMED, host.log_text())
 
     def lag_s(self) -> int:
         return int(re.findall(rb"lag=(\d+)", self.master.replication())[0])
@@ -117,11 +94,7 @@ class Failovers(ReplicaCase):
 
     def test_ordered_failover_loses_no_granted_lock(self) -> None:
         host = self.working_host()
-        for sentinel in self.sentinels:  # or on a busy machine, they would abandon or undo the promotion
-            sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", stores.NEVER_MS)
-            with contextlib.suppress(ServerError):  # Redis 6 has no such command
-                sentinel.ask("SENTINEL", "DEBUG", "publish-period", 2000)
-        world.until("the order", lambda: self.store.ask_for_failover() == b"OK")
+        self.store.order_failover()
         granted = []
         while not self.replica.is_master() and len(granted) < 1000:
             granted.append(self.next_lock(host))

@@ -8,14 +8,17 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import json
 import os
 import queue
+import signal
 import socket
 import subprocess
 import threading
 import time
 import unittest
 from collections.abc import Sequence
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Optional
 from unittest import mock
@@ -30,6 +33,9 @@ from mocks import Mock
 from timeouts import default_timeouts
 
 NAME = "sentinels.test"
+SOON_S = 18  # tells a gap of a few seconds from the patience of 25 s, even on a busy machine
+NOT_CONFIRMED = "^ERR unavailable"
+JOB = "ttl=60000 renew=yes"
 IS_APART = own_machine.is_inside() and machines.live_apart()
 
 
@@ -90,13 +96,15 @@ class Relay(Mock):
             target.shutdown(socket.SHUT_RDWR)
 
 
-class Host(world.Daemon):
-    """A system service on a machine of its own, with one client."""
+class AnyHost:
+    """A daemon on a machine of its own, with one client."""
 
-    def __init__(self, machine: machines.Machine, url: str, settings: str = "") -> None:
-        self.machine = machine
-        super().__init__(f"[mutex *]\nurl = {url}\nkey = {{name}}\n{settings}\n", before=machine.before)
-        self.client = Connection(self.path, skips_events=True)
+    machine: machines.Machine
+    client: Connection
+    path: str
+
+    def log_text(self) -> str:
+        raise NotImplementedError
 
     def ask(self, request: str) -> str:
         return self.client.ask(request)
@@ -115,10 +123,52 @@ class Host(world.Daemon):
         """Return the output of `redmutex status`, as one line."""
         return " ".join(self.command("status").stdout.split())
 
+
+class Host(world.Daemon, AnyHost):
+    """With the system service."""
+
+    def __init__(self, machine: machines.Machine, url: str, settings: str = "") -> None:
+        self.machine = machine
+        super().__init__(f"[mutex *]\nurl = {url}\nkey = {{name}}\n{settings}\n", before=machine.before)
+        self.client = Connection(self.path, skips_events=True)
+
     def end(self) -> None:
         if hasattr(self, "client"):  # the daemon has started
             self.client.close()
         super().end()
+
+
+class StartedHost(world.Process, AnyHost):
+    """With a daemon that a client starts. kind: url or user; there can be only one user daemon"""
+
+    def __init__(self, machine: machines.Machine, url: str, kind: str) -> None:
+        super().__init__()
+        self.machine = machine
+        variables = {"PATH": f"{os.path.dirname(world.DAEMON)}:{os.environ['PATH']}"}
+        if kind == "url":
+            variables["REDMUTEX_URL"] = f"{url}?key={{name}}&log_file={self.log}"
+        else:
+            ini = Path(own_machine.HOMES, "me/.config/redmutexd.ini")
+            ini.parent.mkdir(exist_ok=True)
+            ini.write_text(f"[mutex *]\nurl = {url}\nkey = {{name}}\n")
+            variables.update(REDMUTEX_SOCKET="user", HOME=f"{own_machine.HOMES}/me")
+        Path(self.log).touch()
+        subprocess.run([*machine.before, REDMUTEX, "ping"], env=variables, check=True, stdout=subprocess.DEVNULL)
+        status = json.loads(subprocess.check_output([*machine.before, REDMUTEX, "status", "--json"], env=variables))
+        self.path, self.pid = status["sockets"][-1], status["pid"]
+        self.client = Connection(self.path, skips_events=True)
+
+    def end(self) -> None:
+        if hasattr(self, "client"):
+            self.client.close()
+            world.signal_all([self.pid], signal.SIGKILL)
+            world.until("the daemon's end", lambda: own_machine.has_exited(self.pid))
+        own_machine.remove("/tmp/redmutexd-*", "/dev/shm/redmutexd-*", f"{own_machine.HOMES}/*/.*")
+        super().end()
+
+
+def hosts_of_each_kind(network: machines.Network, url: str) -> list[AnyHost]:
+    return [Host(network.new_machine(), url), *(StartedHost(network.new_machine(), url, k) for k in ("url", "user"))]
 
 
 def url_of(*entries: Any) -> str:
@@ -192,11 +242,11 @@ class SentinelCase(unittest.TestCase):
         return give_name(*(sentinel.host for sentinel in sentinels))
 
     def machines_of(self, *processes: Any) -> list[machines.Machine]:
-        addresses = [one.machine.address if isinstance(one, Host) else one.host for one in processes]
+        addresses = [one.machine.address if isinstance(one, AnyHost) else one.host for one in processes]
         return [machine for machine in self.network.machines if machine.address in addresses]
 
-    def cut(self, these: Sequence[Any], those: Sequence[Any]) -> None:
-        self.network.cut(self.machines_of(*these), self.machines_of(*those))
+    def cut(self, these: Sequence[Any], those: Sequence[Any], resets: bool = False) -> None:
+        self.network.cut(self.machines_of(*these), self.machines_of(*those), resets)
 
     def promote_replica(self, sentinels: Sequence[stores.Sentinel]) -> None:
         """Let these sentinels replace the master, which they must not reach."""
@@ -210,3 +260,20 @@ class SentinelCase(unittest.TestCase):
         name = next(self.names)
         host.lock(name)
         return next(one for one in self.store.servers if one.is_master() and one.ask("EXISTS", name) == 1)
+
+    def next_lock(self, host: AnyHost) -> str:
+        name = next(self.names)
+        host.lock(name)
+        return name
+
+    def assert_grants_soon(self, *hosts: AnyHost) -> None:
+        began = time.monotonic()
+        for host in hosts:
+            self.next_lock(host)
+        self.assertLess(time.monotonic() - began, SOON_S)
+
+    def assert_grants_nothing(self, *hosts: AnyHost, wait_s: int = 3) -> None:
+        for host in hosts:
+            host.client.say(f"ACQUIRE {next(self.names)} wait={wait_s * 1000}")
+        for host in hosts:
+            self.assertRegex(host.client.reply(), NOT_CONFIRMED, host.log_text())

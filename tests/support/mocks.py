@@ -81,13 +81,19 @@ class NameServer(Mock):
 class Proxy(Mock):
     """Stands before a Redis server. While `error` is set, that is the reply to the first command of a connection."""
 
-    def __init__(self, redis: world.Redis, error: str = "", rewrite: Callable[[bytes], bytes] = bytes) -> None:
+    def __init__(
+        self,
+        redis: world.Redis,
+        error: str = "",
+        rewrite: Callable[[bytes], bytes] = bytes,
+        listener: Optional[socket.socket] = None,
+    ) -> None:
         self.path = redis.path
         self.error = error
         self.rewrite = rewrite
         self.n_refused = 0
         self.loses = b""  # the next command that contains this is lost, with its connection
-        super().__init__(socket.create_server(("127.0.0.1", 0)), self.accept)
+        super().__init__(listener or socket.create_server(("127.0.0.1", 0)), self.accept)
         self.port = self.socket.getsockname()[1]
 
     def accept(self) -> None:
