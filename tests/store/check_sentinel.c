@@ -112,6 +112,7 @@ END_TEST
 
 START_TEST(one_sentinel_of_three_is_enough)
 {
+	await_word(&sentinels[2], "SENTINEL CKQUORUM mymaster", "OK 3 usable");
 	redis_server_kill(&sentinels[0]);
 	redis_server_kill(&sentinels[1]);
 	fixture_open(&fixture, url, NULL);
