@@ -42,6 +42,7 @@ EXTRA_DIST += \
 	bench/command-overhead \
 	bench/common.sh \
 	bench/crash-recovery \
+	bench/dead-replica \
 	bench/distant-hosts \
 	bench/drain \
 	bench/first-lock \
