@@ -32,6 +32,8 @@ struct lock_options {
 	bool renew;	/* the lease is extended while the owner lives */
 	bool stoppable; /* the holder stops its work if the lock is lost */
 	bool job;	/* the lock is held until the processes below its holder have ended */
+	/* The holder ends even a lost lock, so that others can be kept out until then. */
+	bool outlasts_loss;
 };
 
 #endif

@@ -43,6 +43,8 @@ struct claim {
 	int64_t fence;	      /* from the store; clients see another number, see FENCE_STEP */
 	/* The send time of the last command that confirmed that the store has the value. */
 	int64_t confirmed_us;
+	/* Since when renewals try to restore the value, see forgotten.h; 0: they don't. */
+	int64_t missing_us;
 	/* When an earlier, longer lease expires, on a member of a quorum that still has it. */
 	int64_t longer_gone_us;
 	/* The end of the hold: other clients are kept out until then; 0: no hold. */

@@ -92,7 +92,7 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 {
 	struct lock *lock = mutex_lock_of(mutex, request->token);
 
-	if (!lock || lock->shutdown_sent || lock->ended || lock_left_us(lock) == 0)
+	if (!lock || lock_is_reported_lost(lock) || lock->ended || lock_left_us(lock) == 0)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	else
 		extend_start(lock, request, requested_ttl_ms(lock, request));
@@ -103,7 +103,7 @@ static struct lock *lock_in(const struct slot *slot, const struct lock_request *
 {
 	struct lock *lock = mutex_lock_of(slot->mutex, request->token);
 
-	return lock && lock->slot == slot && !lock->ended ? lock : NULL;
+	return lock && lock->slot == slot && !lock->ended && !lock->is_forgotten ? lock : NULL;
 }
 
 /*

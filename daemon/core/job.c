@@ -39,6 +39,9 @@ enum lost_reason lock_expiry_reason(const struct lock *lock)
 
 const char *lock_loss_cause(const struct lock *lock, enum lost_reason reason)
 {
+	if (reason == LOST_REPLACED && lock->slot->claim.missing_us)
+		return "its key has disappeared in a restart or failover of the store, "
+		       "so the daemon tries to keep others out until the holder ends";
 	if (reason == LOST_REPLACED && listen_heard_break(lock->slot))
 		return "it was removed with 'redmutex break'";
 	if (reason == LOST_REPLACED)

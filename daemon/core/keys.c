@@ -95,14 +95,15 @@ static bool is_hex_suffix(const char *suffix, const char *word, size_t n_digits)
 	       strspn(digits, "0123456789abcdef") == n_digits;
 }
 
-/* Is this the suffix of a key about one member of a shared lock, one host, or a quorum's turn? */
+/* Is this the suffix of a key about one member of a shared lock, one host, a turn or an offer? */
 static bool is_detail_suffix(const char *suffix)
 {
 	enum { DIGEST_LEN = 40, DAEMON_ID_LEN = 32 };
 
 	return is_hex_suffix(suffix, suffixes[STORE_SHARED], DIGEST_LEN) ||
 	       is_hex_suffix(suffix, suffixes[STORE_HOST_QUEUE], DAEMON_ID_LEN) ||
-	       strcmp(suffix, ":host-queue:local") == 0 || strcmp(suffix, ":host-queue:turn") == 0;
+	       strcmp(suffix, ":host-queue:local") == 0 ||
+	       strcmp(suffix, ":host-queue:turn") == 0 || strcmp(suffix, STORE_OFFER_SUFFIX) == 0;
 }
 
 /* The suffix of an auxiliary key, such as `:fence`; NULL: this is no auxiliary key. */

@@ -28,6 +28,9 @@ enum store_auxiliary {
 	STORE_HOST_QUEUE, /* the daemons that wait for the mutex */
 };
 
+/* The key of STORE_OFFER. It is named after the queue of hosts, since no lock has such a name. */
+#define STORE_OFFER_SUFFIX ":host-queue:offer"
+
 /* How far a walk over the keys of a store has come. All members are 0 at its start. */
 struct scan_position {
 	uint64_t cursor;   /* of SCAN */

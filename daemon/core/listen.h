@@ -23,6 +23,7 @@ struct loss_listener {
 	bool is_forgotten;	/* the last message was STORE_MESSAGE_FORGOTTEN */
 	bool is_released;	/* the last message was STORE_MESSAGE_FREE */
 	int64_t broken_us;	/* the time of the last STORE_MESSAGE_BROKEN; 0: none */
+	int64_t released_us;	/* the same for STORE_MESSAGE_FREE */
 	int64_t grace_until_us; /* after a loss, the holder may work until then; 0: no loss */
 	/* That holder's session, whose end shows that it has stopped; NULL: not known. */
 	const struct holder *session;
@@ -42,6 +43,8 @@ int64_t listen_work_end_us(const struct mutex *mutex);
 void listen_note_loss(struct slot *slot);
 /* Was a BREAK heard since the store last confirmed the claim of this slot? */
 bool listen_heard_break(const struct slot *slot);
+/* The same for a BREAK, or a RELEASE through another daemon. */
+bool listen_heard_removal(const struct slot *slot);
 /* Stops listening for the lost locks of a session that has ended. */
 void listen_forget_session(struct table *table, const struct holder *session);
 

@@ -12,6 +12,7 @@ core_sources = \
 	daemon/core/drain_locks.c \
 	daemon/core/extend.c \
 	daemon/core/fairness.c \
+	daemon/core/forgotten.c \
 	daemon/core/goodbye.c \
 	daemon/core/grace.c \
 	daemon/core/grant.c \

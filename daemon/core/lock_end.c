@@ -167,6 +167,9 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 	if (lock && lock->ended) {
 		/* Don't ask the store, where the token may still be the value of the key. */
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
+	} else if (lock && lock->is_forgotten) {
+		request_answer(request, OUTCOME_UNLOCK_FAIL);
+		slot_release_lock(lock, NULL);
 	} else if (lock) {
 		if (lock_left_us(lock) == 0 && !lock->shutdown_sent) {
 			lock_run_due(lock);

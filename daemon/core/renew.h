@@ -39,7 +39,7 @@ void renewal_done(struct task *task);
  */
 void slot_note_extension(struct slot *slot, const struct task *task, struct lock *lock,
 			 int64_t holder_ttl_us);
-/* Ends the slot's locks, since the store has answered HELD or GONE about their claim. */
+/* Reports the slot's locks as lost, since the store has answered HELD or GONE about their claim. */
 void slot_lose_key(struct slot *slot, const struct store_op *op);
 
 #endif

@@ -19,6 +19,7 @@ enum task_kind {
 	TASK_MARK_CHECK, /* looks for the mark of a success, for parked waiters */
 	TASK_EXTEND,
 	TASK_BREAK,
+	TASK_OFFER, /* see STORE_OFFER */
 	TASK_SERVE, /* serves the queue of hosts, or leaves it */
 };
 
@@ -47,7 +48,7 @@ struct task {
 	uint32_t journal_cell; /* CLEANUP: journal entry of the value, see env.h; 0: none */
 	unsigned n_turns;      /* SERVE: number of turns that the turn watch has given in a row */
 	int64_t turns_over_us; /* SERVE: when all turns that it watches are over */
-	char *announce;	       /* SERVE: op.announce; owned */
+	char *announce;	       /* SERVE, RENEW: op.announce; owned */
 	bool is_hashed;	       /* it is in pending->tokens */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(task) entry;

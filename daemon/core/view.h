@@ -55,6 +55,8 @@ unsigned mutex_n_locks(const struct mutex *mutex);
 const struct lock *mutex_find_lock(const struct mutex *mutex, const char *token);
 /* The process that holds the lock; 0 or less: there is none, or the daemon can't see it. */
 pid_t lock_holder_pid(const struct lock *lock);
+/* Has the client acquired the lock for another process, as `redmutex acquire --pid` does? */
+bool lock_is_for_other_process(const struct lock *lock);
 /* When the lock ends: with its own lease, or earlier with its parent or its claim. */
 int64_t lock_end_us(const struct lock *lock);
 /* How many locks enclose this one; 0: it is not nested. */

@@ -194,6 +194,8 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 	const enum holder_kind kind = recorded_kind(lock, &id);
 	struct journal_extra extra = {
 		.nesting = (lock->job ? JOURNAL_JOB : 0) | (lock->ended ? JOURNAL_ENDED : 0) |
+			   (lock->outlasts_loss ? JOURNAL_OUTLASTS_LOSS : 0) |
+			   (lock->is_forgotten ? JOURNAL_FORGOTTEN : 0) |
 			   (lock->parent && lock->shared ? JOURNAL_SHARED_CHILD : 0),
 		.job_pid = lock->job_pid,
 		.command_pid = lock->command_pid,
@@ -431,6 +433,8 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.command_pid = (pid_t)(extra.command_pid & INT32_MAX),
 		.waited_ms = extra.waited_s * INT64_C(1000),
 		.ended = (extra.nesting & JOURNAL_ENDED) != 0,
+		.outlasts_loss = (extra.nesting & JOURNAL_OUTLASTS_LOSS) != 0,
+		.is_forgotten = (extra.nesting & JOURNAL_FORGOTTEN) != 0,
 		.shared = (extra.nesting & JOURNAL_SHARED_CHILD) != 0,
 		.slot_no = grant->told_slot / 2,
 		.granted_us = grant->granted_us + shift_us,

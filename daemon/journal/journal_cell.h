@@ -97,6 +97,8 @@ enum journal_nesting {
 	JOURNAL_JOB = 1 << 0,
 	JOURNAL_ENDED = 1 << 1,
 	JOURNAL_SHARED_CHILD = 1 << 2,
+	JOURNAL_OUTLASTS_LOSS = 1 << 3,
+	JOURNAL_FORGOTTEN = 1 << 4,
 };
 
 struct journal_cell {

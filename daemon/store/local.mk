@@ -69,11 +69,13 @@ lua_scripts = \
 	daemon/store/redis/lua/extend_shared.lua \
 	daemon/store/redis/lua/history.lua \
 	daemon/store/redis/lua/look.lua \
+	daemon/store/redis/lua/offer.lua \
 	daemon/store/redis/lua/raise.lua \
 	daemon/store/redis/lua/release.lua \
 	daemon/store/redis/lua/release_shared.lua \
 	daemon/store/redis/lua/release_slot.lua \
 	daemon/store/redis/lua/replace.lua \
+	daemon/store/redis/lua/restore.lua \
 	daemon/store/redis/lua/serve.lua \
 	daemon/store/redis/lua/successes.lua
 lua_functions = \

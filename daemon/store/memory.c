@@ -359,6 +359,7 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 			entry->expires_us = now_us + op->ttl_ms * 1000;
 		break;
 	case STORE_CHECK:
+	case STORE_OFFER:
 		break;
 	case STORE_LOOK:
 		memory_report(memory, op, now_us);

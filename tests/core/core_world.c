@@ -19,6 +19,7 @@ struct call release, second_release, extend, second_extend, breaking, info;
 struct call exists, second_exists, third_exists, waiting, second_waiting;
 int64_t world_now_us;
 unsigned world_n_commands, world_n_listeners;
+int64_t world_offered_fence;
 
 static TAILQ_HEAD(, store_op) open_ops = TAILQ_HEAD_INITIALIZER(open_ops);
 static struct store_watch *open_watch;
@@ -256,6 +257,7 @@ void world_begin(void)
 	clients_begin();
 	world_now_us = INT64_C(1000000000);
 	world_n_commands = 0;
+	world_offered_fence = 0;
 	random_state = 1;
 	table = world_table("key");
 }
@@ -463,9 +465,22 @@ void world_answer_undelivered(struct store_op *op, enum store_status status)
 	op->done(op);
 }
 
+static void answer_offer(void)
+{
+	struct store_op *op;
+
+	TAILQ_FOREACH (op, &open_ops, entry)
+		if (op->verb == STORE_OFFER) {
+			world_offered_fence = op->fence.floor;
+			world_answer_undelivered(op, STORE_OK);
+			return;
+		}
+}
+
 void world_answer(struct store_op *op, enum store_status status)
 {
 	world_answer_undelivered(op, status);
+	answer_offer();
 	table_deliver(table);
 }
 

@@ -125,5 +125,7 @@ void world_message(enum store_message message);
 
 /* Number of commands that were submitted since world_begin(). */
 extern unsigned world_n_commands;
+/* The fence of the last STORE_OFFER, which world_answer() answers by itself; 0: none. */
+extern int64_t world_offered_fence;
 
 #endif

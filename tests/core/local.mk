@@ -11,6 +11,7 @@ core_tests = \
 	tests/core/check_crash \
 	tests/core/check_drain \
 	tests/core/check_fairness \
+	tests/core/check_forgotten \
 	tests/core/check_regressions \
 	tests/core/check_host_queue \
 	tests/core/check_leases \
@@ -44,6 +45,7 @@ tests_core_check_cleanup_LDADD = $(core_world_libs)
 tests_core_check_crash_LDADD = $(core_world_libs)
 tests_core_check_drain_LDADD = $(core_world_libs)
 tests_core_check_fairness_LDADD = $(core_world_libs)
+tests_core_check_forgotten_LDADD = $(core_world_libs)
 tests_core_check_regressions_LDADD = $(core_world_libs)
 tests_core_check_host_queue_LDADD = $(core_world_libs)
 tests_core_check_leases_LDADD = $(core_world_libs)

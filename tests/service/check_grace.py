@@ -232,13 +232,15 @@ class Deletion(GraceCase):
 
 
 class Restart(GraceCase):
+    """The jobs have shared locks, because an exclusive one would be restored: see check_forgotten.py."""
+
     def crash(self) -> None:
         self.redis.kill()
         with contextlib.suppress(resp.ServerError):  # it is loading its data
             self.redis.start()
 
     def test_empty_server_and_a_running_daemon(self) -> None:
-        job = self.start_job()
+        job = self.start_job(URL, "-s", mode="-s")
         self.command("acquire", "--detach", "other", url=OTHER_HOST)  # keeps the daemon
         self.crash()
         self.assertRegex(self.assert_try_follows(job), f"{NOTICE}: Redis has just started.*hint: .*listen_for_loss=no")
@@ -248,7 +250,7 @@ class Restart(GraceCase):
             self.skipTest("this server does not tell whether it has loaded keys")
         self.command("run", "a", "true")
         self.redis.ask("SAVE")
-        job = self.start_job()
+        job = self.start_job(URL, "-s", mode="-s")
         self.crash()
         self.assert_try_follows(job)
 

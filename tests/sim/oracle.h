@@ -7,6 +7,7 @@
  *
  *	oracle.c		locks as their holders see them, for all checks
  *	oracle_drain.c		a drain waits for all jobs, and then grants no new lock
+ *	oracle_forgotten.c	a lock that is lost in a crash is kept for its holder
  *	oracle_grants.c		exclusion, order, fairness between hosts, and fences
  *	oracle_loss.c		holders hear of a loss, and get time to stop
  *	oracle_margin.c		holders get time to stop after their lease

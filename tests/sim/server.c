@@ -237,6 +237,7 @@ static void count(struct sim_server *server, struct server_call *call)
 			return;
 	}
 	call->plain = false;
+	call->has_read_clock = true;
 	call->fence = key->fence + 1;
 	call->was_flagged = call->seeks_listener && key->prefix == PREFIX_FLAGGED &&
 			    clock < call->fence + FLAG_US;
@@ -287,7 +288,7 @@ static bool flag_counter(struct sim_server *server, const struct server_call *ca
 	if (key->fence < COUNTER_MIN)
 		return true;
 	key->prefix = PREFIX_FLAGGED;
-	if (!call->was_flagged)
+	if (!call->has_read_clock)
 		key->fence = max_i64(key->fence, server_us(server, server->world->now_us));
 	return true;
 }
@@ -585,6 +586,49 @@ static void see_slot(struct sim_server *server, struct server_call *call, unsign
 	call->cooling |= store_kind_is_cooldown(call->found[i].kind) ? bit : 0;
 }
 
+enum { OFFER_TTL_MS = 5000 };
+
+static void offer(struct sim_server *server, struct server_call *call, struct sim_key *key)
+{
+	call->status = STORE_OK;
+	if (key->fence != call->floor)
+		return;
+	memcpy(key->offer.value, call->value, TOKEN_SIZE);
+	key->offer.fence = call->floor;
+	key->offer.until_ms = server_ms(server) + OFFER_TTL_MS;
+	key->prefix = PREFIX_FLAGGED;
+}
+
+static bool may_restore(const struct sim_server *server, const struct server_call *call,
+			const struct sim_key *key)
+{
+	const bool has_offer =
+		server_ms(server) < key->offer.until_ms && key->offer.fence == key->fence;
+
+	if (!key->stands)
+		return key->fence < call->floor || key->prefix == PREFIX_ARMED || has_offer;
+	return !strcmp(key->value, call->value) ||
+	       (has_offer && !strcmp(key->value, key->offer.value));
+}
+
+static void restore(struct sim_server *server, struct server_call *call, struct sim_key *key)
+{
+	const int64_t now_us = server->world->now_us;
+
+	if (!may_restore(server, call, key))
+		return;
+	call->overwrote_foreign = key->foreign;
+	if (key->stands && !key_is(key, call->value))
+		server_remove(server, call->key, REMOVED_REPLACED, now_us);
+	if (!key->stands)
+		server_set(server, call->key, call->value, call->ttl_ms, false);
+	take(server, call, call->key);
+	key->fence = max_i64(max_i64(key->fence, call->floor), server_us(server, now_us));
+	key->prefix = PREFIX_ARMED;
+	key->offer.until_ms = 0;
+	call->contenders = contenders(server, call);
+}
+
 static void execute_one(struct sim_server *server, struct server_call *call)
 {
 	struct sim_key *key = server_key(server, call->key);
@@ -605,8 +649,13 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 				pass_on(server, call);
 		}
 		break;
+	case STORE_OFFER:
+		offer(server, call, key);
+		break;
 	case STORE_EXTEND:
-		if (same) {
+		if (call->restores) {
+			restore(server, call, key);
+		} else if (same) {
 			prolong(server, call, key);
 			if (!call->unannounced && server_ms(server) < key->announced_until_ms)
 				key->announced_until_ms = key->expire_ms;
@@ -897,7 +946,7 @@ static bool refuses(const struct sim_server *server, const struct server_call *c
 	/* Only commands that may need memory. */
 	return call->verb == STORE_ACQUIRE || call->verb == STORE_REPLACE ||
 	       call->verb == STORE_COOLDOWN || call->verb == STORE_RAISE ||
-	       (call->verb == STORE_EXTEND && call->shared);
+	       call->verb == STORE_OFFER || (call->verb == STORE_EXTEND && call->shared);
 }
 
 /* These verbs look at all slots, the others at one key. */

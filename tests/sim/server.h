@@ -16,14 +16,15 @@ struct server_call {
 	char value[TOKEN_SIZE], next[TOKEN_SIZE], announce[16];
 	int64_t ttl_ms, floor, writer_ms, released_fence;
 	bool fenced, plain, want, quiet, proposed, shared, foreign, seeks_listener, keeps_flag,
-		arms, unannounced;
+		arms, restores, unannounced;
 	bool counts_on;		      /* the counter need not be compared with the clock */
 	unsigned n_slots, slot_limit; /* as in struct store_op; 0: there are no slots */
 	uint64_t slots;
 	struct store_queuing queuing;
 
 	/* The answer: */
-	bool has_read_queue, was_deleted, had_holder, was_flagged;
+	bool has_read_clock, has_read_queue, was_deleted, had_holder, was_flagged,
+		overwrote_foreign;
 	enum store_status status;
 	bool lasting, settled, fence_is_new, writer_waits, has_listener;
 	struct store_queued queued;

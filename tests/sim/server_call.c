@@ -28,6 +28,7 @@ void server_call_init(struct server_call *call, const struct store_op *op)
 	call->foreign = op->release.foreign;
 	call->seeks_listener = op->acquire.seeks_listener;
 	call->keeps_flag = op->fence.is_flagged;
+	call->restores = op->extend.restores;
 	call->arms = op->fence.arms;
 	call->released_fence = op->release.fence;
 	call->unannounced = op->unannounced;

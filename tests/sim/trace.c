@@ -91,6 +91,8 @@ void world_fail(struct world *world, const char *format, ...)
 		printf(" --fleet");
 	if (world->slow_jobs)
 		printf(" --slow");
+	if (world->has_losses)
+		printf(" --losses");
 	if (world->once)
 		printf(" --once");
 	if (world->replicas)

@@ -14,6 +14,7 @@
 #include "drain.h"
 #include "fleet.h"
 #include "jobs.h"
+#include "losses.h"
 #include "nodes.h"
 #include "proto/basics.h"
 #include "restart.h"
@@ -353,7 +354,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	const bool verbose = world->verbose, nested = world->nested;
 	const bool only_fleets = world->only_fleets, slow_jobs = world->slow_jobs;
 	const bool once = world->once, replicas = world->replicas, drains = world->drains;
-	const bool stops = world->stops;
+	const bool stops = world->stops, has_losses = world->has_losses;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
@@ -365,6 +366,7 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	world->replicas = replicas;
 	world->drains = drains;
 	world->stops = stops;
+	world->has_losses = has_losses;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -376,7 +378,11 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	choose_traits(world);
 	if (slow_jobs)
 		slow_down(world);
+	if (has_losses)
+		losses_choose_traits(world);
 	choose_settings(world);
+	if (has_losses)
+		losses_begin(world);
 	if (only_fleets)
 		fleet_init(world);
 	world->traits.n_nodes = nodes;
@@ -489,6 +495,7 @@ static void world_deinit(struct world *world)
 	event_cancel(world, &world->foreigner);
 	event_cancel(world, &world->replica_outage);
 	drains_end(world);
+	losses_end(world);
 	jobs_end(world);
 	for (int i = 0; i < N_SLOT_KEYS; i++) {
 		struct sim_lock *held;

@@ -40,6 +40,7 @@ enum option {
 	LISTING = 1 << 7,
 	FOREIGN = 1 << 8,
 	SUCCESSES = 1 << 9,
+	RESTORES = 1 << 10,
 	USUAL = FENCED | ANNOUNCED,
 };
 
@@ -102,6 +103,12 @@ static void lock_prepare(struct lock *lock, const struct command *command)
 		op->queuing = (struct store_queuing){.on = true, .list = true, .n_waiters = 1};
 	if (verb == STORE_RAISE)
 		op->fence.floor = FIRST_FLOOR;
+	if (verb == STORE_OFFER || options & RESTORES) {
+		/* An OFFER names the first fence. A restored lock has a later one. */
+		op->fence.floor = FIRST_FLOOR + (verb == STORE_OFFER ? 1 : 2);
+		op->extend.restores = options & RESTORES;
+		op->announce = options & ANNOUNCED ? "host=here renew=yes" : NULL;
+	}
 	if (verb == STORE_HISTORY)
 		op->history = options & SUCCESSES ? &success : &entry;
 }
@@ -122,6 +129,11 @@ static const struct command released[] = {
 };
 static const struct command held[] = {
 	{STORE_ACQUIRE, 'a', USUAL},
+	{0},
+};
+static const struct command offered[] = {
+	{STORE_ACQUIRE, 'a', USUAL},
+	{STORE_OFFER, 'a', 0},
 	{0},
 };
 static const struct command contended[] = {
@@ -185,6 +197,10 @@ static const struct row {
 	{"arming check", held, {STORE_CHECK, 'a', FENCED}, STORE_OK},
 	{"disarming cooldown", held, {STORE_COOLDOWN, 'a', USUAL}, STORE_OK},
 	{"extend", held, {STORE_EXTEND, 'a', USUAL}, STORE_OK},
+	{"offer", held, {STORE_OFFER, 'a', 0}, STORE_OK},
+	{"restore of a free key", released, {STORE_EXTEND, 'x', RESTORES}, STORE_OK},
+	{"restore after an offer", offered, {STORE_EXTEND, 'x', RESTORES | ANNOUNCED}, STORE_OK},
+	{"refused restore", held, {STORE_EXTEND, 'x', RESTORES}, STORE_HELD},
 	{"raise", held, {STORE_RAISE, 'a', 0}, STORE_OK},
 	{"release", held, {STORE_RELEASE, 'a', USUAL}, STORE_OK},
 	{"foreign release", held, {STORE_RELEASE, 'a', ANNOUNCED | FOREIGN}, STORE_OK},

@@ -23,6 +23,7 @@ static inline const char *store_verb_name(enum store_verb verb)
 		NAME_CASE(SERVE);
 		NAME_CASE(SCAN);
 		NAME_CASE(HISTORY);
+		NAME_CASE(OFFER);
 	}
 	return "?";
 }

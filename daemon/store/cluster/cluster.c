@@ -224,6 +224,8 @@ static bool op_needs_auxiliaries(const struct store_op *op)
 	const bool takes_lock = op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE;
 	const bool writes_more = op->fence.wanted || op->announce || op->writer_ms > 0;
 
+	if (op->verb == STORE_OFFER || op->extend.restores)
+		return true;
 	return op->shared || op->slots.n > 1 || (takes_lock && writes_more);
 }
 

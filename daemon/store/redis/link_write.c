@@ -108,7 +108,8 @@ static void link_write_first(struct link *link)
 	}
 	if (op->fence.wanted)
 		link_prepare_fence(link, op, form);
-	if (op->fence.wanted || op->verb == STORE_RAISE || op->release.fence) {
+	if (op->fence.wanted || op->verb == STORE_RAISE || op->release.fence ||
+	    op->extend.restores) {
 		op->link.counter_ttl = counters_choose(link->setup->counters, link_now_us(link));
 		caller.counter_ttl_ms = counter_ttls_ms[op->link.counter_ttl];
 	}

@@ -33,8 +33,17 @@ static void print_number(FILE *out, const char *name, int64_t number)
 
 static void print_command(FILE *out, int daemon, const struct store_op *op)
 {
-	static const char *const verbs[] = {"ACQUIRE", "REPLACE", "RELEASE", "EXTEND",	 "CHECK",
-					    "LOOK",    "BREAK",	  "RAISE",   "COOLDOWN", "SERVE"};
+	static const char *const verbs[] = {"ACQUIRE",
+					    "REPLACE",
+					    "RELEASE",
+					    "EXTEND",
+					    "CHECK",
+					    "LOOK",
+					    "BREAK",
+					    "RAISE",
+					    "COOLDOWN",
+					    "SERVE",
+					    [STORE_OFFER] = "OFFER"};
 
 	fprintf(out, "daemon %d: %s %s %.3s %.8s", daemon, verbs[op->verb], op->key->key, op->value,
 		op->next);
@@ -53,6 +62,7 @@ static void print_command(FILE *out, int daemon, const struct store_op *op)
 	PRINT(fence.arms);
 	PRINT(acquire.plain);
 	PRINT(acquire.seeks_listener);
+	PRINT(extend.restores);
 	PRINT(release.quiet);
 	PRINT(release.foreign);
 	PRINT(release.fence);

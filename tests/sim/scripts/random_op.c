@@ -143,6 +143,21 @@ static void make_release(struct op_source *source, int daemon, struct store_op *
 	}
 }
 
+/* An OFFER usually follows the last ACQUIRE, and the key is restored for an earlier holder. */
+static void make_offer_or_restore(struct op_source *source, struct store_op *op)
+{
+	op->fence.floor = choose_floor(source);
+	if (op->verb == STORE_OFFER) {
+		choose_holder(source, op, false);
+		op->fence.floor = op_source_chance(source, 70) ? source->fence : op->fence.floor;
+	} else {
+		choose_value(source, false, op->value);
+		op->extend.restores = true;
+		op->announce = op_source_chance(source, 50) ? "pid=3" : NULL;
+	}
+	op->key = source->keys;
+}
+
 static void make_cooldown(struct op_source *source, struct store_op *op)
 {
 	static const char *const prefixes[] = {"~", TOKEN_MARK_PREFIX,
@@ -187,6 +202,8 @@ static enum store_verb choose_verb(struct op_source *source)
 
 	if (source->is_quorum && op_source_chance(source, 40))
 		return STORE_SERVE;
+	if (!source->is_quorum && source->fence && op_source_chance(source, 10))
+		return STORE_OFFER;
 	if (op_source_chance(source, 45))
 		return STORE_ACQUIRE;
 	return op_source_chance(source, 40) ? STORE_RELEASE : PICK(source, others);
@@ -211,6 +228,10 @@ void op_source_next(struct op_source *source, int daemon, struct store_op *op)
 	case STORE_RELEASE:
 		make_release(source, daemon, op);
 		choose_disarming(source, op);
+		break;
+	case STORE_OFFER:
+		op->verb = op_source_chance(source, 50) ? STORE_OFFER : STORE_EXTEND;
+		make_offer_or_restore(source, op);
 		break;
 	case STORE_EXTEND:
 	case STORE_CHECK:

@@ -3,7 +3,7 @@
 -- INCR refuses such a number, so no command that takes a lock can overlook it.
 --
 -- The counter is raised to the clock, so that it shows the age of the flag.
--- `keeps_age`: the counter had a flag before this script saved its fence
+-- `keeps_age`: don't raise the counter
 local function flag_counter(counter_key, loss_channel, keeps_age)
   if (tonumber(redis.pcall('PUBSUB', 'NUMSUB', loss_channel)[2]) or 0) == 0 then return false end
   local count, time = redis.pcall('GET', counter_key), redis.pcall('TIME')

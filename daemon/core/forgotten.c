@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: MIT */
+/* Keeps others out while the holder of a forgotten lock is still at work. */
+#include "config.h"
+
+#include "core/forgotten.h"
+
+#include "core/grace.h"
+#include "core/listen.h"
+#include "core/nest.h"
+#include "core/slot.h"
+#include "core/task.h"
+#include "proto/basics.h"
+#include "util/alloc.h"
+
+/*
+ * The key may have a turn, a value whose offer is on its way, or a released value from a snapshot.
+ * So a taken key is tried again, for as long as the next holder's grace period can last.
+ */
+constexpr int64_t RETRY_US = 100 * MS_US;
+constexpr int64_t RETRY_FOR_US = 3 * SECOND_US;
+
+/* Will the daemon see the end of the work under this lock? */
+static bool has_lasting_holder(const struct lock *lock)
+{
+	/* A library that holds a lock for another process is told, and may never release it. */
+	const bool may_be_dropped = lock->acquirer && lock_is_for_other_process(lock);
+
+	return lock->outlasts_loss && !lock->ended && !lock->unreported && !may_be_dropped;
+}
+
+/* Can a restart or failover explain why the key is gone? */
+static bool may_be_forgotten(const struct slot *slot)
+{
+	return slot->key_set->store->changed_us > slot->claim.confirmed_us &&
+	       !listen_heard_removal(slot);
+}
+
+static bool may_restore(const struct slot *slot)
+{
+	return grace_owns_counter(slot) && slot->claim.fence && !slot->claim.is_guess &&
+	       has_lasting_holder(TAILQ_FIRST(&slot->locks)) && may_be_forgotten(slot);
+}
+
+/* Plans the next attempt to restore the key. Return: false if there is none. */
+static bool retry(struct slot *slot, const struct store_op *op)
+{
+	const int64_t now_us = mutex_now_us(slot->mutex);
+	const int64_t since_us = max_i64(slot->claim.missing_us, slot->key_set->store->changed_us);
+
+	if (!op->extend.restores)
+		return true; /* this command is older than the first attempt */
+	if (op->status == STORE_GONE || now_us >= since_us + RETRY_FOR_US)
+		return false;
+	slot->renewal_retry_us = now_us + RETRY_US;
+	return true;
+}
+
+static void report_loss(struct lock *lock)
+{
+	lock_notify_lost(lock, LOST_REPLACED);
+	nest_lose_children(lock, LOST_REPLACED);
+	slot_refuse_extensions(lock->slot, OUTCOME_UNLOCK_FAIL);
+	lock->is_forgotten = true;
+	/* Like any lost lock, it leaves neither a cooldown nor a mark. */
+	lock->once_ms = lock->hold_until_us = lock->slot->claim.hold_until_us = 0;
+	lock_journal(lock);
+	lock_rearm_timer(lock);
+}
+
+bool forgotten_keep(struct slot *slot, const struct store_op *op)
+{
+	if (!may_restore(slot))
+		return false;
+	if (slot->claim.missing_us)
+		return retry(slot, op);
+	slot->claim.missing_us = slot->renewal_retry_us = mutex_now_us(slot->mutex);
+	/* The server may have lost fences, too: check the counter next time. */
+	slot->mutex->fence_origin = 0;
+	listen_note_loss(slot);
+	report_loss(TAILQ_FIRST(&slot->locks));
+	return true;
+}
+
+void forgotten_fill_renewal(struct slot *slot, struct task *task)
+{
+	task->op.extend.restores = true;
+	task->op.fence.floor = slot->claim.fence;
+	task->op.announce = task->announce = slot->announce ? xstrdup(slot->announce) : NULL;
+	/* Unlike other renewals, this one can store the value again if it arrives late. */
+	slot->claim.unsettled = true;
+	slot->claim.unsettled_since_us = mutex_now_us(slot->mutex);
+}

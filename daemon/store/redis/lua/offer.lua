@@ -1,0 +1,19 @@
+-- Offers the key back to its last holder, unless a later ACQUIRE has raised the counter.
+--
+-- Keys:
+--   lock_key, counter_key, offer_key
+-- Arguments:
+--   value, fence  of the ACQUIRE that has taken the key
+-- Replies:
+--   {SCRIPT_DONE}
+local counter_key, offer_key = KEYS[2], KEYS[3]
+local value, fence = unpack(ARGV)
+
+-- This outlasts every grace period. It is the counter that ends an offer before a grant.
+local OFFER_TTL_MS = '5000'
+
+if tonumber(redis.call('GET', counter_key)) == tonumber(fence) then
+  redis.call('SET', offer_key, value .. ' ' .. fence, 'PX', OFFER_TTL_MS)
+  redis.call('SET', counter_key, '0' .. fence, 'KEEPTTL')
+end
+return {SCRIPT_DONE}

@@ -1,0 +1,44 @@
+-- Renews a lock that the server has forgotten: see store_extend.restores.
+--
+-- Keys:
+--   lock_key, counter_key, offer_key
+--   holder_key             only with an announcement
+-- Arguments:
+--   value, ttl_ms          the lock
+--   channel                its subscribers are counted
+--   fence, counter_ttl_ms  the lock's fence
+--   announcement           '': none
+-- Replies:
+--   n_subscribers          restored, or renewed
+--   {SCRIPT_HELD}, {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
+local lock_key, counter_key, offer_key, holder_key = unpack(KEYS)
+local value, ttl_ms, channel, fence, counter_ttl_ms, announcement = unpack(ARGV)
+fence = tonumber(fence)
+
+--include read_lock
+local current, refusal = read_lock(lock_key)
+if refusal then return refusal end
+local counter = redis.call('GET', counter_key) or ''
+local count = tonumber(counter) or 0
+local offered, offer_fence = string.match(redis.call('GET', offer_key) or '', '^(%S+) (%d+)$')
+local has_offer = tonumber(offer_fence) == count
+local is_armed = string.sub(counter, 1, #ARMED_PREFIX) == ARMED_PREFIX
+
+if not current then
+  if count >= fence and not is_armed and not has_offer then return {SCRIPT_GONE} end
+elseif current ~= value and not (has_offer and current == offered) then
+  return {SCRIPT_HELD}
+end
+
+-- The counter that was lost may have given higher fences than this lock's.
+local time = redis.call('TIME')
+count = math.max(count, fence, time[1] * 1000000 + time[2])
+-- A full server refuses a SET only as the first write of a script, so another write comes first.
+redis.call('DEL', offer_key)
+redis.call('SET', counter_key, ARMED_PREFIX .. string.format('%.0f', count), 'PX', counter_ttl_ms)
+redis.call('SET', lock_key, value, 'PX', ttl_ms)
+if holder_key then
+  --include announce
+  announce(holder_key, value, ttl_ms, announcement, time)
+end
+return redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: MIT */
+/* Locks that the store forgets in a crash, and that keep others out until their holders end. */
+#include "config.h"
+
+#include "core/listen.h"
+#include "core_upgrade.h"
+#include "tests/support/suite.h"
+
+static void begin(void)
+{
+	upgrade_begin();
+	world_settings.listen_for_loss = true;
+	world_settings.renew = false;
+	world_store.changed_us = 0;
+	world_reload("key");
+}
+
+static void hold(bool outlasts_loss)
+{
+	world_acquire_as(call_of(0), client_of(0),
+			 (struct lock_request){.options.outlasts_loss = outlasts_loss});
+	world_answer_ok(STORE_ACQUIRE, 7);
+	world_pass_ms(1000);
+}
+
+static void lose_key(bool in_crash)
+{
+	struct store_watch *watch = &world_mutex()->listener->watch;
+
+	if (in_crash)
+		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	else
+		watch->message(watch, STORE_MESSAGE_FORGOTTEN);
+	world_pass_ms(0);
+	world_reply(STORE_CHECK, STORE_GONE);
+	ck_assert_uint_eq(client_of(0)->n_lost, 1);
+	ck_assert_int_eq(client_of(0)->reason, LOST_REPLACED);
+	world_pass_ms(0);
+}
+
+static void answer_restore(enum store_status status)
+{
+	struct store_op *op = world_expect(STORE_EXTEND);
+
+	ck_assert(op->extend.restores);
+	ck_assert_int_eq(op->fence.floor, 7);
+	world_answer(op, status);
+}
+
+static void forget_and_restore(void)
+{
+	hold(true);
+	lose_key(true);
+	answer_restore(STORE_OK);
+}
+
+START_TEST(restored_lock_keeps_a_waiter_out_until_its_release)
+{
+	forget_and_restore();
+	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+	world_pass_ms(5000);
+	world_reply(STORE_CHECK, STORE_OK);
+	ck_assert(!call_of(1)->done);
+	ck_assert_uint_eq(client_of(0)->n_lost, 1);
+	request_cancel(&call_of(1)->request);
+	world_release(call_of(2), call_of(0)->token);
+	expect_done(2, OUTCOME_UNLOCK_FAIL);
+	world_reply(STORE_RELEASE, STORE_OK);
+	ck_assert_ptr_null(mutex_lock(world_mutex()));
+}
+END_TEST
+
+START_TEST(restored_lock_cannot_be_extended_even_after_an_upgrade)
+{
+	forget_and_restore();
+	upgrade();
+	ck_assert(mutex_lock(world_mutex())->is_forgotten);
+	world_extend(call_of(1), call_of(0)->token, 5000);
+	expect_done(1, OUTCOME_UNLOCK_FAIL);
+}
+END_TEST
+
+/* 0: the holder may never release a lost lock; 1: no crash explains the loss */
+START_TEST(other_losses_end_the_lock)
+{
+	hold(_i == 1);
+	lose_key(_i == 0);
+	ck_assert_uint_eq(world_n_open(), 0);
+	ck_assert_ptr_null(mutex_lock(world_mutex()));
+}
+END_TEST
+
+START_TEST(taken_key_is_tried_for_three_seconds)
+{
+	hold(true);
+	lose_key(true);
+	for (int ms = 0; ms < 3000; ms += 100) {
+		answer_restore(STORE_HELD);
+		world_pass_ms(100);
+	}
+	answer_restore(STORE_HELD);
+	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_uint_eq(client_of(0)->n_lost, 1);
+}
+END_TEST
+
+START_TEST(waiter_offers_the_key_only_during_a_grace_period)
+{
+	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
+	world_expect(STORE_ACQUIRE)->acquire.doubt_until_us = world_now_us + 2500 * MS_US;
+	world_answer_ok(STORE_ACQUIRE, 8);
+	ck_assert_int_eq(world_offered_fence, 8);
+	world_pass_ms(2500);
+	world_answer_ok(STORE_ACQUIRE, 9);
+	expect_done(1, OUTCOME_OK);
+	ck_assert_int_eq(world_offered_fence, 8);
+}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("core/forgotten");
+	TCase *tc = tcase_create("forgotten");
+
+	tcase_add_checked_fixture(tc, begin, upgrade_end);
+	tcase_add_test(tc, restored_lock_keeps_a_waiter_out_until_its_release);
+	tcase_add_test(tc, restored_lock_cannot_be_extended_even_after_an_upgrade);
+	tcase_add_loop_test(tc, other_losses_end_the_lock, 0, 2);
+	tcase_add_test(tc, taken_key_is_tried_for_three_seconds);
+	tcase_add_test(tc, waiter_offers_the_key_only_during_a_grace_period);
+	suite_add_tcase(suite, tc);
+	return suite_run(suite);
+}
