@@ -244,6 +244,8 @@ struct text info_state(const struct redmutex_info *info)
 		return text_of("free");
 	if (info->mode == REDMUTEX_MODE_SHARED)
 		return text_of("shared");
+	if (info->lost)
+		return text_of("lost");
 	return text_of(info_is_reserved(info) ? "reserved" : "held");
 }
 
@@ -280,6 +282,8 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail)
 
 	party_describe(&party, info, detail);
 	name = party_name(&party);
+	if (info->lost)
+		text_add(&text, " in Redis, but still held");
 	if (name.s[0] != '\0')
 		text_add(&text, " by %s", name.s);
 	else if (info->holder != REDMUTEX_HOLDER_HERE)

@@ -93,6 +93,8 @@ void json_info(const struct redmutex_info *info)
 	json_number("resting_ms", info->resting_ms);
 	if (info->done)
 		fputs(",\"done\":true", stdout);
+	if (info->lost)
+		fputs(",\"lost\":true", stdout);
 	json_number("away_ms", info->away_ms);
 	json_number("usual_ms", info->usual_ms);
 	json_number("children", info->children);

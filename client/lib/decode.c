@@ -110,6 +110,7 @@ static const struct {
 	const char *word;
 } keywords[] = {
 	{MEMBER_DONE, 1, "yes"},
+	{MEMBER_LOST, 1, "yes"},
 	{MEMBER_LOCKED, REDMUTEX_LOCKED, "true"},
 	{MEMBER_LOCKED, REDMUTEX_LOCKED_UNKNOWN, "unknown"},
 	{MEMBER_HOLDER, REDMUTEX_HOLDER_HERE, "here"},
@@ -144,5 +145,6 @@ void rm_reply_info(const struct reply *reply, const char *name, struct redmutex_
 	info->mode = read_keyword(reply, MEMBER_MODE);
 	info->blocker = read_keyword(reply, MEMBER_BLOCKER);
 	info->done = read_keyword(reply, MEMBER_DONE);
+	info->lost = read_keyword(reply, MEMBER_LOST);
 	info->slot_mask = rm_reply_slot_mask(reply);
 }

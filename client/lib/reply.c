@@ -306,7 +306,7 @@ int rm_line(struct redmutex *rm, struct span line)
 	if (reply.kind == REPLY_EVENT)
 		return span_equals(reply.words[0], "SCANNING") ? note_scanning(rm)
 							       : rm_lease_event(rm, &reply);
-	if (span_equals(reply.tag, RM_JOB_TAG))
+	if (span_equals(reply.tag, RM_JOB_TAG) || span_equals(reply.tag, RM_OUTLAST_TAG))
 		return 0;
 	if (span_equals(reply.tag, RM_PROOF_TAG)) {
 		rm_resume_answered(rm);

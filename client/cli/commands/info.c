@@ -67,6 +67,8 @@ static void print_holder(const struct redmutex_info *info)
 	if (info->held_ms >= 0)
 		print_field("Since", since_text(info->held_ms).s);
 	print_field("Problem", silent_trouble(info).s);
+	if (info->lost)
+		print_field("Problem", "Redis has lost the lock; it is kept until its holder ends");
 	if (info_expires(info))
 		print_field("Expires", text_of("in %s", time_text(info->ttl_ms).s).s);
 	if (info->fence > 0)

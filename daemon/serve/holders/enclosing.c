@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/goodbye.h"
 #include "serve/holders/lineage.h"
 
 /* The next lock of the mutex, children last; NULL: none. @after: NULL: the first */
@@ -158,4 +159,39 @@ bool session_has_holding_ancestor(const struct session *session, const struct mu
 		if (!lock->job && lineage_holds(&lineage, lock))
 			return true;
 	return false;
+}
+
+static bool names_parent(const struct request *request, const struct lock *lock)
+{
+	return request->parents.len > 0 &&
+	       memmem(request->parents.at, request->parents.len, lock->token, TOKEN_LEN);
+}
+
+/* Would this request wait for a holder that waits for the request? */
+static bool comes_from_holder(const struct call *call, const struct request *request,
+			      const struct lock *lock)
+{
+	const bool has_same_owner =
+		lock->owner == call->request.owner || lock->owner == &call->session->holder;
+	const bool is_repeat = lock->request_id && lock->request_id == request->options.id;
+	const bool holds_for_family = lock->job || lock_is_for_other_process(lock);
+	struct lineage lineage;
+
+	if (is_repeat || names_parent(request, lock))
+		return true;
+	/* A library's other threads share its owner, so a library decides for itself. */
+	if (has_same_owner && (holds_for_family || call->tag_len == 0))
+		return true;
+	if (!holds_for_family && policy_of(call->session, request) != NEST_ALWAYS)
+		return false;
+	lineage_read(&lineage, call->session->peer.pid);
+	return lineage_holds(&lineage, lock);
+}
+
+void enclosing_end_forgotten(const struct call *call, const struct request *request)
+{
+	struct lock *lock = mutex_lock_after(call->mutex, NULL);
+
+	if (lock && lock->is_forgotten && comes_from_holder(call, request, lock))
+		lock_give_up(lock);
 }

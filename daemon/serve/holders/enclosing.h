@@ -22,4 +22,7 @@ const struct lock *enclosing_locks_find(struct call *call, const struct request 
 /* True if an ancestor of the client holds the mutex, and could release it at any time. */
 bool session_has_holding_ancestor(const struct session *session, const struct mutex *mutex);
 
+/* Ends a forgotten lock (core/forgotten.h) if this ACQUIRE or WAIT comes from its own holder. */
+void enclosing_end_forgotten(const struct call *call, const struct request *request);
+
 #endif

@@ -221,6 +221,8 @@ static void write_lock(const struct server *server, struct reply_writer *w, cons
 	if (with_lease)
 		write_lease(w, lock);
 	write_owner(w, lock->owner);
+	if (lock->is_forgotten)
+		reply_member(w, MEMBER_LOST, "yes");
 }
 
 /* Describes the holder of a mutex or of a slot. If a parent has ended, that is its child. */
