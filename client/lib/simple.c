@@ -8,8 +8,10 @@
 #include <string.h>
 
 #include "client/lib/check.h"
+#include "client/lib/entry.h"
 #include "client/lib/error.h"
 #include "client/lib/login.h"
+#include "client/lib/request.h"
 #include "client/lib/resume.h"
 #include "client/lib/synchronize.h"
 #include "client/lib/system.h"
@@ -54,6 +56,7 @@ static int simple_connect(struct redmutex_simple *simple, int64_t wait_ms)
 		simple->rm->reconnect_ms = RESTART_WAIT_MS;
 		rm_resume_init(simple->rm, 0);
 	}
+	simple->rm->outlasts_loss = true;
 	redmutex_warnings(simple->rm, rm_warning_print, NULL);
 	return 0;
 }
@@ -127,6 +130,15 @@ int64_t redmutex_simple_left_ms(redmutex_simple_t *lock)
 	return left_ms;
 }
 
+/* The daemon may keep a lost lock, and a forked child may keep the connection open. */
+static void release_lost(struct redmutex_simple *simple)
+{
+	if (rm_enter(simple->rm) < 0)
+		return;
+	rm_release_if_kept(simple->rm, simple->lock.lock);
+	rm_leave(simple->rm);
+}
+
 int redmutex_simple_unlock(redmutex_simple_t **lock)
 {
 	struct redmutex_simple *simple = lock != NULL ? *lock : NULL;
@@ -139,6 +151,8 @@ int redmutex_simple_unlock(redmutex_simple_t **lock)
 	error = rm_check_after_work(simple->rm, simple->lock.lock);
 	if (error == 0)
 		error = rm_release_after_work(simple->rm, simple->name, simple->lock.lock, false);
+	else
+		release_lost(simple);
 	simple_free(simple);
 	errno = saved;
 	return error;

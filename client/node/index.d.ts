@@ -123,6 +123,8 @@ export interface Info {
     resting?: number;
     /** True if that cooldown follows a success with `once`. */
     done?: boolean;
+    /** True if Redis has lost the lock, which is kept until its holder ends. */
+    lost?: boolean;
     /** Whether `name` is a pattern from the configuration. */
     family: boolean;
     /** The number of names in use that match the pattern. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 // Warns of a long wait behind a lock of the same process, as when a callback asks for its own lock.
-// Telling that case from two independent callers would take AsyncLocalStorage, which slows down every promise.
+// That is no error, since the callback need not await the request.
 "use strict";
 
 const { now } = require("./clock.js");

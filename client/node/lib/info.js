@@ -17,6 +17,7 @@ const MEMBERS = {
     depth: Number,
     dir: String,
     done: (value) => value === "yes",
+    lost: (value) => value === "yes",
     failure: String,
     fence: BigInt,
     held: Number,

@@ -242,7 +242,7 @@ export async function scriptedDaemon() {
             let line;
             do {
                 line = await readLine();
-            } while (/^((@\d+ )?HELLO |@job JOB |$)/.test(line));
+            } while (/^((@\w+ )?HELLO |@job JOB |$)/.test(line));
             const [, tag, request] = /^(\S+) (.*)/.exec(line);
             assert.match(request, pattern);
             return (reply) => peer.write(`${tag} ${reply}\n`);

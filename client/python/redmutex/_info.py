@@ -57,6 +57,7 @@ class Info:
     key: Optional[str] = None  #: the lock's key in Redis
     failure: Optional[str] = None  #: the store's error, while it is failing
     done: bool = False  #: whether the cooldown follows a success with `once`
+    lost: bool = False  #: whether Redis has lost the lock, which is kept until its holder ends
 
 
 READERS: dict[Any, Callable[[Reply, str], Any]] = {
@@ -75,6 +76,7 @@ def info_of(name: str, reply: Reply, places: Sequence[Info] = ()) -> Info:
         shared=reply.options.get("mode") == "shared",
         family=reply.options.get("family") == "yes",
         done=reply.options.get("done") == "yes",
+        lost=reply.options.get("lost") == "yes",
         places=tuple(places),
         slot_list=reply.slot_list(),
         **values,

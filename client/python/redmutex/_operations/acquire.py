@@ -72,6 +72,7 @@ async def acquire_all(
             _open_requests.by_frame[sys._getframe()] = requests
         for options in wanted:
             request = Acquire(channel, options, time_left(wait, start), me, new_handle)
+            request.is_for_block = how is How.BLOCK
             requests.append(request)
             await (acquire_and_announce if listeners else acquire)(channel, request, how)
             locks.append(request.lock)
@@ -107,6 +108,9 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     connection = channel.connection
     name = request.wanted.name
     own = None
+    for lost in [*connection.process.lost_blocks.values()]:  # the caller must not wait for the end of its own block
+        if lost.name == name and is_stuck(lost.caller, lost.block, request.caller, connection.blocks_thread):
+            lost.connection.give_up(lost, rest=False)
     if how is not How.TIMED and request.wait != 0 and channel.is_held_by_process(name):
         own = await own_lock(channel, name, request.caller, request.wanted.take)
     if own:
