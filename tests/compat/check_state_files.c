@@ -43,6 +43,10 @@ static void print_entry(FILE *out, const struct journal_entry *entry)
 			(int)lock->command_pid, lock->renew, entry->note);
 		if (lock->once_ms)
 			fprintf(out, " once=%" PRId64, lock->once_ms);
+		if (lock->outlasts_loss)
+			fputs(" outlasts_loss", out);
+		if (lock->is_forgotten)
+			fputs(" forgotten", out);
 	}
 	if (lock->period)
 		fprintf(out, " period=%" PRId64, lock->period);
