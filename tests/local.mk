@@ -115,6 +115,7 @@ extended_tests = \
 	tests/service/check_cluster_replicas.py \
 	tests/service/check_failed_jobs.py \
 	tests/service/check_job_% \
+	tests/service/check_forgotten.py \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
 	tests/service/check_grace.py \
@@ -157,6 +158,7 @@ extended_tests = \
 	tests/table/check_stop.py \
 	tests/table/check_warnings.py \
 	tests/torture/check_jobs.py \
+	tests/torture/check_redis_crashes.py \
 	tests/torture/check_reloads.py \
 	tests/torture/check_restarts.py \
 	tests/torture/check_stops.py \

@@ -5,6 +5,7 @@ TESTS += \
 	tests/service/check_drain_jobs.py \
 	tests/service/check_equal_ids.py \
 	tests/service/check_failed_jobs.py \
+	tests/service/check_forgotten.py \
 	tests/service/check_grace.py \
 	tests/service/check_interrupted_steps.py \
 	tests/service/check_job_alerts.py \

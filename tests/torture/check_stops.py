@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import collections
 import contextlib
-import json
 import os
 import random
 import signal
@@ -22,11 +21,10 @@ import sys
 import threading
 import time
 import unittest
-from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple
 
 import world
+from grants import Grant, overlaps, save_operations
 from holders import WAIT_MS, Holder
 from versions import NO_NODE, has_node
 
@@ -55,32 +53,6 @@ HOLDERS = {
 CLIENTS = Path(world.SRCDIR, "client")
 
 world.limit(300 + 10 * N_FAULTS)
-
-
-class Grant(NamedTuple):
-    lock: str
-    who: str
-    asked_ns: int
-    granted_ns: int
-    finished_ns: int  # the work has ended, or has paused for the check that failed
-    released_ns: int
-    was_lost: bool
-
-    def operations(self) -> Iterator[dict[str, object]]:
-        common = {"lock": self.lock, "who": self.who, "mode": "exclusive", "fence": 0}
-        yield {"do": "acquire", "call": self.asked_ns, "return": self.granted_ns, **common}
-        yield {"do": "release", "call": self.finished_ns, "return": self.released_ns, **common}
-
-
-def overlaps(grants: list[Grant]) -> Iterator[tuple[Grant, Grant]]:
-    """Yield each grant that came while another client held the lock, after the grant of that client."""
-    last_to_finish: dict[str, Grant] = {}
-    for grant in sorted(grants, key=lambda each: each.granted_ns):
-        earlier = last_to_finish.get(grant.lock)
-        if earlier and grant.granted_ns < earlier.finished_ns:
-            yield earlier, grant
-        if not earlier or grant.finished_ns > earlier.finished_ns:
-            last_to_finish[grant.lock] = grant
 
 
 class Worker(threading.Thread):
@@ -209,9 +181,7 @@ class Stops(unittest.TestCase):
         print(f"SEED={SEED}", flush=True)
         with contextlib.ExitStack() as stack:
             grants = Run(stores, stack).record(loses_state)
-        if directory := os.environ.get("OPERATIONS"):
-            lines = (f"{json.dumps(operation)}\n" for grant in grants for operation in grant.operations())
-            Path(directory, file_name).write_text("".join(lines), "utf-8")
+        save_operations(grants, file_name)
         counts = collections.Counter(earlier.lock for earlier, _ in overlaps(grants))
         print(f"{len(grants)} grants, {N_FAULTS} faults, overlaps: {dict(sorted(counts.items())) or 'none'}")
         return grants

@@ -9,6 +9,7 @@ tests_torture_default_holder_LDADD = $(client_libs)
 
 TESTS += \
 	tests/torture/check_jobs.py \
+	tests/torture/check_redis_crashes.py \
 	tests/torture/check_reloads.py \
 	tests/torture/check_restarts.py \
 	tests/torture/check_stops.py \

@@ -1,0 +1,346 @@
+# SPDX-License-Identifier: MIT
+"""A lock that Redis forgets in a crash is reported as lost, but keeps others out until its holder has ended."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import signal
+from pathlib import Path
+from typing import Any
+
+from once_case import OnceCase, crash, host, section, upgrade
+from url_case import OTHER_HOST, PORT, PYTHON, Holder, environment, for_clients, key_of, world
+from connection import Connection
+from versions import need_channel_rules
+import releases
+import resp
+
+KEY = key_of("a")
+COUNTER = f"{{{KEY}}}:fence"
+OFFER = f"{{{KEY}}}:host-queue:offer"
+BUSY = "^ERR already_locked"
+
+# Each holder prints `held`, and works until it reads a line. If that is `again`, it asks for the lock once more.
+# It prints how its lock has ended, and exits only at the end of its input.
+SCRIPT = """
+token=$(redmutex acquire --pid $$ a) && echo held && read -r line
+[ "$line" != again ] || { redmutex run a true && echo granted; }
+redmutex release a "$token" && echo released || echo lost; cat
+"""
+JOB = """
+redmutex run --grace 1h a -- sh -c 'trap "" TERM; echo held; read -r line'
+[ $? = 76 ] && echo lost || echo released; cat
+"""
+BLOCK = """
+import sys, redmutex
+client = redmutex.Client()
+try:
+    with client.lock("a") as lock:
+        print("held", flush=True)
+        if input() == "again":
+            lock.lost.wait()
+            with client.lock("a"):
+                print("granted", flush=True)
+    print("released", flush=True)
+except redmutex.LockLost:
+    print("lost", flush=True)
+sys.stdin.read()
+"""
+ASYNC_BLOCK = """
+import asyncio, sys, redmutex.aio
+async def main():
+    client = redmutex.aio.Client()
+    try:
+        async with client.lock("a"):
+            print("held", flush=True)
+            input()
+        print("released", flush=True)
+    except redmutex.LockLost:
+        print("lost", flush=True)
+    await asyncio.to_thread(sys.stdin.read)
+asyncio.run(main())
+"""
+CALLBACK = """
+const client = new (require("redmutex").Client)();
+const lines = readline.createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+client.lock("a", async ({ signal }) => {
+    console.log("held");
+    if ((await lines.next()).value === "again") {
+        signal.aborted || await events.once(signal, "abort");
+        await client.lock("a", () => console.log("granted"));
+    }
+}).then(() => console.log("released"), (error) => console.log(error.code));
+"""
+SIMPLE = """
+{ echo lock a 60000; read -r line; echo release; cat; } | "$0" |
+    sed -u '1s/^ok.*/held/; s/^ok.*/released/; s/^error unlock_fail.*/lost/'
+"""
+HOLDERS = {
+    "script": ["sh", "-c", SCRIPT],
+    "job": ["sh", "-c", JOB],
+    "python": [PYTHON, "-c", BLOCK],
+    "aio": [PYTHON, "-c", ASYNC_BLOCK],
+    "node": ["node", "-e", CALLBACK],
+    "c": ["sh", "-c", SIMPLE, f"{world.BUILD}/tests/table/simple_holder"],
+}
+
+
+def old_host() -> Any:
+    return world.Daemon(section(), program=f"{releases.prefix('1.1.0')}/sbin/redmutexd")
+
+
+class ForgottenCase(OnceCase):
+    def connect(self, daemon: Any) -> Connection:
+        connection = Connection(daemon.path, skips_events=True)
+        self.addCleanup(connection.close)
+        connection.ok("EXISTS other")
+        return connection
+
+    def take(self, daemon: Any, options: str = "") -> Connection:
+        holder = self.connect(daemon)
+        self.token = holder.ok(f"ACQUIRE a wait=forever {options}".strip()).split()[1]
+        return holder
+
+    def start(self, kind: str, variables: dict[str, str]) -> Holder:
+        if kind == "script" and self.daemon_kind == "sidecar":
+            self.skipTest("a daemon that sees no processes cannot tell this lock from a library's")
+        self.holders.append(Holder(HOLDERS[kind], variables, start_new_session=True))
+        self.holders[-1].expect("held")
+        self.token = self.redis.ask("GET", KEY).decode()
+        return self.holders[-1]
+
+    def await_armed(self) -> None:
+        world.until("the armed counter", lambda: (self.redis.ask("GET", COUNTER) or b"").startswith(b"00"))
+
+    def crash_redis(self) -> None:
+        self.redis.kill()
+        with contextlib.suppress(resp.ServerError):  # it is loading its data
+            self.redis.start()
+
+    def await_restored(self) -> None:
+        def is_restored() -> bool:
+            with contextlib.suppress(resp.ServerError):  # it is loading its data, or its cluster is down
+                return bool(self.redis.ask("GET", KEY) == self.token.encode())
+            return False
+
+        world.until("the restored key", is_restored)
+
+    def lose(self) -> None:
+        self.crash_redis()
+        self.await_restored()
+
+    def assert_kept_until_released(self, holder: Connection, rival: Connection) -> None:
+        self.assertRegex(rival.ask("ACQUIRE a"), BUSY)
+        self.assertRegex(holder.ask(f"RELEASE a {self.token}"), "^ERR unlock_fail")
+        rival.ok("ACQUIRE a wait=forever")
+
+    def assert_not_kept(self, daemon: Any) -> None:
+        """A key that is restored would be back before the daemon's own lock ends."""
+        with Connection(daemon.path) as observer:
+            world.until("the end of the lock", lambda: " holder=here" not in observer.ask("INFO a"))
+        self.assertNotEqual(self.redis.ask("GET", KEY), self.token.encode())
+
+
+@for_clients(list(HOLDERS))
+class Holders(ForgottenCase):
+    def test_others_stay_out_until_the_work_ends(self) -> None:
+        holder = self.start(self.client, self.client_environment())
+        self.lose()
+        self.command("run", "-n", "a", "true", url=OTHER_HOST, status=1)
+        self.assertEqual(holder.ask(""), "lost")
+        self.command("run", "a", "true", url=OTHER_HOST)
+
+
+@for_clients(["script", "python", "node"])
+class Repeats(ForgottenCase):
+    def test_holder_that_asks_again_does_not_wait_for_itself(self) -> None:
+        holder = self.start(self.client, self.client_environment())
+        self.lose()
+        self.assertEqual((holder.ask("again"), holder.reply()), ("granted", "lost"))
+
+
+class Crashes(ForgottenCase):
+    def test_plain_client_is_told_and_can_only_release(self) -> None:
+        daemon, rival = host(), self.connect(host())
+        holder = self.take(daemon)
+        fence = int(self.redis.ask("GET", COUNTER))
+        self.lose()
+        self.assertRegex(holder.read_line(), "^EVENT CAUSE a .*restart")
+        self.assertRegex(holder.read_line(), "^EVENT LOST a .* replaced")
+        self.assertRegex(holder.ask(f"EXTEND a {self.token}"), "^ERR unlock_fail")
+        self.assertGreater(int(self.redis.ask("GET", COUNTER)), fence)
+        self.assert_kept_until_released(holder, rival)
+
+    def test_waiter_that_reaches_the_server_first_gives_the_key_back(self) -> None:
+        daemon, waiter = host(), self.connect(host())
+        holder = self.take(daemon)
+        waiter.say("ACQUIRE a wait=forever")
+        self.await_waiting_hosts(1)
+        with world.paused(daemon.process.pid):
+            self.crash_redis()
+            world.until("the offer", lambda: self.redis.ask("EXISTS", OFFER))
+        self.await_restored()
+        self.await_waiting_hosts(1)  # its grace period is over
+        holder.close()
+        self.assertRegex(waiter.hear(), "^OK")
+
+    def test_granted_key_is_not_overwritten(self) -> None:
+        for settings in ("", "fence = no"):
+            daemon, waiter, rival = host(), self.connect(host()), self.connect(host(settings=settings))
+            holder = self.take(daemon)
+            with world.paused(daemon.process.pid):
+                self.crash_redis()
+                waiter.say("ACQUIRE a wait=forever")
+                world.until("the offer", lambda: self.redis.ask("EXISTS", OFFER))
+                waiter.close()
+                token = rival.ok("ACQUIRE a wait=forever").split()[1]
+            self.assert_not_kept(daemon)
+            rival.ok(f"RELEASE a {token}")
+            holder.close()
+
+    def test_snapshot_in_which_the_key_has_expired(self) -> None:
+        holder, rival = self.take(daemon := host()), self.connect(host())
+        self.await_armed()
+        with world.paused(daemon.process.pid):
+            self.redis.ask("DEL", KEY)
+            self.redis.ask("SAVE")
+            self.crash_redis()
+        self.await_restored()
+        self.assert_kept_until_released(holder, rival)
+
+    def test_snapshot_with_the_released_lock_of_an_earlier_holder(self) -> None:
+        earlier = self.take(host())
+        self.redis.ask("SAVE")
+        earlier.ok(f"RELEASE a {self.token}")
+        holder = self.take(host())
+        self.lose()
+        self.assert_kept_until_released(holder, earlier)
+
+    def test_second_crash(self) -> None:
+        holder, rival = self.take(host(settings="announce = yes")), self.connect(host())
+        self.lose()
+        self.lose()
+        self.assertRegex(rival.ok("INFO a"), "holder=elsewhere .*host=")
+        self.assert_kept_until_released(holder, rival)
+
+    def test_full_server_with_the_rule_of_the_manual(self) -> None:
+        need_channel_rules()
+        manual = Path(world.SRCDIR, "doc/man/redmutexd.8.md").read_text(encoding="utf-8")
+        rule = re.findall(r"^ACL SETUSER (.*?)(?=^```)", manual, re.M | re.S)[0].replace("orders:", key_of("")).split()
+        self.redis.ask("ACL", "SETUSER", *rule)
+        url = f"redis://locker:secret@127.0.0.1:{PORT}"
+        holder, rival = self.take(host(url, "announce = yes")), self.connect(host(url))
+        self.redis.arguments += ("--user", *rule, "--maxmemory", "1")
+        self.lose()
+        self.redis.ask("CONFIG", "SET", "maxmemory", 0)
+        self.assert_kept_until_released(holder, rival)
+
+    def test_cluster(self) -> None:
+        other, self.redis = (self.server(port, "--cluster-enabled", "yes") for port in (7002, 7003))
+        other.ask("CLUSTER", "ADDSLOTS", 0)
+        self.redis.ask("CLUSTER", "ADDSLOTS", *range(1, 16384))
+        other.ask("CLUSTER", "MEET", "127.0.0.1", 7003)
+        world.until("the cluster", lambda: all(b"state:ok" in n.ask("CLUSTER", "INFO") for n in (other, self.redis)))
+        holder, rival = self.take(host("redis://127.0.0.1:7002")), self.connect(host("redis://127.0.0.1:7002"))
+        self.lose()
+        self.assert_kept_until_released(holder, rival)
+
+    def test_master_of_sentinel(self) -> None:
+        world.Sentinel("port 7002", f"sentinel monitor locks 127.0.0.1 {PORT} 1")
+        url = "redis-sentinel://127.0.0.1:7002/locks"
+        holder, rival = self.take(host(url)), self.connect(host(url))
+        self.lose()
+        self.assert_kept_until_released(holder, rival)
+
+
+class Ends(ForgottenCase):
+    def test_lock_survives_an_upgrade_and_a_crash_of_its_daemon(self) -> None:
+        daemon, rival = host(), self.connect(host())
+        script = self.start("script", environment(None, REDMUTEX_SOCKET=daemon.path))
+        for event in (upgrade, crash):
+            self.lose()
+            event(daemon)
+            self.assertIn(" lost=yes", self.connect(daemon).ok("INFO a"))
+            self.assertRegex(rival.ask("ACQUIRE a"), BUSY)
+        self.lose()
+        script.process.kill()
+        rival.ok("ACQUIRE a wait=forever")
+
+    def test_break_deletion_and_flush_free_it(self) -> None:
+        daemon, other = host(), self.connect(host())
+        for free in (
+            lambda: other.ok("BREAK a"),
+            lambda: self.redis.ask("DEL", KEY),
+            lambda: self.redis.ask("FLUSHDB"),
+        ):
+            holder = self.take(daemon)
+            self.lose()
+            free()
+            other.ok(f"RELEASE a {other.ok('ACQUIRE a wait=forever').split()[1]}")
+            self.assert_not_kept(daemon)
+            holder.close()
+
+    def test_lease_is_not_prolonged(self) -> None:
+        holder = self.take(host(), "ttl=600000")
+        self.await_armed()
+        left_ms = self.left_ms("a")
+        self.lose()
+        self.assertLessEqual(self.left_ms("a"), left_ms)
+        holder.ok("ACQUIRE a wait=forever")  # its own request ends the lock
+
+    def test_break_that_was_heard_is_not_undone(self) -> None:
+        daemon, other = host(), self.connect(host())
+        self.take(daemon)
+        self.await_armed()
+        with world.paused(daemon.process.pid):
+            other.ok("BREAK a")
+            self.crash_redis()
+        self.assert_not_kept(daemon)
+
+    def test_locks_whose_end_the_daemon_may_not_see_are_not_kept(self) -> None:
+        daemon = host()
+        holder = self.connect(daemon)
+        requests = ("@t ACQUIRE a", "ACQUIRE b renew=yes", "ACQUIRE c owner=none", "ACQUIRE d mode=shared")
+        for line in ("HELLO outlast=yes", "HELLO outlast=no", *requests):
+            self.assertIn("OK ", holder.ask(line))
+        self.crash_redis()
+        for name in "abcd":
+            world.until("the loss", lambda: " locked=false" in holder.ask(f"INFO {name}"))
+
+    def test_commands_show_the_lock_as_lost(self) -> None:
+        self.start("script", self.client_environment())
+        self.lose()
+        self.assertRegex(self.command("list").stdout, r"\na +lost ")
+        self.assertRegex(self.command("info", "a").stdout, "(?s)^a: lost.*kept until its holder ends")
+        self.assertIs(json.loads(self.command("info", "--json", "a").stdout)["lost"], True)
+        world.until("the history", lambda: " lost " in self.command("log", "a").stdout)
+        self.assertIn("keep others out", self.command("log", "--json", "a").stdout)
+
+
+class LastRelease(ForgottenCase):
+    def test_its_waiter_stays_out_of_a_restored_key(self) -> None:
+        holder, rival = self.take(host()), self.connect(old_host())
+        self.lose()
+        self.assert_kept_until_released(holder, rival)
+
+    def test_its_waiter_keeps_a_key_that_it_has_taken_first(self) -> None:
+        daemon, waiter = host(), self.connect(old_host())
+        self.take(daemon)
+        daemon.signal(signal.SIGSTOP)
+        self.crash_redis()
+        waiter.say("ACQUIRE a wait=forever")
+        world.until("the waiter's value", lambda: self.is_held("a"))
+        daemon.signal(signal.SIGCONT)
+        token = waiter.hear().split()[1]
+        self.assert_not_kept(daemon)
+        waiter.ok(f"RELEASE a {token}")
+
+    def test_its_daemon_serves_blocks_and_loses_their_locks(self) -> None:
+        daemon, rival = old_host(), self.connect(host())
+        for kind in ("python", "c"):
+            holder = self.start(kind, environment(None, REDMUTEX_SOCKET=daemon.path))
+            self.crash_redis()
+            rival.ok(f"RELEASE a {rival.ok('ACQUIRE a wait=forever').split()[1]}")
+            self.assertEqual(holder.ask(""), "lost")
