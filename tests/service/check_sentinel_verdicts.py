@@ -27,6 +27,7 @@ class VerdictCase(SentinelCase):
 
     def split(self, *side: Any, resets: bool) -> None:
         """Separate these processes and the master from all others."""
+        self.store.slow_down_hellos()
         self.network.split_off(*self.machines_of(self.master, *side), resets=resets)
 
     def kill_replica(self, hosts: Sequence[AnyHost]) -> None:

@@ -186,6 +186,7 @@ class Events:
     def split_with_sentinel(self, contest: Contest, master: Server, resets: bool) -> Sentinel:
         """Return the sentinel. It is the youngest, which remembers the fewest others."""
         near = self.store.sentinels[-1]
+        self.store.slow_down_hellos()
         self.network.split_off(contest.host, master.machine, near.machine, resets=resets)
         return near
 

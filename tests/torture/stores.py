@@ -466,12 +466,17 @@ class Replicated(Store):
         """An ordered failover. With a short timeout the sentinels would replace the new master at once, too."""
         self.fail_over(lambda _: world.until("a failover", lambda: self.ask_for_failover() == b"OK"), lambda old: None)
 
+    def slow_down_hellos(self) -> None:
+        """Restores the default. With frequent hellos, a sentinel notices all its reset connections at once."""
+        for sentinel in self.sentinels:
+            with contextlib.suppress(AssertionError):  # Redis 6 has no such command
+                sentinel.ask("SENTINEL", "DEBUG", "publish-period", 2000)
+
     def order_failover(self) -> None:
         """On a busy machine, the sentinels would otherwise abandon or undo the promotion."""
         for sentinel in self.sentinels:
             sentinel.ask("SENTINEL", "SET", "mymaster", "failover-timeout", NEVER_MS)
-            with contextlib.suppress(AssertionError):  # Redis 6 has no such command
-                sentinel.ask("SENTINEL", "DEBUG", "publish-period", 2000)
+        self.slow_down_hellos()
         world.until("the order", lambda: self.ask_for_failover() == b"OK")
 
     def ask_for_failover(self):
