@@ -4,7 +4,6 @@
 import os
 import shutil
 import signal
-import subprocess
 from pathlib import Path
 
 from url_case import OTHER_HOST, PYTHON, TOOLS, URL, Holder, for_clients, key_of, not_with, own_machine, world
@@ -235,12 +234,8 @@ class OtherLibraries(SimpleCase):
         causes = {
             self.start(PYTHON, "-c", self.IN_PYTHON, "os.setuid(1000)"): "before setuid",
             self.start(PYTHON, "-c", self.IN_PYTHON, f"import logging; os.chroot('{TOOLS}')"): self.service.path,
+            self.start("node", "-e", self.IN_NODE): "before setuid",
         }
-        with self.subTest("Node.js"):
-            # Node.js refuses if its libuv may use io_uring, as on Debian 13.
-            if subprocess.run(["node", "-e", "process.setuid(1000)"], capture_output=True).returncode != 0:
-                self.skipTest("this Node.js refuses setuid()")
-            causes[self.start("node", "-e", self.IN_NODE)] = "before setuid"
         for holder in causes:
             holder.expect("ok")
         self.replace_daemon(RESTART)
