@@ -112,7 +112,10 @@ END_TEST
 
 START_TEST(one_sentinel_of_three_is_enough)
 {
-	await_word(&sentinels[2], "SENTINEL CKQUORUM mymaster", "OK 3 usable");
+	AWAIT(30000,
+	      strstr(redis_server_ask(&sentinels[2], "SENTINEL MASTER mymaster"),
+		     "num-other-sentinels 2"),
+	      nap_ms(20), "the sentinels have not met");
 	redis_server_kill(&sentinels[0]);
 	redis_server_kill(&sentinels[1]);
 	fixture_open(&fixture, url, NULL);
