@@ -6,11 +6,11 @@
 # shellcheck source=tests/systemd/reboots.sh
 . "$tests/systemd/reboots.sh"
 
-# start_job NAME: a job in a unit, as the guide describes it
+# start_job NAME: a job in a unit, as the guide describes it. Many units also wait for the end of the boot.
 start_job()
 {
 	inside systemd-run --quiet --no-block --collect --unit="$1" --property=Type=oneshot --property="$job_ordering" \
-		"$redmutex" run "$1" -- work "$1"
+		--property=After=multi-user.target "$redmutex" run "$1" -- work "$1"
 }
 
 # start_from_cron NAME
@@ -129,6 +129,7 @@ has_started_all_but_the_job()
 }
 power_on
 await "the boot passes the job" has_started_all_but_the_job
+await "the drain unit starts" is_state redmutex-drain.service active
 rm "$root"/etc/systemd/system/{timers.target.wants/early.timer,redmutex-drain.service.d/late.conf}
 begin_reboot
 finish early

@@ -41,6 +41,21 @@ systemd-analyze verify --man=no "$tmp"/redmutex* \
 if grep redmutex "$tmp/verify"; then
 	exit 1
 fi
+# A job that starts after the boot must not make a cycle with the enabled drain unit.
+mkdir "$tmp/multi-user.target.wants"
+ln -s ../redmutex-drain.service "$tmp/multi-user.target.wants"
+cat >"$tmp/late-job.service" <<'END'
+[Unit]
+Wants=multi-user.target redmutex-jobs.target
+After=multi-user.target
+Before=redmutex-jobs.target
+[Service]
+ExecStart=true
+END
+systemd-analyze verify --man=no "$tmp/late-job.service" >"$tmp/verify" 2>&1 || true
+if grep 'ordering cycle' "$tmp/verify"; then
+	exit 1
+fi
 XDG_RUNTIME_DIR=$tmp systemd-analyze --user verify --man=no "$tmp"/user/redmutexd.* \
 	>"$tmp/verify" 2>&1 || {
 	cat "$tmp/verify"
