@@ -56,6 +56,11 @@ void drain_note_end(const struct lock *lock)
 	strcpy(drain->last.name, mutex_name(lock->mutex));
 }
 
+void drain_note_release_answered(struct table *table)
+{
+	table->drain.quiet_us = clock_now_us(table->env.clock) + DRAIN_QUIET_US;
+}
+
 void drain_locks_add(struct lock *lock)
 {
 	struct drain_entry *entry;

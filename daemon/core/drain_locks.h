@@ -9,6 +9,8 @@ constexpr int64_t DRAIN_QUIET_US = 2 * SECOND_US;
 
 /* Notes that the lock's client may soon ask for its next lock. Also needed without a drain. */
 void drain_note_end(const struct lock *lock);
+/* Begins that time anew when a release is answered, since the client has waited for the store. */
+void drain_note_release_answered(struct table *table);
 
 /* Adds the lock, unless it has ended and is only kept for its children. There must be a drain. */
 void drain_locks_add(struct lock *lock);

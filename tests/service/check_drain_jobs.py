@@ -41,6 +41,19 @@ class Waiting(DrainCase):
         script.exit()
         self.assert_succeeds(command)
 
+    def test_a_script_gets_to_its_next_step_after_a_slow_release(self) -> None:
+        job = self.hold(self.here, "a")
+        self.drain("-w", "0", status=1)
+        self.clock.stop()
+        with self.paused(self.redis.process.pid):
+            job.send("exit")
+            world.until("the release", lambda: " locks=0 " in self.ask("DRAIN status"))
+            self.clock.advance(QUIET_S)
+        self.assert_exits(job, 0)
+        self.assertIn("has just released 'a'", self.drain("-w", "0", status=1).stderr)
+        self.advance(QUIET_S)
+        self.drain("-w", "0")
+
     def test_a_script_that_pauses_for_longer_is_cut(self) -> None:
         self.at(self.here, "run", "a", "--", "true")
         self.advance(QUIET_S)

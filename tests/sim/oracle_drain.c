@@ -147,6 +147,11 @@ bool oracle_drain_answered(const struct sim_request *request)
 	const struct lock_request *base = &request->request;
 	const bool is_early = local_now(daemon) - base->arrived_us < request->wait_us;
 
+	if (daemon->drain.is_waiting && base->outcome == OUTCOME_OK) {
+		/* A script continues only now, however long the store has taken. */
+		if (base->kind == REQUEST_RELEASE && request->was_live && !request->of_other)
+			oracle_drain_lock_ended(daemon);
+	}
 	if (!is_drained(daemon) || !oracle_is_held_back(request)) {
 		if (base->is_parked && base->outcome == OUTCOME_ALREADY_LOCKED)
 			world_fail(daemon->world,
