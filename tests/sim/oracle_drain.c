@@ -15,7 +15,9 @@
 #include "jobs.h"
 #include "oracle.h"
 
+constexpr int64_t DRAIN_US = 3600 * SECOND_US;
 constexpr int64_t QUIET_US = 2 * SECOND_US;
+constexpr int64_t HEAD_START_US = 3 * SECOND_US;
 
 static bool is_drained(const struct daemon *daemon)
 {
@@ -41,7 +43,7 @@ static void note_change(struct daemon *daemon)
 static void begin(struct daemon *daemon)
 {
 	TRACE(daemon->world, "d%d: a drain begins", daemon->index);
-	daemon->drain.until_us = local_now(daemon) + 3600 * SECOND;
+	daemon->drain.until_us = local_now(daemon) + DRAIN_US;
 	daemon->drain.is_waiting = true;
 	note_change(daemon);
 	table_drain(daemon->table, daemon->drain.until_us);
@@ -141,6 +143,19 @@ bool oracle_is_held_back(const struct sim_request *request)
 	       !request->is_exempt;
 }
 
+/* The other checks excuse a waiter with once= while it is parked. This one demands that it was. */
+static void check_head_start_given(const struct sim_request *request)
+{
+	struct daemon *daemon = request->daemon;
+	const struct lock_request *base = &request->request;
+	const int64_t granted_us = base->lock->granted_us;
+
+	if (base->options.once_ms && granted_us > daemon->drain.until_us - DRAIN_US &&
+	    granted_us - base->arrived_us < min_i64(request->wait_us, HEAD_START_US))
+		world_fail(daemon->world, "d%d: other hosts got no head start for %s",
+			   daemon->index, mutex_word(request->mutex));
+}
+
 bool oracle_drain_answered(const struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
@@ -148,6 +163,8 @@ bool oracle_drain_answered(const struct sim_request *request)
 	const bool is_early = local_now(daemon) - base->arrived_us < request->wait_us;
 
 	if (daemon->drain.is_waiting && base->outcome == OUTCOME_OK) {
+		if (base->kind == REQUEST_ACQUIRE && base->lock)
+			check_head_start_given(request);
 		/* A script continues only now, however long the store has taken. */
 		if (base->kind == REQUEST_RELEASE && request->was_live && !request->of_other)
 			oracle_drain_lock_ended(daemon);
@@ -262,7 +279,7 @@ static bool has_kept_parent(struct daemon *daemon)
 
 	TAILQ_FOREACH (mutex, &daemon->table->mutexes, entry)
 		for (const struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
-			if (lock->ended)
+			if (lock->ended && lock_has_children(lock))
 				return true;
 	return false;
 }
