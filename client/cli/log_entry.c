@@ -16,14 +16,14 @@ static bool has_unknown_end(const struct redmutex_log_entry *entry)
 	return strcmp(entry->result, "unknown") == 0;
 }
 
-bool log_entry_is_refusal(const struct redmutex_log_entry *entry)
+static bool is_refusal(const struct redmutex_log_entry *entry)
 {
 	return strcmp(entry->result, "not_run") == 0;
 }
 
 bool log_entry_has_held_time(const struct redmutex_log_entry *entry)
 {
-	return !has_unknown_end(entry) && !log_entry_is_refusal(entry);
+	return !has_unknown_end(entry) && !is_refusal(entry);
 }
 
 struct text log_entry_start(const struct redmutex_log_entry *entry, bool with_date)
@@ -48,7 +48,7 @@ struct text log_entry_result(const struct redmutex_log_entry *entry)
 
 	if (has_unknown_end(entry))
 		return text_of("unknown");
-	if (log_entry_is_refusal(entry))
+	if (is_refusal(entry))
 		return text_of("not run");
 	if (!is_released && strcmp(entry->result, "owner_ended") != 0)
 		return text_of("lost (%s)", printable(entry->result).s);
@@ -94,7 +94,7 @@ void log_entry_json(const struct redmutex_log_entry *entry)
 		json_number("depth", entry->depth);
 	json_text("result", entry->result);
 	json_text("cause", entry->cause);
-	if (log_entry_is_refusal(entry)) {
+	if (is_refusal(entry)) {
 		json_number("tries", entry->tries);
 		json_number("first_ms", entry->first_ms);
 	}

@@ -6,9 +6,7 @@
 #include "client/cli/text.h"
 #include "client/lib/redmutex.h"
 
-/* True for a job that did not get its lock. */
-bool log_entry_is_refusal(const struct redmutex_log_entry *entry);
-/* False for a refusal, and if no daemon has seen the lock end. */
+/* False for a job that did not run, and if no daemon has seen the lock end. */
 bool log_entry_has_held_time(const struct redmutex_log_entry *entry);
 
 struct text log_entry_start(const struct redmutex_log_entry *entry, bool with_date);

@@ -206,22 +206,21 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 	pthread_mutex_lock(&rm->mutex);
 }
 
-int redmutex_log_with_gaps(redmutex_t *rm, const char *name, int all_hosts, redmutex_log_fn *fn,
-			   void *arg, int64_t *dropped_ms)
+/* @ask: has the members that select the entries */
+static int read_log(struct redmutex *rm, struct rm_ask ask, redmutex_log_fn *fn, void *arg,
+		    int64_t *dropped_ms)
 {
 	struct log_reader reader = {.fn = fn, .arg = arg};
-	struct rm_ask ask = {
-		.verb = VERB_LOG,
-		.name = name != NULL ? name : "*",
-		.all_hosts = all_hosts,
-		.wants_gaps = dropped_ms != NULL,
-		.reply_item = read_entry,
-		.arg = &reader,
-	};
 	int error;
 
 	if (fn == NULL)
 		return rm_invalid(rm, "the callback is NULL");
+	if (ask.name == NULL)
+		ask.name = "*";
+	ask.verb = VERB_LOG;
+	ask.wants_gaps = dropped_ms != NULL;
+	ask.reply_item = read_entry;
+	ask.arg = &reader;
 	do {
 		struct rm_wait wait = {.done = false};
 
@@ -231,6 +230,26 @@ int redmutex_log_with_gaps(redmutex_t *rm, const char *name, int all_hosts, redm
 		if (error == 0 && dropped_ms != NULL)
 			*dropped_ms = wait.dropped_ms;
 	} while (error == 0 && ask.before > 0 && !reader.stopped);
+	return error;
+}
+
+int redmutex_log_with_gaps(redmutex_t *rm, const char *name, int all_hosts, redmutex_log_fn *fn,
+			   void *arg, int64_t *dropped_ms)
+{
+	const struct rm_ask ask = {.name = name, .all_hosts = all_hosts};
+
+	return read_log(rm, ask, fn, arg, dropped_ms);
+}
+
+int redmutex_log_with_refusals(redmutex_t *rm, const char *name, int all_hosts, redmutex_log_fn *fn,
+			       void *arg, int64_t *dropped_ms)
+{
+	const struct rm_ask ask = {.name = name, .all_hosts = all_hosts, .wants_refusals = true};
+	const int error = read_log(rm, ask, fn, arg, dropped_ms);
+
+	/* A daemon that does not know the option has recorded no refusals. */
+	if (error == REDMUTEX_ESYNTAX)
+		return redmutex_log_with_gaps(rm, name, all_hosts, fn, arg, dropped_ms);
 	return error;
 }
 

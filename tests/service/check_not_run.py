@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from once_case import host, upgrade
 from once_per_case import OncePerCase
 from url_case import world
 from connection import Connection
+import releases
 
 BUSY = "the lock was busy"
 
@@ -104,6 +106,18 @@ class NotRun(OncePerCase):
         self.assertEqual(self.refusals(daemon), [(BUSY, 1)])
         self.assertEqual(json.loads(self.at(daemon, "info", "--json", "a").stdout)["last_job"]["status"], 0)
         self.assertIn("exit 0", self.at(daemon, "info", "a").stdout)
+
+    def test_only_a_client_that_asks_gets_refusals(self) -> None:
+        daemon = host("local:")
+        self.at(daemon, "run", "--hold", "1h", "a", "--", "true")
+        self.try_job(daemon)
+        with Connection(daemon.path) as client:
+            self.assertEqual((client.ok("LOG a"), client.ok("LOG a refusals=yes")), ("OK 1", "OK 2"))
+        old_client = f"{releases.prefix('1.1.0')}/bin/redmutex"
+        for command in "log", "info":
+            shown = subprocess.check_output([old_client, "-s", daemon.path, command, "a"], text=True)
+            self.assertIn("exit 0", shown)
+            self.assertNotIn("lost", shown)
 
     def test_skipped_calls_and_tries_of_libraries_have_no_entry(self) -> None:
         daemon = host()

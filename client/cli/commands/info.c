@@ -144,8 +144,6 @@ static int print_last_job(redmutex_t *, const struct redmutex_log_entry *entry, 
 {
 	struct text job = log_entry_user(entry), result = log_entry_result(entry);
 
-	if (log_entry_is_refusal(entry))
-		return 0;
 	text_add(&job, " on %s, started %s",
 		 entry->host[0] != '\0' ? printable(entry->host).s : "this host",
 		 log_entry_start(entry, true).s);
@@ -160,14 +158,12 @@ static int print_last_job(redmutex_t *, const struct redmutex_log_entry *entry, 
 
 static int json_last_job(redmutex_t *, const struct redmutex_log_entry *entry, void *)
 {
-	if (log_entry_is_refusal(entry))
-		return 0;
 	fputs(",\"last_job\":", stdout);
 	log_entry_json(entry);
 	return 1;
 }
 
-/* If nobody holds the lock, calls @fn with its entries in the history, newest first. */
+/* If nobody holds the lock, calls @fn with its newest entry in the history, if there is any. */
 static void find_last_job(redmutex_t *rm, const struct redmutex_info *info, redmutex_log_fn *fn)
 {
 	/* In the history, `*` stands for all names. */

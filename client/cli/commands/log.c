@@ -296,8 +296,8 @@ static int log_main(struct invocation *inv)
 			    "2026-12-24, or 'yesterday'",
 			    visible(since).s);
 	connection_open_checked(&inv->conn);
-	error = redmutex_log_with_gaps(inv->conn.rm, inv->name, all_hosts, select_entry, &selection,
-				       &dropped_ms);
+	error = redmutex_log_with_refusals(inv->conn.rm, inv->name, all_hosts, select_entry,
+					   &selection, &dropped_ms);
 	if (error == 0 && json)
 		print_json(&selection);
 	else if (error == 0)

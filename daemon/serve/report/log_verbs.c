@@ -190,6 +190,8 @@ void command_log(struct session *session, const struct request *request)
 	while (n < LOG_ITEMS_MAX && (entry = history_next(history, entry))) {
 		if (entry->id >= before || !is_named(entry, request->name))
 			continue;
+		if (entry->n_tries > 0 && !request->wants_refusals)
+			continue;
 		before = entry->id + 1;
 		if (entry->state == HISTORY_INHERITED && settle(session->server, entry))
 			entry = NULL; /* find the place again */
