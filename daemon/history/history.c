@@ -36,6 +36,7 @@ enum {
 };
 
 #define LAST_PREFIX "LAST "
+#define REFUSAL_PREFIX "REFUSED "
 #define JOB_MARK "job=yes"
 
 TAILQ_HEAD(history_entries, history_entry);
@@ -130,7 +131,7 @@ static void read_job(struct history_entry *entry, const struct reply *item)
 		entry->first_ms = entry->end_ms;
 }
 
-/* @line: an ITEM, BEGIN or LAST line without its LF. Return: NULL if the line is damaged. */
+/* @line: a line with an ITEM, without its LF. Return: NULL if the line is damaged. */
 static struct history_entry *entry_parse(struct span line)
 {
 	struct span item = line, text, name;
@@ -143,6 +144,7 @@ static struct history_entry *entry_parse(struct span line)
 	const char *private_part;
 	struct reply reply;
 
+	take_prefix(&item, REFUSAL_PREFIX);
 	text = item;
 	if (line.len >= HISTORY_LINE_MAX || !take_prefix(&text, "ITEM "))
 		return NULL;
@@ -717,10 +719,12 @@ void history_add(struct history *history, const struct history_record *record)
 
 static bool has_cause(const struct history_entry *refusal, const char *cause)
 {
+	struct span line = {refusal->line.at, refusal->line.len - 1};
 	char decoded[PROTO_CAUSE_MAX + 1];
 	struct reply item;
 
-	if (!reply_parse((struct span){refusal->line.at, refusal->line.len - 1}, &item))
+	take_prefix(&line, REFUSAL_PREFIX);
+	if (!reply_parse(line, &item))
 		return false;
 	return percent_decode(reply_find(&item, MEMBER_CAUSE), decoded, sizeof(decoded)) > 0 &&
 	       strcmp(decoded, cause) == 0;
@@ -730,13 +734,13 @@ void history_add_refusal(struct history *history, const struct history_record *r
 {
 	const struct history_entry *earlier =
 		refusal_find(history, name_and_user_id(span_of(record->name), record->uid));
-	char line[HISTORY_LINE_MAX];
+	char line[HISTORY_LINE_MAX] = REFUSAL_PREFIX;
 	struct history_entry *entry;
-	size_t len;
+	size_t len = strlen(line);
 
 	if (earlier && !has_cause(earlier, record->cause))
 		earlier = NULL;
-	len = write_item(line, sizeof(line), record, earlier);
+	len += write_item(line + len, sizeof(line) - len, record, earlier);
 	entry = entry_parse((struct span){line, len - 1});
 	if (!entry)
 		return;
@@ -822,8 +826,7 @@ static int64_t age_ms(const struct history_entry *entry, int64_t now_ms)
 	return now_ms > entry->end_ms ? now_ms - entry->end_ms : 0;
 }
 
-/* The age of the oldest entry, if the share is so close to @max_bytes that it may have lost some.
- */
+/* The age of the oldest entry, if the share is so near @max_bytes that it may have lost some. */
 static int64_t share_covered_ms(const struct history_share *share, size_t max_bytes, int64_t now_ms)
 {
 	if (share->n_bytes == 0 || share->n_bytes + SLACK_BYTES < max_bytes)

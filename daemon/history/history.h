@@ -8,11 +8,11 @@
  * An entry is the ITEM line that LOG sends, both in memory and in the file. A job also has an entry
  * while it runs, so that it leaves a trace if no daemon sees it end. The file has these lines:
  *
- *	ITEM name ...		a finished lock, or a job that was refused its lock. With tries=,
- * the line replaces the entry of the earlier tries BEGIN id ITEM name ...	a lock was granted;
- * this is its entry if its end remains unknown END id			discard that entry; an ITEM
- * follows, unless the lock was never used LAST ITEM name ...	the time of a user's last success
- * among the evicted entries
+ *	ITEM name ...		a finished lock
+ *	BEGIN id ITEM name ...	a lock was granted; this is its entry if its end remains unknown
+ *	END id			discard that entry; an ITEM follows, unless the lock was never used
+ *	LAST ITEM name ...	the time of a user's last success among the evicted entries
+ *	REFUSED ITEM name ...	a job did not run; with tries=, this replaces its earlier tries
  *	JOB name ...		see job_states.h
  *
  * The entry of a job has status=, or else its line ends in job=yes, which LOG does not send. Each

@@ -74,6 +74,16 @@ class NotRun(OncePerCase):
         self.assertEqual(self.log(daemon)[0]["status"], 1)
         self.assertEqual(self.refusals(daemon), [(BUSY, n_tries)])
 
+    def test_release_without_refusals_skips_their_lines(self) -> None:
+        daemon = host("local:")
+        self.at(daemon, "run", "--hold", "1h", "a", "--", "true")
+        self.try_job(daemon)
+        self.try_job(daemon)
+        daemon.stop()
+        daemon.program = f"{releases.prefix('1.1.0')}/sbin/redmutexd"
+        daemon.start()
+        self.assertEqual([entry["result"] for entry in self.log(daemon)], ["released"])
+
     def test_a_run_separates_two_series_of_tries(self) -> None:
         daemon = host("local:")
         for _ in range(2):
