@@ -200,6 +200,7 @@ class JobMetrics(JobsCase):
         self.assertNotEqual(scope(self.host(settings=f"[mutex a]\nurl = {URL}\nkey = staging:a")), shared)
         self.assertEqual(scope(self.host("local:")), f"local:{os.uname().nodename}")
         self.assertNotIn("secret", shared)
+        self.assertNotIn(key_of("a"), shared)
 
     def test_forget_refuses_a_name_that_is_no_job(self) -> None:
         self.assertIn("knows no such job", self.at(self.host(), "forget", "a", status=70).stderr)
