@@ -220,7 +220,7 @@ groups:
           and redmutexd_job_period_end_timestamp_seconds
 
       # The age of each scheduled job, and of each section's oldest lock. A pattern is left out if that lock is one of
-      # the jobs, or is over a week old, which suggests a leader that has no section of its own.
+      # the jobs.
       - record: redmutexd:held_seconds
         expr: >-
           (
@@ -228,7 +228,6 @@ groups:
           or on (instance, mutex) redmutexd_longest_held_seconds
           )
           unless on (instance, mutex) redmutexd_leader
-          unless redmutexd_longest_held_seconds{mutex=~".*[*].*"} > 7 * 86400
           unless redmutexd_longest_held_seconds{mutex=~".*[*].*"}
           < on (instance) group_left max by (instance) (redmutexd:job_running_seconds) + 120
 
@@ -247,10 +246,9 @@ groups:
         expr: >-
           redmutexd_longest_wait_seconds > 3600
           unless on (instance, mutex) redmutexd_leader
-          unless redmutexd_longest_wait_seconds{mutex=~".*[*].*"} > 7 * 86400
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "A client on {{ $labels.instance }} has been waiting for {{ $labels.mutex }} for {{ $value | humanizeDuration }}"
-          description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder and the number of waiters."
+          description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder and the number of waiters. For a standby, set leader = yes in its section."

@@ -28,6 +28,8 @@ FOR_YEARS = "ttl=315360000000"
 
 MISSED = ("RedmutexdJobMissed", "a")
 FAILED = ("RedmutexdJobFailed", "a")
+HUNG = ("RedmutexdHeldTooLong", "a")
+STUCK = (("RedmutexdHeldTooLong", "*"), ("RedmutexdWaitsTooLong", "*"))
 
 
 class AlertCase(JobsCase):
@@ -301,20 +303,24 @@ class Leaders(AlertCase):
         self.advance(21 * DAY)
         self.zero_s += 21 * DAY
         self.job(first).expect("started")
-        self.quiet_until(300)
-        self.firing_at(310, ("RedmutexdHeldTooLong", "a"))
-        self.evaluate()
 
     def test_job_hangs_beside_a_leader_with_a_section(self) -> None:
         self.hang_beside_a_leader(LEADER)
+        self.quiet_until(300)
+        self.firing_at(310, HUNG)
+        self.evaluate()
 
     def test_job_hangs_beside_a_leader_under_the_pattern(self) -> None:
+        """Nothing tells this leader from a lock that has been stuck for weeks."""
         self.hang_beside_a_leader("")
+        self.firing_at(300, *STUCK)
+        self.firing_at(310, HUNG, *STUCK)
+        self.evaluate()
 
     def test_other_locks_of_a_pattern_are_held_and_awaited_too_long(self) -> None:
         [daemon] = self.fleet(1)
         self.connect(daemon, f"ACQUIRE order {FOR_YEARS}").hear()
         self.connect(daemon, "ACQUIRE order wait=forever")
         self.quiet_until(120)
-        self.firing_at(310, ("RedmutexdHeldTooLong", "*"), ("RedmutexdWaitsTooLong", "*"))
+        self.firing_at(310, *STUCK)
         self.evaluate()
