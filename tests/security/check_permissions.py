@@ -63,6 +63,10 @@ RULES = {
     "see_its_shared_history": EVERYBODY,
     "see_its_last_success": EVERYBODY,
     "see_the_command_in_the_history": {HOLDER, ROOT},
+    "see_its_refusals": EVERYBODY,
+    "see_the_command_of_a_refused_job": {HOLDER, ROOT},
+    "set_its_schedule": EVERYBODY,
+    "forget_its_job": EVERYBODY,
     "see_the_command_of_a_kept_place": {HOLDER, ROOT},
     "see_the_command_in_the_shared_history": NOBODY,
     "see_the_token": NOBODY,
@@ -105,6 +109,7 @@ slots = 2
 {RESTRICTION}
 """
 JOB = "JOB command=private-command dir=/private-directory"
+TICKS = "1000,2000,3000"
 numbers = itertools.count()
 
 
@@ -152,6 +157,12 @@ class Attempt(contextlib.ExitStack):
         token = self.hold("job=yes")
         self.holder.ok("JOB status=0")
         self.holder.ok(f"RELEASE {self.name} {token}")
+
+    def refuse_job(self) -> None:
+        self.hold()
+        job = self.connect(self.case.daemon, HOLDER)
+        job.ok(JOB)
+        assert job.ask(f"ACQUIRE {self.name} job=yes").startswith("ERR already_locked ")
 
     def finish_shared_job(self) -> None:
         self.finish_job()
@@ -231,6 +242,21 @@ class Attempt(contextlib.ExitStack):
     def see_the_command_in_the_history(self) -> bool:
         self.finish_job()
         return self.sees("private-", f"LOG {self.name}")
+
+    def see_its_refusals(self) -> bool:
+        self.refuse_job()
+        return self.sees("not_run", f"LOG {self.name} refusals=yes")
+
+    def see_the_command_of_a_refused_job(self) -> bool:
+        self.refuse_job()
+        return self.sees("private-", f"LOG {self.name} refusals=yes")
+
+    def set_its_schedule(self) -> bool:
+        return self.may("SCHEDULE", TICKS)
+
+    def forget_its_job(self) -> bool:
+        self.holder.ok(f"SCHEDULE {self.name} {TICKS}")
+        return self.may("FORGET")
 
     def see_the_command_of_a_kept_place(self) -> bool:
         self.keep_place()

@@ -166,14 +166,6 @@ class JobMetrics(JobsCase):
         self.assertNotIn("merger", self.page(daemon))
         self.assertNotIn("payroll", self.at(daemon, "stats").stdout)
 
-    def test_other_users_cannot_change_a_restricted_job(self) -> None:
-        self.require_root()
-        daemon = self.host(settings="allow_users = 4001")
-        self.run_job(daemon)
-        with Connection(daemon.path, 4002) as stranger:
-            self.assertRegex(stranger.ask(f"SCHEDULE a {TICKS}"), "^ERR denied")
-            self.assertRegex(stranger.ask("FORGET a"), "^ERR denied")
-
     def test_too_many_jobs_are_counted_and_spare_other_users(self) -> None:
         self.require_root()
         daemon = self.host()
