@@ -11,9 +11,11 @@ from pathlib import Path
 from typing import Any
 
 from once_case import OnceCase, crash, host, section, upgrade
-from url_case import OTHER_HOST, PORT, PYTHON, Holder, environment, for_clients, key_of, world
+from url_case import OTHER_HOST, PORT, PYTHON, Holder, environment, for_clients, key_of, not_with, world
 from connection import Connection
+from table_daemons import Service
 from versions import need_channel_rules
+import own_machine
 import releases
 import resp
 
@@ -23,7 +25,8 @@ OFFER = f"{{{KEY}}}:host-queue:offer"
 BUSY = "^ERR already_locked"
 
 # Each holder prints `held`, and works until it reads a line. If that is `again`, it asks for the lock once more.
-# It prints how its lock has ended, and exits only at the end of its input.
+# A block also takes `notice` and `close`: it awaits the loss, closes its client if told so, and works for another line.
+# A holder prints how its lock has ended, and exits only at the end of its input.
 SCRIPT = """
 token=$(redmutex acquire --pid $$ a) && echo held && read -r line
 [ "$line" != again ] || { redmutex run a true && echo granted; }
@@ -39,10 +42,18 @@ client = redmutex.Client()
 try:
     with client.lock("a") as lock:
         print("held", flush=True)
-        if input() == "again":
-            lock.lost.wait()
+        line = input()
+        if line == "again":
             with client.lock("a"):
                 print("granted", flush=True)
+        elif line == "wait":
+            print(client.wait("a"), flush=True)
+        elif line:
+            lock.lost.wait()
+            if line == "close":
+                client.close()
+            print("noticed", flush=True)
+            input()
     print("released", flush=True)
 except redmutex.LockLost:
     print("lost", flush=True)
@@ -53,9 +64,14 @@ import asyncio, sys, redmutex.aio
 async def main():
     client = redmutex.aio.Client()
     try:
-        async with client.lock("a"):
+        async with client.lock("a") as lock:
             print("held", flush=True)
-            input()
+            if line := input():
+                await lock.lost.wait()
+                if line == "close":
+                    await client.close()
+                print("noticed", flush=True)
+                await asyncio.to_thread(input)
         print("released", flush=True)
     except redmutex.LockLost:
         print("lost", flush=True)
@@ -67,9 +83,18 @@ const client = new (require("redmutex").Client)();
 const lines = readline.createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 client.lock("a", async ({ signal }) => {
     console.log("held");
-    if ((await lines.next()).value === "again") {
-        signal.aborted || await events.once(signal, "abort");
+    const line = (await lines.next()).value;
+    if (line && !signal.aborted) {
+        await events.once(signal, "abort");
+    }
+    if (line === "again") {
         await client.lock("a", () => console.log("granted"));
+    } else if (line) {
+        if (line === "close") {
+            await client.close();
+        }
+        console.log("noticed");
+        await lines.next();
     }
 }).then(() => console.log("released"), (error) => console.log(error.code));
 """
@@ -159,6 +184,44 @@ class Repeats(ForgottenCase):
         holder = self.start(self.client, self.client_environment())
         self.lose()
         self.assertEqual((holder.ask("again"), holder.reply()), ("granted", "lost"))
+
+
+class BlockCase(ForgottenCase):
+    def lost_block(self) -> Holder:
+        holder = self.start(self.client, self.client_environment())
+        self.lose()
+        return holder
+
+    def assert_freed_at_its_end(self, holder: Holder) -> None:
+        self.assertEqual(holder.ask(""), "lost")
+        world.until("the release", lambda: not self.is_held("a"))
+
+
+@for_clients(["python", "aio", "node"])
+class Blocks(BlockCase):
+    def test_lock_ends_although_the_client_was_closed(self) -> None:
+        holder = self.lost_block()
+        self.assertEqual(holder.ask("close"), "noticed")
+        self.assert_freed_at_its_end(holder)
+
+    @not_with("sidecar", because="it restarts like the service")
+    def test_lock_ends_although_its_daemon_has_crashed(self) -> None:
+        holder = self.lost_block()
+        self.assertEqual(holder.ask("notice"), "noticed")
+        self.redis.ask("PERSIST", KEY)  # only a release can free it
+        if isinstance(self.file_daemon, Service):
+            crash(self.file_daemon.server)
+        else:
+            own_machine.end_daemons()
+        self.assert_freed_at_its_end(holder)
+
+
+class PythonBlocks(BlockCase):
+    client = "python"
+    daemon_kind = "user"  # with this daemon, the process owns the lock
+
+    def test_block_that_waits_for_its_lock_does_not_wait_for_itself(self) -> None:
+        self.assertEqual(self.lost_block().ask("wait"), "True")
 
 
 class Crashes(ForgottenCase):

@@ -108,11 +108,9 @@ async def acquire(channel: Channel, request: Acquire, how: How) -> None:
     connection = channel.connection
     name = request.wanted.name
     own = None
-    for lost in [*connection.process.lost_blocks.values()]:  # the caller must not wait for the end of its own block
-        if lost.name == name and is_stuck(lost.caller, lost.block, request.caller, connection.blocks_thread):
-            lost.connection.give_up(lost, rest=False)
     if how is not How.TIMED and request.wait != 0 and channel.is_held_by_process(name):
         own = await own_lock(channel, name, request.caller, request.wanted.take)
+    release_own_lost_lock(channel, name, request.caller)
     if own:
         request.wait = 0  # still try once, because both locks may be shared
         if own.is_nested:
@@ -160,7 +158,11 @@ async def wait_until_free(channel: Channel, name: str, timeout: Optional[Seconds
     wait = checked_wait("timeout", timeout)
     if wait != 0 and is_destroying_modules():
         raise Closed(f"cannot wait for lock {name!r}: the program is exiting")
-    own = None if wait == 0 else await own_lock(channel, name, Caller())
+    own = None
+    if wait != 0:
+        me = Caller()
+        own = await own_lock(channel, name, me)
+        release_own_lost_lock(channel, name, me)
     deadlock = own.held_here() if own else None
     if wait is None and not own:
         deadlock = await interrupted_wait(channel, name)
@@ -200,6 +202,14 @@ async def own_lock(channel: Channel, name: str, me: Caller, take: Union[int, str
         if slots is None or sum(len(lock.slots) for lock in own) + take <= slots:
             return None  # enough slots are free, or others may release them
     return own[-1] if own else None
+
+
+def release_own_lost_lock(channel: Channel, name: str, me: Caller) -> None:
+    """The caller must not wait for the end of its own block. Call this after own_lock(), which may find the loss."""
+    connection = channel.connection
+    for lock in [*connection.process.lost_blocks.values()]:
+        if lock.name == name and is_stuck(lock.caller, lock.block, me, connection.blocks_thread):
+            lock.connection.give_up(lock, rest=False)
 
 
 async def interrupted_wait(channel: Channel, name: str, mine: Optional[Acquire] = None) -> Optional[str]:
