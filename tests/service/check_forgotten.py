@@ -37,7 +37,7 @@ redmutex run --grace 1h a -- sh -c 'trap "" TERM; echo held; read -r line'
 [ $? = 76 ] && echo lost || echo released; cat
 """
 BLOCK = """
-import sys, redmutex
+import os, sys, redmutex
 client = redmutex.Client()
 try:
     with client.lock("a") as lock:
@@ -48,6 +48,8 @@ try:
                 print("granted", flush=True)
         elif line == "wait":
             print(client.wait("a"), flush=True)
+        elif line == "exec":
+            os.execv(sys.executable, [sys.executable, "-c", sys.argv[1]])
         elif line:
             lock.lost.wait()
             if line == "close":
@@ -105,7 +107,7 @@ SIMPLE = """
 HOLDERS = {
     "script": ["sh", "-c", SCRIPT],
     "job": ["sh", "-c", JOB],
-    "python": [PYTHON, "-c", BLOCK],
+    "python": [PYTHON, "-c", BLOCK, BLOCK],
     "aio": [PYTHON, "-c", ASYNC_BLOCK],
     "node": ["node", "-e", CALLBACK],
     "c": ["sh", "-c", SIMPLE, f"{world.BUILD}/tests/table/simple_holder"],
@@ -222,6 +224,10 @@ class PythonBlocks(BlockCase):
 
     def test_block_that_waits_for_its_lock_does_not_wait_for_itself(self) -> None:
         self.assertEqual(self.lost_block().ask("wait"), "True")
+
+    def test_program_that_restarts_itself_gets_a_new_lock(self) -> None:
+        self.assertEqual(self.lost_block().ask("exec"), "held")
+        self.assertNotEqual(self.redis.ask("GET", KEY), self.token.encode())
 
 
 class Crashes(ForgottenCase):

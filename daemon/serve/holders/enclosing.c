@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/goodbye.h"
+#include "core/resume.h"
 #include "serve/holders/lineage.h"
 
 /* The next lock of the mutex, children last; NULL: none. @after: NULL: the first */
@@ -167,6 +168,14 @@ static bool names_parent(const struct request *request, const struct lock *lock)
 	       memmem(request->parents.at, request->parents.len, lock->token, TOKEN_LEN);
 }
 
+/* Did the client's process get the lock before execve(2)? Then nothing else will release it. */
+static bool reclaims(const struct call *call, const struct request *request,
+		     const struct lock *lock)
+{
+	return request->options.reclaim && lock->owner == call->request.owner &&
+	       mutex_find_reclaimable(call->mutex, lock->owner, &request->options) == lock;
+}
+
 /* Would this request wait for a holder that waits for the request? */
 static bool comes_from_holder(const struct call *call, const struct request *request,
 			      const struct lock *lock)
@@ -177,7 +186,7 @@ static bool comes_from_holder(const struct call *call, const struct request *req
 	const bool holds_for_family = lock->job || lock_is_for_other_process(lock);
 	struct lineage lineage;
 
-	if (is_repeat || names_parent(request, lock))
+	if (is_repeat || names_parent(request, lock) || reclaims(call, request, lock))
 		return true;
 	/* A library's other threads share its owner, so a library decides for itself. */
 	if (has_same_owner && (holds_for_family || call->tag_len == 0))
