@@ -149,6 +149,24 @@ START_TEST(check_reads_pending_input_without_blocking)
 }
 END_TEST
 
+/* After a crash of Redis, the daemon keeps such a lock until it is released. */
+START_TEST(lost_lock_of_a_job_is_released)
+{
+	const struct redmutex_acquire_options job = {.size = sizeof(job), .job = 1};
+	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+	redmutex_t *rm = start(STEPS("< ACQUIRE a *job=yes*", "> $1 OK " LOCK_A " ttl=3600000",
+				     "< PING", "> EVENT LOST a " LOCK_A " replaced", "> $1 OK",
+				     "< RELEASE a " LOCK_A "*", "> $1 ERR unlock_fail", "< PING",
+				     "> $1 OK"));
+
+	ck_assert_int_eq(redmutex_acquire(rm, "a", &job, &lock), 0);
+	ck_assert_int_eq(redmutex_ping(rm), 0);
+	ck_assert_int_eq(redmutex_release(rm, "a", lock.lock), REDMUTEX_EUNLOCK_FAIL);
+	ck_assert_int_eq(redmutex_ping(rm), 0);
+	finish(rm);
+}
+END_TEST
+
 /*
  * The steps of a lease that a test outlasts. It is long enough that a busy machine reads the grant
  * in its first half: otherwise the library would send its query already then.
@@ -557,6 +575,7 @@ static int run_tests(void)
 	tcase_add_test(leases, check_finds_a_crash_behind_an_unread_reply);
 	tcase_add_test(leases, lease_counts_from_the_request_not_from_the_reply);
 	tcase_add_test(leases, check_reads_pending_input_without_blocking);
+	tcase_add_test(leases, lost_lock_of_a_job_is_released);
 	tcase_add_test(leases, lease_expires_locally_when_the_daemon_is_silent);
 	tcase_add_test(leases, check_within_the_lease_ignores_a_silent_daemon);
 	tcase_add_test(leases, silent_daemon_is_waited_for_once_for_all_locks);
