@@ -365,6 +365,7 @@ class Ends(ForgottenCase):
         self.await_armed()
         with world.paused(daemon.process.pid):
             other.ok("BREAK a")
+            self.redis.ask("PING")  # Redis sends its reply first, and the message only then
             self.crash_redis()
         self.assert_not_kept(daemon)
 
