@@ -18,7 +18,7 @@ import world
 from sentinel_case import IS_APART, AnyHost, Host, hosts_of_each_kind, restart, restart_slowly
 from timeouts import default_timeouts
 
-from mocks import Proxy
+from mocks import KvrocksProxy
 
 TAG = stores.CONTEST_TAG  # all locks of a test are on one master
 KEY_OF_EACH_MASTER = ("a", "b", "c")
@@ -244,11 +244,17 @@ class WithoutGossip(ClusterCase):
     def setUp(self) -> None:
         super().setUp()
         self.is_replaced = False
-        for server in self.store.masters():
-            proxy = Proxy(server, rewrite=self.rewrite, listener=server.machine.listen())
+        self.proxies = {
+            server: KvrocksProxy(server, rewrite=self.rewrite, listener=server.machine.listen())
+            for server in self.store.masters()
+        }
+        for server, proxy in self.proxies.items():
             server.ask("CONFIG", "SET", "cluster-announce-port", proxy.port)
         for server in self.store.masters():
             world.until("the proxies", lambda: all(one[2][1] != 6379 for one in server.ask("CLUSTER", "SLOTS")))
+        link = rb"master_port:%d\s+master_link_status:up" % self.proxies[self.master].port
+        world.until("the replica's new link", lambda: re.search(link, self.replica.replication()))
+        world.until("its report", self.master.has_replica_report)
 
     def rewrite(self, data: bytes) -> bytes:
         if b"myself," not in data:
@@ -279,6 +285,8 @@ class WithoutGossip(ClusterCase):
         hosts = self.hosts()
         self.is_replaced = True
         self.replica.kill()
+        self.assert_grants_nothing(*hosts)
+        world.until("a probe of each host", lambda: self.proxies[self.master].n_refused >= len(hosts))
         self.assert_grants_nothing(*hosts)
 
 

@@ -15,7 +15,7 @@ import releases
 from connection import Connection
 from url_case import DAEMON, PORT, URL, UrlCase, own_machine, start_server, world
 
-from mocks import Proxy
+from mocks import KvrocksProxy, Proxy
 
 PLAIN_URL = f"redis://127.0.0.1:{PORT}"
 N_LOCKS = 20
@@ -57,9 +57,8 @@ class PlainCase(UrlCase):
         return len(set(offsets)) == 1
 
     def assert_each_daemon_waits_and_warns(self, url: str) -> None:
-        self.redis.ask(
-            "CONFIG", "SET", "repl-ping-replica-period", 3600
-        )  # each is a write that the replica must report
+        # Each ping is a write that the replica must report.
+        self.redis.ask("CONFIG", "SET", "repl-ping-replica-period", 3600)
         ini = Path(own_machine.HOMES, "me/.config/redmutexd.ini")
         ini.parent.mkdir(exist_ok=True)
         ini.write_text(f"[mutex *]\nurl = {url}\n")
@@ -168,16 +167,25 @@ class NoWaiting(PlainCase):
 class HiddenReplicas(PlainCase):
     """The proxies are mocks of the replies to INFO. Behind them is Redis."""
 
-    def proxy_url(self, line: bytes) -> str:
+    def proxy_url(self, line: bytes, kind: type[Proxy] = Proxy) -> str:
         def rewrite(data: bytes) -> bytes:
             return re.sub(rb"slave0:[^\r]*", lambda old: line.ljust(len(old[0])), data)
 
-        return f"redis://127.0.0.1:{Proxy(self.redis, rewrite=rewrite).port}"
+        return f"redis://127.0.0.1:{kind(self.redis, rewrite=rewrite).port}"
 
     def test_acl_without_info(self) -> None:
         self.add_replica()
         self.redis.ask("ACL", "SETUSER", "app", "-info")
         self.assert_each_daemon_waits_and_warns(URL)
+
+    def test_first_lock_of_a_daemon_without_info_waits_too(self) -> None:
+        self.add_replica()
+        self.redis.ask("CONFIG", "SET", "repl-ping-replica-period", 3600)
+        self.redis.ask("ACL", "SETUSER", "app", "-info")
+        world.until("the replica's report", self.replica_is_level)
+        self.redis.ask("CONFIG", "RESETSTAT")
+        self.command("run", "a", "true", url=URL)
+        self.assertEqual(self.n_calls("wait"), 2)  # one finds the replica, and one is for the lock
 
     def test_placeholder_as_of_azure(self) -> None:
         self.add_replica()
@@ -185,4 +193,5 @@ class HiddenReplicas(PlainCase):
 
     def test_replica_without_a_state_as_of_kvrocks(self) -> None:
         self.add_replica()
-        self.assert_each_daemon_waits_and_warns(self.proxy_url(b"slave0:ip=127.0.0.1,port=7101,offset=1,lag=500"))
+        line = b"slave0:ip=127.0.0.1,port=7101,offset=1,lag=500"
+        self.assert_each_daemon_waits_and_warns(self.proxy_url(line, KvrocksProxy))

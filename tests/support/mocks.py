@@ -112,6 +112,25 @@ class Proxy(Mock):
                     self.loses = b""
                     return
                 if source is client:
-                    server.sendall(data)
+                    server.sendall(self.edit_request(data))
                 else:
-                    client.sendall(self.rewrite(data))
+                    client.sendall(self.edit_reply(data))
+
+    def edit_request(self, data: bytes) -> bytes:
+        return data
+
+    def edit_reply(self, data: bytes) -> bytes:
+        return self.rewrite(data)
+
+
+class KvrocksProxy(Proxy):
+    """Answers a WAIT for no replicas with an error, as Kvrocks does."""
+
+    def edit_request(self, data: bytes) -> bytes:
+        refused = data.replace(b"WAIT\r\n$1\r\n0\r\n", b"WAIT\r\n$1\r\n?\r\n")
+        self.n_refused += refused != data
+        return refused
+
+    def edit_reply(self, data: bytes) -> bytes:
+        error = b"numreplicas should be a positive integer"
+        return self.rewrite(data.replace(b"value is not an integer or out of range", error))

@@ -38,6 +38,12 @@ static void write_wait(struct confirmation *confirmation, unsigned n_replicas, i
 	confirmation->n_asked = n_replicas;
 }
 
+/* Return: the number for a WAIT that only counts. Redis answers at once if it is 0. */
+static unsigned n_for_counting(const struct confirmation *confirmation)
+{
+	return confirmation->replicas->refuses_zero ? 1 : 0;
+}
+
 static int64_t timeout_us(const struct confirmation *confirmation)
 {
 	return confirmation->replicas->setup.command_timeout_ms * MS_US;
@@ -87,7 +93,7 @@ bool confirmation_begin_probe(struct confirmation *confirmation, bool is_in_outa
 	 * command.
 	 */
 	if (is_in_outage)
-		write_wait(confirmation, 0, 0);
+		write_wait(confirmation, n_for_counting(confirmation), 0);
 	if (confirmation->replicas->census.is_known)
 		write_info(confirmation);
 	return confirmation->next != CONFIRM_NOTHING;
@@ -104,8 +110,19 @@ static bool means_unsupported(const redisReply *reply, const char *error)
 		return true;
 	class = server_error_classify(error);
 	if (class == SERVER_ERROR_OTHER)
-		return !strstr(error, "UNBLOCKED") && !strstr(error, "cannot be used with");
+		return !strstr(error, "UNBLOCKED") && !strstr(error, "cannot be used with") &&
+		       !strstr(error, "only be executed on master");
 	return class == SERVER_ERROR_DENIED || class == SERVER_ERROR_NO_COMMAND;
+}
+
+/* Kvrocks supports WAIT, but not for no replicas. Return: whether the reply says so. */
+static bool note_refused_zero(struct confirmation *confirmation, const redisReply *reply,
+			      const char *error)
+{
+	if (reply->type != REDIS_REPLY_ERROR || !strstr(error, "should be a positive integer"))
+		return false;
+	confirmation->replicas->refuses_zero = true;
+	return true;
 }
 
 static void take_wait_error(struct confirmation *confirmation, const redisReply *reply,
@@ -114,6 +131,8 @@ static void take_wait_error(struct confirmation *confirmation, const redisReply 
 	const bool is_error = reply->type == REDIS_REPLY_ERROR;
 
 	confirmation->n_confirmed = 0;
+	if (note_refused_zero(confirmation, reply, error))
+		return;
 	if (means_unsupported(reply, error) && confirmation->replicas->setup.is_auto) {
 		if (is_current)
 			replicas_give_up(confirmation->replicas);
@@ -220,7 +239,9 @@ bool confirmation_abandon(struct confirmation *confirmation, bool is_current)
 
 void confirmation_write_headcount(struct confirmation *confirmation)
 {
-	resp_command(confirmation->out, "WAIT 0 0", 0);
+	resp_command(confirmation->out, "WAIT", 2);
+	resp_integer(confirmation->out, n_for_counting(confirmation));
+	resp_integer(confirmation->out, 1);
 }
 
 void confirmation_take_headcount(struct confirmation *confirmation, const redisReply *reply,
@@ -228,6 +249,8 @@ void confirmation_take_headcount(struct confirmation *confirmation, const redisR
 {
 	if (reply->type == REDIS_REPLY_INTEGER)
 		replicas_take_headcount(confirmation->replicas, count_of(reply));
+	else if (note_refused_zero(confirmation, reply, error))
+		replicas_take_headcount(confirmation->replicas, 0);
 	else if (means_unsupported(reply, error))
 		replicas_give_up(confirmation->replicas);
 }

@@ -228,7 +228,7 @@ void replicas_meet(struct replicas *replicas, const struct census *census, bool 
 	replicas_keep_census(replicas, census);
 	if (is_new) {
 		replicas->departed[0] = '\0';
-		replicas->allows_wait = replicas->refuses_wait = false;
+		replicas->allows_wait = replicas->refuses_wait = replicas->refuses_zero = false;
 		replicas->headcount_due_us = replicas->headcount_pause_us = 0;
 	}
 	if (!replicas->setup.is_auto)

@@ -11,7 +11,7 @@
  *
  * A *headcount* is a WAIT for no replicas, written ahead of an op. The server answers at once, with
  * the number of replicas that have the connection's earlier writes. That shows whether WAIT works,
- * and finds the replicas of a server that refuses INFO.
+ * and finds the replicas of a server that refuses INFO. Kvrocks must be asked for one replica.
  */
 #include <event2/event_struct.h>
 
@@ -65,6 +65,7 @@ struct replicas {
 	int64_t headcount_due_us;	    /* no headcount is written before */
 	int64_t headcount_pause_us;
 	bool allows_wait, refuses_wait; /* by its last reply to WAIT; neither: none has come */
+	bool refuses_zero;		/* so a WAIT that only counts asks for one replica */
 	enum failover_risk risk;	/* of this server */
 
 	struct link *failed_link;	  /* NULL: there is no outage */
