@@ -131,12 +131,12 @@ class Outages(VerdictCase):
         self.kill_replica(self.hosts(url_of(self.sentinels[0])))
 
     def test_status_names_the_dead_replica_before_it_stops_the_locks(self) -> None:
-        warning = "the sentinels remember 1 missing replica, so locks will stop if most sentinels go down"
+        warning = "the sentinels remember 1 missing replica, so locks will stop if most sentinels are down"
         hosts = self.hosts()
         self.assertNotIn("remember", hosts[0].status())
         self.kill_replica(hosts)
         for host in hosts:
-            self.assertRegex(host.status(), f"{warning} hint: .*SENTINEL RESET")
+            self.assertRegex(host.status(), f"{warning}.* replaced ones hint: .*SENTINEL RESET")
         for sentinel in self.sentinels[1:]:
             sentinel.kill()
         self.assert_grants_end(hosts)

@@ -33,8 +33,10 @@
 	"%s, so locks cannot do without a missing replica; hint: check the other sentinels; see "  \
 	"troubleshooting.md"
 
-#define WARNING_MISSING "the sentinels remember %u missing replica%s, so locks will stop if most sentinels go down; " \
-	"hint: restore each one; if it is gone for good, use SENTINEL RESET as troubleshooting.md describes"
+#define WARNING_MISSING \
+	"the sentinels remember %u missing replica%s, so locks will stop if most sentinels are " \
+	"down, which can include replaced ones; hint: restore each replica; if it is gone for " \
+	"good, use SENTINEL RESET as troubleshooting.md describes"
 
 enum {
 	PEERS_MAX = 2 * URL_HOSTS_MAX,
