@@ -327,7 +327,11 @@ static unsigned count_running(struct daemon *daemon)
  */
 static void check_left_behind(struct daemon *daemon, const struct lock_request *request, int mutex)
 {
-	const bool is_behind_locks = request->mutex->n_locks >= mutex_n_slots(request->mutex);
+	/* A shared lock keeps out all of the slots that a reload has added. */
+	const bool is_shared =
+		request->mutex->n_locks > 0 && request->mutex->first_slot.claim.shared;
+	const bool is_behind_locks =
+		is_shared || request->mutex->n_locks >= mutex_n_slots(request->mutex);
 
 	if (request->wait_us == 0 || !(request->options.once_ms || is_behind_locks))
 		world_fail(daemon->world, "d%d: the drain does not wait for a client of %s",
