@@ -123,6 +123,21 @@ static bool is_done_for(const struct sim_request *request)
 	return !period || period == world->server.keys[request->key].mark.period;
 }
 
+/* A quorum refuses as soon as a grant is impossible, so one server without the mark can hide it. */
+static bool is_marked_everywhere(const struct sim_request *request)
+{
+	const struct world *world = request->daemon->world;
+
+	for (int i = 0; i < world->traits.n_nodes; i++) {
+		const struct sim_key *key = &world->nodes[i].keys[request->key];
+
+		if (!key->stands || store_kind(key->value) != STORE_KIND_DONE ||
+		    key->since_us >= request->arrived_us)
+			return false;
+	}
+	return true;
+}
+
 void oracle_once_answered(const struct sim_request *request)
 {
 	struct world *world = request->daemon->world;
@@ -136,7 +151,7 @@ void oracle_once_answered(const struct sim_request *request)
 	if (outcome == OUTCOME_OK && request->done_until_us && !request->was)
 		mark->until_us = request->done_until_us;
 	if (outcome == OUTCOME_ALREADY_LOCKED && is_later_try && world->traits.faultless &&
-	    is_done_for(request))
+	    is_done_for(request) && is_marked_everywhere(request))
 		world_fail(world, "d%d: %s was refused as locked and was done",
 			   request->daemon->index, mutex_word(request->mutex));
 }
