@@ -83,6 +83,9 @@ bool forgotten_keep(struct slot *slot, const struct store_op *op)
 
 void forgotten_fill_renewal(struct slot *slot, struct task *task)
 {
+	/* An attempt whose answer was lost may have restored the key that was then removed. */
+	if (listen_heard_removal(slot))
+		return;
 	task->op.extend.restores = true;
 	task->op.fence.floor = slot->claim.fence;
 	task->op.announce = task->announce = slot->announce ? xstrdup(slot->announce) : NULL;

@@ -21,7 +21,7 @@
  * Return: false if the lock has to end instead.
  */
 bool forgotten_keep(struct slot *slot, const struct store_op *op);
-/* Turns the EXTEND of a claim with missing_us into one that restores the key. */
+/* Makes the EXTEND of a claim with missing_us restore the key, unless its removal was heard. */
 void forgotten_fill_renewal(struct slot *slot, struct task *task);
 
 #endif

@@ -104,6 +104,22 @@ START_TEST(taken_key_is_tried_for_three_seconds)
 }
 END_TEST
 
+START_TEST(restore_without_an_answer_is_not_repeated_after_a_break)
+{
+	struct store_watch *watch;
+
+	hold(true);
+	lose_key(true);
+	answer_restore(STORE_UNKNOWN);
+	watch = &world_mutex()->listener->watch;
+	watch->message(watch, STORE_MESSAGE_BROKEN);
+	world_pass_ms(1000);
+	ck_assert(!world_expect(STORE_EXTEND)->extend.restores);
+	world_reply(STORE_EXTEND, STORE_GONE);
+	ck_assert_ptr_null(mutex_lock(world_mutex()));
+}
+END_TEST
+
 START_TEST(waiter_offers_the_key_only_during_a_grace_period)
 {
 	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
@@ -127,6 +143,7 @@ int main(void)
 	tcase_add_test(tc, restored_lock_cannot_be_extended_even_after_an_upgrade);
 	tcase_add_loop_test(tc, other_losses_end_the_lock, 0, 2);
 	tcase_add_test(tc, taken_key_is_tried_for_three_seconds);
+	tcase_add_test(tc, restore_without_an_answer_is_not_repeated_after_a_break);
 	tcase_add_test(tc, waiter_offers_the_key_only_during_a_grace_period);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
