@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
 import signal
 from pathlib import Path
@@ -131,8 +132,6 @@ class ForgottenCase(OnceCase):
         return holder
 
     def start(self, kind: str, variables: dict[str, str]) -> Holder:
-        if kind == "script" and self.daemon_kind == "sidecar":
-            self.skipTest("a daemon that sees no processes cannot tell this lock from a library's")
         self.holders.append(Holder(HOLDERS[kind], variables, start_new_session=True))
         self.holders[-1].expect("held")
         self.token = self.redis.ask("GET", KEY).decode()
@@ -170,22 +169,40 @@ class ForgottenCase(OnceCase):
         self.assertNotEqual(self.redis.ask("GET", KEY), self.token.encode())
 
 
-@for_clients(list(HOLDERS))
-class Holders(ForgottenCase):
-    def test_others_stay_out_until_the_work_ends(self) -> None:
+class HolderCase(ForgottenCase):
+    def assert_others_stay_out_until_the_work_ends(self) -> None:
         holder = self.start(self.client, self.client_environment())
         self.lose()
         self.command("run", "-n", "a", "true", url=OTHER_HOST, status=1)
         self.assertEqual(holder.ask(""), "lost")
         self.command("run", "a", "true", url=OTHER_HOST)
 
-
-@for_clients(["script", "python", "node"])
-class Repeats(ForgottenCase):
-    def test_holder_that_asks_again_does_not_wait_for_itself(self) -> None:
+    def assert_holder_can_ask_again(self) -> None:
         holder = self.start(self.client, self.client_environment())
         self.lose()
         self.assertEqual((holder.ask("again"), holder.reply()), ("granted", "lost"))
+
+
+@for_clients([kind for kind in HOLDERS if kind != "script"])
+class Holders(HolderCase):
+    def test_others_stay_out_until_the_work_ends(self) -> None:
+        self.assert_others_stay_out_until_the_work_ends()
+
+
+@for_clients(["python", "node"])
+class Repeats(HolderCase):
+    def test_holder_that_asks_again_does_not_wait_for_itself(self) -> None:
+        self.assert_holder_can_ask_again()
+
+
+@for_clients(["script"])
+@not_with("sidecar", because="a daemon that sees no processes cannot tell this lock from a library's")
+class Scripts(HolderCase):
+    def test_others_stay_out_until_the_work_ends(self) -> None:
+        self.assert_others_stay_out_until_the_work_ends()
+
+    def test_script_that_asks_again_does_not_wait_for_itself(self) -> None:
+        self.assert_holder_can_ask_again()
 
 
 class BlockCase(ForgottenCase):
@@ -414,3 +431,25 @@ class LastRelease(ForgottenCase):
             self.crash_redis()
             rival.ok(f"RELEASE a {rival.ok('ACQUIRE a wait=forever').split()[1]}")
             self.assertEqual(holder.ask(""), "lost")
+
+    def start_old(self, kind: str, daemon: Any) -> Holder:
+        prefix = releases.prefix("1.1.0")
+        paths = {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "PYTHONPATH": f"{prefix}/python"}
+        return self.start(
+            kind, environment(None, REDMUTEX_SOCKET=daemon.path, LD_LIBRARY_PATH=f"{prefix}/lib", **paths)
+        )
+
+    def test_its_command_keeps_others_out_until_the_work_ends(self) -> None:
+        daemon, rival = host(), self.connect(host())
+        for kind in ("script", "job"):
+            holder = self.start_old(kind, daemon)
+            self.lose()
+            self.assertRegex(rival.ask("ACQUIRE a"), BUSY)
+            self.assertEqual(holder.ask(""), "lost")
+            rival.ok(f"RELEASE a {rival.ok('ACQUIRE a wait=forever').split()[1]}")
+
+    def test_its_block_never_releases_a_lost_lock_and_keeps_none(self) -> None:
+        holder = self.start_old("python", daemon := host())
+        self.crash_redis()
+        self.assert_not_kept(daemon)
+        self.assertEqual(holder.ask(""), "lost")
