@@ -62,6 +62,16 @@ static void load_snapshot(struct world *world)
 	}
 }
 
+/* If that daemon has a holder, it finds the key offered, granted, or taken by somebody else. */
+static void delay_a_daemon(struct world *world)
+{
+	struct daemon *daemon =
+		&world->daemons[random_below(&world->random, world->traits.n_daemons)];
+
+	if (daemon->up && !daemon->stopping && !daemon->frozen)
+		daemon_freeze(daemon, random_of(world, 0, 6 * SECOND));
+}
+
 static void crash(struct world *world, struct event *event);
 
 static void plan_crash(struct world *world, int64_t in_us)
@@ -77,6 +87,8 @@ static void come_back(struct world *world, struct event *)
 	server_up(&world->server, true);
 	if (chance(world, 4000))
 		load_snapshot(world);
+	if (world->traits.freezes && chance(world, 5000))
+		delay_a_daemon(world);
 	plan_crash(world, random_of(world, 0, chance(world, 1500) ? 3 * SECOND : 30 * SECOND));
 }
 
@@ -93,6 +105,21 @@ static void crash(struct world *world, struct event *event)
 	event_set(world, event, world->now_us + random_of(world, 0, 500 * MS));
 }
 
+/* Another program deletes the key and takes it, while the offer of its former value stands. */
+static void take_offered_key(struct world *world, int index)
+{
+	const struct sim_key *key = server_key(&world->server, index);
+	char value[TOKEN_SIZE];
+
+	if (!key_is(key, key->offer.value))
+		return;
+	oracle_deleting(world, index);
+	server_remove(&world->server, index, REMOVED_VANISHED, world->now_us);
+	token_make(&world->daemons[0].entropy, value);
+	value[0] = '!';
+	server_set(&world->server, index, value, random_of(world, 10, 3000), true);
+}
+
 void losses_note_command(struct world *world, const struct server_call *call)
 {
 	const bool is_removal = call->verb == STORE_BREAK || call->foreign;
@@ -102,6 +129,8 @@ void losses_note_command(struct world *world, const struct server_call *call)
 	oracle_work_note_command(world, call);
 	if (chance(world, 500))
 		save_snapshot(world);
+	if (call->verb == STORE_OFFER && world->traits.rude && !world->calm && chance(world, 3000))
+		take_offered_key(world, call->key);
 	/* The holder's daemon then hears of the removal, but its comparison meets the next server.
 	 */
 	if (is_removal && call->status == STORE_OK && chance(world, 3000))

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/state.h"
+#include "core/task.h"
 #include "oracle.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
@@ -59,10 +60,16 @@ static struct sim_work *find_work_by_value(struct world *world, const char *valu
 	return NULL;
 }
 
-static const struct lock *lock_of(const struct sim_work *work)
+static const struct mutex *mutex_of(const struct sim_work *work)
 {
 	const char *name = mutex_word(work->mutex);
-	const struct mutex *mutex = table_peek(work->daemon->table, name, strlen(name));
+
+	return table_peek(work->daemon->table, name, strlen(name));
+}
+
+static const struct lock *lock_of(const struct sim_work *work)
+{
+	const struct mutex *mutex = mutex_of(work);
 
 	return mutex ? mutex_lock_of(mutex, work->token) : NULL;
 }
@@ -105,7 +112,9 @@ void oracle_work_lost(const struct sim_lock *held)
 		return;
 	work->release.daemon = work->daemon;
 	work->release.run = release;
-	event_set(world, &work->release, world->now_us + random_of(world, 0, 10 * SECOND));
+	/* Some holders end while the key is being restored. */
+	event_set(world, &work->release,
+		  world->now_us + random_of(world, 0, chance(world, 2000) ? 20 * MS : 10 * SECOND));
 }
 
 void oracle_work_released(const struct sim_request *release)
@@ -282,6 +291,30 @@ static void check_restored(struct world *world, const struct server_call *call)
 	world->n_restored++;
 }
 
+static bool will_remove(const struct mutex *mutex, const char *value)
+{
+	const struct task *task;
+
+	TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
+		if (task->kind == TASK_CLEANUP && strcmp(task->op.value, value) == 0)
+			return true;
+	return mutex_find_slot(mutex, value) != NULL;
+}
+
+/* A restoring command can arrive after the lock's release, so its daemon must still expect it. */
+static void check_expected(struct world *world, const struct server_call *call)
+{
+	const struct sim_work *work = find_work_by_value(world, call->value);
+	const struct daemon *daemon = &world->daemons[call->daemon];
+
+	if (!work || !daemon->up || daemon->stopping ||
+	    max_i64(daemon->started_us, daemon->upgraded_us) >= call->submitted_us)
+		return;
+	if (!mutex_of(work) || !will_remove(mutex_of(work), call->value))
+		world_fail(world, "d%d: would leave %.6s behind, which a late command restores",
+			   call->daemon, call->value);
+}
+
 /* Has this command taken or left the key in a way that no OFFER follows? */
 static bool makes_no_offer(struct world *world, const struct server_call *call)
 {
@@ -299,6 +332,8 @@ void oracle_work_note_command(struct world *world, const struct server_call *cal
 {
 	struct sim_work *work;
 
+	if (call->restores)
+		check_expected(world, call);
 	if (call->status != STORE_OK)
 		return;
 	if (call->restores)
