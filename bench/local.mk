@@ -53,6 +53,7 @@ EXTRA_DIST += \
 	bench/lock-cost \
 	bench/marks \
 	bench/other-services \
+	bench/redis-crash \
 	bench/replicas \
 	bench/run \
 	bench/scaling \
