@@ -196,6 +196,17 @@ void oracle_work_check(struct daemon *daemon)
 }
 
 /* ------------------------------------------------------------------ the server */
+/* A message names no lock, and may be about this one until the server confirms it again. */
+static bool may_seem_removed(const struct sim_work *work)
+{
+	const struct daemon *daemon = work->daemon;
+	const int64_t heard_us =
+		daemon->world->losses.removal_heard_us[daemon->index][key_base(work->at_key)];
+	const struct lock *lock = daemon->up ? lock_of(work) : NULL;
+
+	return lock && heard_us > lock_claim(lock)->confirmed_us;
+}
+
 void oracle_work_crashing(struct world *world)
 {
 	struct sim_work *work;
@@ -206,6 +217,8 @@ void oracle_work_crashing(struct world *world)
 
 		/* A library that holds a lock for another process may drop it after the loss. */
 		if (work->kind == HOLDER_PID && !work->was_restored && (!held || held->client))
+			work->is_protected = false;
+		if (may_seem_removed(work))
 			work->is_protected = false;
 		if (!work->missing_us)
 			work->missing_us = world->server.down_us;
@@ -250,6 +263,7 @@ void oracle_work_heard(struct daemon *daemon, int key, enum store_message messag
 
 	if (message != STORE_MESSAGE_BROKEN && message != STORE_MESSAGE_FREE)
 		return;
+	daemon->world->losses.removal_heard_us[daemon->index][key] = local_now(daemon);
 	LIST_FOREACH (work, &daemon->world->losses.works, entry)
 		if (work->daemon == daemon && work->at_key == key && work->was_removed &&
 		    !work->heard_us)
