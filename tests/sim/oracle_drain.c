@@ -150,6 +150,8 @@ static void check_head_start_given(const struct sim_request *request)
 	const struct lock_request *base = &request->request;
 	const int64_t granted_us = base->lock->granted_us;
 
+	if (request->hung_up_us >= 0)
+		return; /* it has become a try */
 	if (base->options.once_ms && granted_us > daemon->drain.until_us - DRAIN_US &&
 	    granted_us - base->arrived_us < min_i64(request->wait_us, HEAD_START_US))
 		world_fail(daemon->world, "d%d: other hosts got no head start for %s",
