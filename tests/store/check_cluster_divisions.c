@@ -360,9 +360,10 @@ static void trial_submit(struct trial *trial)
 /* The holder of an exclusive lock can keep it and end it, however long the move takes. */
 static bool may_wait(const struct command *command)
 {
-	if (command->options & (SHARED | SLOTS))
+	if (command->options & (SHARED | SLOTS | RESTORES))
 		return true;
-	return command->verb == STORE_ACQUIRE || command->verb == STORE_REPLACE;
+	return command->verb == STORE_ACQUIRE || command->verb == STORE_REPLACE ||
+	       command->verb == STORE_OFFER;
 }
 
 static void trial_check(const struct trial *trial)
