@@ -87,6 +87,8 @@ class Hosts(unittest.TestCase):
 class OneServer(Hosts):
     def test_marks_cost_at_most_one_command(self) -> None:
         n_fixed = (N_ASKED + 20) * LOOK_COMMANDS
+        # The first marks had a grace period, since the servers were new. Its keys look like signs of use.
+        world.until("the end of the offers", lambda: not any(s.ask("KEYS", "*:offer") for s in self.store.servers))
         with self.subTest("queue"):
             self.assertEqual(self.awaited(self.here), [AWAITED_HERE, AWAITED_ELSEWHERE])
             self.assertLess(self.n_commands(), n_fixed + N_MARKS)
