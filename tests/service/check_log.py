@@ -279,7 +279,7 @@ class Libraries(LogCase):
         holder = self.holder()
         holder.lock("a")
         with open(f"/proc/{holder.process.pid}/comm", encoding="utf-8") as file:
-            program = file.read().strip()
+            program = file.read().strip().removesuffix("-MainThread")  # Node.js adds that
         self.assertEqual(self.command("list", url=READER).stdout.split()[-1], program)
         self.command("break", "a")
         self.until_results("a", "broken")
