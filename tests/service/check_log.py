@@ -260,7 +260,8 @@ class Unused(LogCase):
         self.command("-s", daemon.path, "run", "-n", "-E", "0", "a,b", "--", "true")
         daemon.stop()
         daemon.start()
-        self.assertEqual(self.command("-s", daemon.path, "log").stdout, "")
+        entries = json.loads(self.command("-s", daemon.path, "log", "--json").stdout)
+        self.assertEqual([(entry["name"], entry["result"]) for entry in entries], [("b", "not_run")])
 
 
 @for_clients(["c", "python", "node"])
