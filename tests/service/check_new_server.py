@@ -30,9 +30,6 @@ class NewServer(unittest.TestCase):
         self.addCleanup(connection.close)
         return connection
 
-    def until_settled(self) -> None:
-        world.until("an uptime of 4 s", lambda: b"uptime_in_seconds:4" in self.redis.ask("INFO", "server"))
-
     def test_first_lock_waits_and_no_restart_is_claimed(self) -> None:
         host = self.new_host()
         host.say("@a ACQUIRE a")
@@ -42,11 +39,11 @@ class NewServer(unittest.TestCase):
         self.assertRegex(host.hear(), "^@a OK")
 
     def test_older_server_delays_no_new_daemon(self) -> None:
-        self.until_settled()
+        self.redis.until_settled()
         self.assertRegex(self.new_host().ask("@a ACQUIRE a"), "^@a OK")
 
     def test_holder_hears_first_if_the_machine_is_replaced_in_silence(self) -> None:
-        self.until_settled()
+        self.redis.until_settled()
         holder = self.new_host()
         holder.ok("ACQUIRE a renew=yes")
         world.until("the armed counter", lambda: self.redis.ask("GET", "{a}:fence").startswith(b"00"))

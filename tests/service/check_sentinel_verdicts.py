@@ -162,6 +162,7 @@ class Exits(VerdictCase):
     """Each job has a container, whose URL daemon is killed as soon as the job has ended."""
 
     def job(self, name: str, url: str = "") -> Holder:
+        self.master.until_settled()
         path = f"{os.path.dirname(world.DAEMON)}:{os.environ['PATH']}"
         argv = [*CONTAINER, "sh", "-c", '"$@"; exit', "-", REDMUTEX, "run", name, "--", "sh", "-c", "echo held; cat"]
         job = Holder(argv, {"PATH": path, "REDMUTEX_URL": f"{url or self.store.url}?key={{name}}"})

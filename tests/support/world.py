@@ -11,6 +11,7 @@ import ctypes
 import faulthandler
 import glob
 import os
+import re
 import shutil
 import signal
 import socket
@@ -311,6 +312,10 @@ class Redis(Process):
         argv = [REDIS, "--port", "0", "--unixsocket", self.path, "--save", "", "--dir", self.directory]
         self.process = spawn([*self.before, *argv, *self.arguments], self.log)
         self.until_ready("redis-server", lambda: self.ask("PING") == b"PONG")
+
+    def until_settled(self) -> None:
+        """Wait until a new daemon on another machine no longer takes this server for one that has just restarted."""
+        until("an uptime of 4 s", lambda: not re.search(rb"uptime_in_seconds:[0-3]\r", self.ask("INFO", "server")))
 
     def ask(self, *words):
         """Sends a command. Return: the answer, or None if it is nil or the server can't be reached."""
