@@ -182,7 +182,9 @@ static struct text time_of(const struct redmutex_info *item)
 {
 	if (info_is_reserved(item))
 		return text_of("%s left", time_text(item->ttl_ms).s);
-	return kind_of(item) == ITEM_RELEASED ? (struct text){""} : time_text(age_ms(item));
+	if (kind_of(item) == ITEM_RELEASED)
+		return (struct text){""};
+	return time_text(age_ms(item));
 }
 
 static void add_row(struct text_table *table, const struct redmutex_info *item)
@@ -204,7 +206,7 @@ void drain_report_print_table(const struct drain_report *report, const char *hea
 		{"UNIT", COLUMN_OPTIONAL}, {"TIME", 0},	 {"COMMAND", 0},
 	};
 	const struct redmutex_drain *drain = &report->drain;
-	int64_t n_more = drain->locks + drain->detached + drain->enclosing;
+	intmax_t n_more = drain->locks + drain->detached + drain->enclosing;
 	struct text_table table = {.columns = columns,
 				   .n_columns = ARRAY_SIZE(columns),
 				   .width = screen_width(STDOUT_FILENO)};
