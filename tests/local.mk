@@ -61,8 +61,20 @@ exclusive_tests = \
 	tests/serve/check_limits
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
 
-# scripts/test leaves these out, and `scripts/test --all` starts with them: checks of the source tree, packages, earlier
-# releases, floods and long tables. They are patterns of make. The last line of a test's log has its time.
+# `scripts/test --all` starts with these, which take several minutes each. The last line of a test's log has its time.
+longest_tests = \
+	tests/table/check_impolite.py \
+	tests/recipes/check_recipes.py \
+	tests/table/check_stop.py \
+	tests/service/check_sentinel_replicas.py \
+	tests/serve/check_alerts.py \
+	tests/service/check_cluster_replicas.py \
+	tests/python/check_transcripts.py \
+	tests/sim/seeds.sh \
+	tests/table/check_margin.py
+
+# scripts/test leaves these out unless it has --all: checks of the source tree, packages, earlier releases, floods and
+# long tables. They are patterns of make.
 extended_tests = \
 	client/node/test/conformance.test.mjs \
 	client/node/test/leases.test.mjs \
