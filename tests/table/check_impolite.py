@@ -56,6 +56,7 @@ STEP_S = 55  # over half a lease, but less than the daemon's timeouts
 SIDE_TTL_S = 15
 NOTICE_S = 3  # what is left of a lease when the test awaits the callback for its expiry
 RECONNECT_S = 2  # skips the daemon's pause between two attempts to reach Redis
+RETRY_S = 0.2  # skips the pause of Node.js before it repeats a request
 LEASE = f"{URL}?host_timeout_seconds={LEASE_S}"
 
 can_restart = not_with("url", because="its locks end with the daemon")
@@ -313,6 +314,13 @@ class Callbacks(Faults):
             self.take_side_locks(*holders)
             self.begin_expiry_callbacks(*holders)
         self.await_log(self.programs["call"], "expiring ends")
+
+    def let_loops_run(self) -> None:
+        super().let_loops_run()
+        if (self.client, self.daemon_kind) == ("node", "sidecar"):
+            # It has no proof of life, so it must have repeated its RESUME before the next step.
+            self.pass_time(RETRY_S)
+            super().let_loops_run()
 
 
 @for_clients(["command"])
