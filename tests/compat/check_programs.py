@@ -56,6 +56,8 @@ SETUPS = {
     "upgrade": Setup(client=False, packages=False, daemon=False, upgrade=True),
 }
 RECORDS = "REDMUTEX_RECORD" in os.environ
+# Each setup takes over a minute, and these tests run alone. So the others are left to `.ci/run setups`.
+SELECTED_SETUPS = list(SETUPS) if RECORDS or os.environ.get("SETUPS") == "all" else ["new_daemon", "both_new"]
 ALWAYS_RUN = {"c_library", "json", "node_locks", "python_locks", "statuses", "stored_files", "url_jobs"}
 
 
@@ -241,7 +243,7 @@ def cases_of(directory: Path) -> type:
             continue
         for name, setup in SETUPS.items():
             is_excepted = any((program.name, word) in exceptions for word in (name, "all"))
-            if is_excepted or not makes_a_difference(name, program):
+            if is_excepted or name not in SELECTED_SETUPS or not makes_a_difference(name, program):
                 continue
             if releases.has(version) or (name == "both_new" and is_selected(program)):
                 cases[f"test_{output.stem}_{name}"] = case_of(program, version, setup)
