@@ -260,7 +260,8 @@ static void model_reach(struct model *model, const struct command *state)
 
 	for (const struct command *command = state; command->value; command++) {
 		lock_prepare(&model->lock, command);
-		op->fence.floor = FIRST_FLOOR;
+		if (command->verb != STORE_OFFER)
+			op->fence.floor = FIRST_FLOOR;
 		fixture_submit(&fixture, &model->lock.answer);
 		lock_await(&model->lock);
 		if (op->status == STORE_OK && op->fence.wanted)
