@@ -45,7 +45,7 @@ struct replica {
 /* What a sentinel keeps about another host. It never forgets one. */
 struct contact {
 	const struct host *host;
-	const struct replica *replica; /* NULL: it is no replica of the present master */
+	const struct replica *replica; /* NULL: not a replica of the present master */
 	int port;
 	unsigned id;	   /* of a sentinel */
 	unsigned n_starts; /* of the process that it is connected to */

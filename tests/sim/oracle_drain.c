@@ -200,7 +200,7 @@ void oracle_drain_job_granted(const struct job *job)
 			   job->daemon->index, mutex_word(job->mutex));
 }
 
-/* True if the job of this daemon waits for a lock that is no child. */
+/* True if the job of this daemon waits for a lock that is not a child. */
 static bool is_queued_at(const struct job *job, const struct daemon *daemon)
 {
 	return job->daemon == daemon && job->phase == JOB_WAITING &&

@@ -75,7 +75,7 @@ void gauges_count_kept(struct gauges *gauges, const struct mutex *mutex)
 	}
 }
 
-/* The calls of a scheduled job wait for as long as it runs on another host, which is no delay. */
+/* A scheduled job's calls wait while it runs on another host. That does not count as a delay. */
 static int64_t awaited_since_us(const struct mutex *mutex)
 {
 	const struct lock_request *request;

@@ -58,7 +58,7 @@ bool confirmation_begin_probe(struct confirmation *confirmation, bool is_in_outa
  */
 bool confirmation_take(struct confirmation *confirmation, const redisReply *reply,
 		       const char *error, const struct confirm_facts *facts);
-/* Writes a headcount, see replicas.h. It is no part of a batch, and its reply comes here. */
+/* Writes a headcount, see replicas.h. It is not part of a batch, and its reply comes here. */
 void confirmation_write_headcount(struct confirmation *confirmation);
 void confirmation_take_headcount(struct confirmation *confirmation, const redisReply *reply,
 				 const char *error);

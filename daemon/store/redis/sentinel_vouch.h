@@ -29,7 +29,7 @@ unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n);
 /*
  * opinions_vouch - do the sentinels vouch for this master?
  * @since_us: views that were asked for earlier don't count
- * @counts: the replicas that the master lists. They stand in for those that are not shown.
+ * @counts: the replicas that the master lists. They replace those that are not shown.
  */
 struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned n,
 				       const struct named_server *master, int64_t since_us,
