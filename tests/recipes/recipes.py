@@ -321,8 +321,6 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     "check_c_recipes.py has its rows": [
         (README, "^#include <err"),
         (C_GUIDE, "^ +redmutex_simple_t .*\n\n"),
-        (C_GUIDE, "^static atomic_bool"),
-        (C_GUIDE, "^ +redmutex_t "),
         (LIBRARY_MAN, "^ +redmutex_simple_t "),
         (LIBRARY_MAN, "^static int report"),
         "examples/*.c",
@@ -364,15 +362,11 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     ],
     "tests/systemd/install.sh runs it without systemd": [(SERVICE, "^socket_group")],
     "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
-    "it is the screen of service_cron and its alert": [
-        (SCHEDULED, r"^web1\$ (?:.*\n){5}"),
-        (SCHEDULED, r"^\$ redmutex log"),
-    ],
+    "it is the screen of service_cron": [(SCHEDULED, r"^web1\$ (?:.*\n){5}")],
     "it repeats readme_run": [(README, r"^\$ redmutex run deploy -- echo")],
     "it takes no lock": [
         (README, r"^redmutex \(command\)"),
         (JOBS, "^redmutex --user log --since"),
-        (JOBS, r"^\$ redmutex --user cancel"),
     ],
     "it builds, installs or tests": [
         (README, "^scripts/quickstart"),
