@@ -84,18 +84,17 @@ class Machine:
         self.namespace = new_namespace()
         path = f"/proc/{os.getpid()}/fd/{self.namespace}"
         self.before = ["nsenter", f"--net={path}"]
-        at_router = [
-            f"link add {self.cable} up type veth peer name cable netns {path}",
-            f"route add {self.address} dev {self.cable}",
-        ]
         at_machine = [
             "link set lo up",
             "link set cable up",
             f"address add {self.address}/32 dev cable",
             f"route add default via {ROUTER} dev cable onlink",
         ]
-        ip(at_router)
+        ip([f"link add {self.cable} up type veth peer name cable netns {path}"])
         ip(at_machine, self.before)
+        # The route comes last. An ARP request that the machine misses would hold up all packets for a second.
+        world.until("the carrier", lambda: b"state UP" in subprocess.check_output(["ip", "link", "show", self.cable]))
+        ip([f"route add {self.address} dev {self.cable}"])
 
     def listen(self) -> socket.socket:
         """Return a socket that listens on this machine, at a free port."""
