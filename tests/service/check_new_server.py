@@ -10,10 +10,8 @@ import own_machine  # noqa: F401
 import world
 from connection import Connection
 from sentinel_case import IS_APART
-from timeouts import default_timeouts
 
 
-@default_timeouts
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 @unittest.skipUnless(IS_APART, "this needs network namespaces with veth devices")
 class NewServer(unittest.TestCase):
