@@ -32,6 +32,7 @@ core_sources = \
 	daemon/core/park.c \
 	daemon/core/placeholder.c \
 	daemon/core/queue.c \
+	daemon/core/release_again.c \
 	daemon/core/released.c \
 	daemon/core/renew.c \
 	daemon/core/resume.c \

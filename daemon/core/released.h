@@ -5,7 +5,7 @@
  * The values that this daemon most recently removed from its stores. A server acknowledges a
  * removal before its replicas and its disk have it. After a failover, or a restart with older data,
  * a key may have such a value again, and nobody would get the mutex until the value expires. So the
- * table removes these values once more (table_store_event()). That is safe, since no value is used
+ * table removes these values once more (release_again.h). That is safe, since no value is used
  * twice.
  */
 #include <stdint.h>

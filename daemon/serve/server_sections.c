@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/release_again.h"
 #include "serve/report/risks.h"
 #include "serve/report/shared_history.h"
 #include "store/open.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/goodbye.h"
+#include "core/release_again.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 

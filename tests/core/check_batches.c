@@ -8,6 +8,7 @@
 
 #include "core/adopt.h"
 #include "core/backlog.h"
+#include "core/release_again.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "core/listen.h"
+#include "core/release_again.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

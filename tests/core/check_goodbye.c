@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "core/goodbye.h"
+#include "core/release_again.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/release_again.h"
 #include "core/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"

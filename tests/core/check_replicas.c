@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/listen.h"
+#include "core/release_again.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 
