@@ -10,6 +10,9 @@
  */
 struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64_t not_before_us,
 			   int64_t until_us);
+/* Removes a released value once more. @awaits_replicas: as in struct store_release */
+void cleanup_start_again(struct mutex *mutex, const struct claim *claim, int64_t until_us,
+			 bool awaits_replicas);
 /*
  * Takes over the journal entry of a claim that the value @cooldown has just replaced, if the store
  * would forget that cooldown in a restart.

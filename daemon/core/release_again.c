@@ -20,7 +20,6 @@ enum { AGAIN_OPEN_MAX = 100 };
 static void remove_again(struct mutex *mutex, const struct released *released, bool awaits_replicas)
 {
 	struct claim claim = {0};
-	struct task *task;
 
 	strcpy(claim.value, released->value);
 	claim.shared = released->shared;
@@ -29,9 +28,7 @@ static void remove_again(struct mutex *mutex, const struct released *released, b
 	claim.period = released->period;
 	/* A reload may have removed the slot. */
 	claim.slot_no = released->slot_no <= mutex->key_set->n_keys ? released->slot_no : 0;
-	task = cleanup_start(mutex, &claim, 0, released->gone_us);
-	task->op.release.awaits_replicas =
-		awaits_replicas; /* the op is written only in the next flush */
+	cleanup_start_again(mutex, &claim, released->gone_us, awaits_replicas);
 	mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
 }
 
