@@ -19,6 +19,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/census.c \
 	daemon/store/redis/confirm.c \
 	daemon/store/redis/conn.c \
+	daemon/store/redis/conn_timeout.c \
 	daemon/store/redis/error_reply.c \
 	daemon/store/redis/handshake.c \
 	daemon/store/redis/link.c \
