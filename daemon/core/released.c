@@ -52,7 +52,7 @@ bool released_is_followed(const struct released_list *list, uint64_t i)
 
 void released_deinit(struct released_list *list)
 {
-	for (int i = 0; list->ring && i < RELEASED_MAX; i++)
+	for (uint64_t i = 0; i < list->n && i < RELEASED_MAX; i++)
 		free(list->ring[i]);
 	free(list->ring);
 }
