@@ -562,6 +562,7 @@ static void dequeue(struct machine *machine)
 
 static void machine_init(struct machine *machine)
 {
+	static struct journal_file *journal;
 	static const struct ledger_class ledger_class = {
 		.charge = charge, .give_back = give_back, .add_cooldown = add_cooldown};
 
@@ -588,7 +589,7 @@ static void machine_init(struct machine *machine)
 	machine->settings.turns = chance(machine, 4000) ? TURNS_USERS : TURNS_NONE;
 	machine->clock.now_us = read_clock;
 	machine->entropy.fill = fill;
-	machine->journal = sim_journal_open(&machine->clock);
+	machine->journal = sim_journal_reuse(&journal, &machine->clock);
 	machine->ledger.class = &ledger_class;
 	machine->store_env.clock = &machine->clock;
 	machine->store = memory_open(&machine->store_env, NULL);
@@ -648,7 +649,6 @@ static void run(struct machine *machine)
 	}
 	end_daemon(machine);
 	store_free(machine->store);
-	journal_close(machine->journal);
 }
 
 int main(int argc, char **argv)

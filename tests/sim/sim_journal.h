@@ -26,4 +26,24 @@
 	return file;
 }
 
+/*
+ * Returns the file in *@kept as if it were new, or opens it in the first run. A new file for each
+ * run would take a fifth of the simulation's time.
+ */
+static inline struct journal_file *sim_journal_reuse(struct journal_file **kept,
+						     struct clock *clock)
+{
+	struct journal_file *file = *kept;
+
+	if (!file)
+		return *kept = sim_journal_open(clock);
+	file->now.clock = file->space.clock = clock;
+	journal_clear(file);
+	file->journal.is_new = false;
+	/* The order of the free cells must not depend on earlier runs. */
+	file->space.n_free = 0;
+	space_shrink(&file->space);
+	return file;
+}
+
 #endif
