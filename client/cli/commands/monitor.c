@@ -93,7 +93,7 @@ static struct verdict judge_lock(const struct check_limits *limits,
 
 static struct verdict judge_age(redmutex_t *rm, const char *name, int64_t max_age_ms)
 {
-	int64_t age_ms, covered_ms;
+	int64_t age_ms = 0, covered_ms = 0;
 	const int error = redmutex_last_success(rm, name, &age_ms, &covered_ms);
 	struct verdict verdict = {.status = CHECK_UNKNOWN};
 
