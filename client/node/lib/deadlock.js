@@ -9,7 +9,7 @@ const { alarm } = require("./time.js");
 
 const LONG_WAIT_MS = 10_000;
 
-/** @type {Table<string, Set<{ number: number, warned: boolean }>>} The locks of all clients, by keyOf(). */
+/** @type {Table<string, Set<{ socket: string, number: number, warned: boolean }>>} All clients' locks, by name. */
 const held = new Table();
 let lastNumber = 0;
 
@@ -17,7 +17,7 @@ let lastNumber = 0;
  * @param {string} socket
  * @param {string} name
  */
-const keyOf = (socket, name) => `${socket}\0${name}`;
+const oldestLock = (socket, name) => held.get(name)?.values().find((lock) => lock.socket === socket);
 
 /**
  * Records a lock. Returns a function to call when it has ended.
@@ -25,13 +25,12 @@ const keyOf = (socket, name) => `${socket}\0${name}`;
  * @param {string} name
  */
 function addHeldLock(socket, name) {
-    const key = keyOf(socket, name);
-    const lock = { number: ++lastNumber, warned: false };
-    const locks = held.get(key) ?? new Set();
-    held.set(key, locks.add(lock));
+    const lock = { socket, number: ++lastNumber, warned: false };
+    const locks = held.get(name) ?? new Set();
+    held.set(name, locks.add(lock));
     return () => {
         if (locks.delete(lock) && locks.size === 0) {
-            held.delete(key);
+            held.delete(name);
         }
     };
 }
@@ -42,8 +41,7 @@ function addHeldLock(socket, name) {
  * @param {string} name
  */
 function watchForDeadlock(socket, name) {
-    const locks = held.get(keyOf(socket, name));
-    if (!locks) {
+    if (!oldestLock(socket, name)) {
         return undefined;
     }
     const newestNumber = lastNumber;
@@ -54,7 +52,7 @@ function watchForDeadlock(socket, name) {
     );
     warning.name = "RedmutexWarning";
     return alarm(now() + LONG_WAIT_MS, () => {
-        const [oldest] = locks;
+        const oldest = oldestLock(socket, name);
         if (oldest && oldest.number <= newestNumber && !oldest.warned) {
             oldest.warned = true;
             process.emitWarning(warning);
