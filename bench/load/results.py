@@ -13,8 +13,12 @@ import world
 NODE_MODULES = Path(world.BUILD, "tests/redlock_peer/node_modules")
 
 
-def add_options(parser: argparse.ArgumentParser) -> None:
+def add_peer_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--redis-py", type=Path, metavar="DIR", help="import redis-py from this absolute path")
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    add_peer_option(parser)
     parser.add_argument("-w", dest="writes", action="store_true", help="also write the table into bench/RESULTS.md")
 
 
