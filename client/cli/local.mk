@@ -39,6 +39,7 @@ command_sources = \
 	client/cli/run/leftovers.c \
 	client/cli/run/locks.c \
 	client/cli/run/once_per.c \
+	client/cli/run/parents.c \
 	client/cli/run/process_tree.c \
 	client/cli/run/program.c \
 	client/cli/run/record.c \

@@ -5,7 +5,8 @@ from __future__ import annotations
 
 import os
 import signal
-from typing import Sequence
+from pathlib import Path
+from typing import Callable, Sequence
 
 from check_failed_jobs import NEXT, SuCase
 from url_case import URL, Holder, environment, world
@@ -71,6 +72,46 @@ class PlainRun(SuCase):
         os.kill(self.find("su"), signal.SIGKILL)
         self.assert_step_keeps_the_lock(137)
 
+    def kill_and_continue(self, script: str, kill: Callable[[], None], steps: str = "a") -> None:
+        """The guard looks at the orphans before the job ends, and the job's status tells nothing."""
+        self.run_job("-c", f"{script}\nread -r _; true", steps=steps)
+        self.await_searches()
+        kill()
+        self.await_searches()
+        self.first.send("")
+        self.assert_step_keeps_the_lock(0)
+
+    def kill_shell(self) -> None:
+        os.kill(os.getsid(self.pid_of("a")), signal.SIGKILL)
+
+    def test_timeout_kills_su_in_a_script_that_continues(self) -> None:
+        self.kill_and_continue(f"timeout -s KILL 4h su {STEP}", self.time_out)
+
+    def test_sigkill_to_su_in_the_background(self) -> None:
+        self.kill_and_continue(f"su {STEP} &", lambda: os.kill(self.find("su"), signal.SIGKILL))
+
+    def test_sigkill_to_the_shell_of_su(self) -> None:
+        self.kill_and_continue("su alice -c './server b & true | ./step a; true'", self.kill_shell, steps="ab")
+        self.assertTrue(self.lives("b"))
+
+    def test_watchdog_kills_the_shell_of_su(self) -> None:
+        os.mkfifo("alarm")
+        os.chmod("alarm", 0o666)
+        script = "su alice -c '{ read -r _ <alarm; kill $$; } & ./step a; true'"
+        self.kill_and_continue(script, lambda: Path("alarm").write_text("\n"))
+
+    def test_sigkill_to_a_script_below_the_shell_of_su(self) -> None:
+        Path("script").write_text("echo $$ >script.pid; ./step a; true")
+        self.kill_and_continue("su alice -c 'sh script; true'", lambda: os.kill(self.pid_of("script"), signal.SIGKILL))
+
+    def test_server_is_spared_if_the_shell_of_su_has_waited_for_another_child(self) -> None:
+        script = "./step a & step=$!; ./reset ./server b & wait $step"
+        self.run_job("-c", f"su -s /bin/bash alice -c '{script}'; true", steps="ab")
+        self.await_searches()
+        self.open_gate()
+        self.assert_exits(self.first, 0)
+        self.assertEqual((self.is_held("a"), self.lives("b")), (False, True))
+
     def test_sigkill_to_a_launcher_below_a_shell(self) -> None:
         self.run_job("-c", "timeout 4h setsid -fw ./step a; exit")
         self.await_searches()
@@ -129,3 +170,20 @@ class PlainRun(SuCase):
             self.first.send("")
             self.assert_exits(self.first, 143)
             self.assertEqual((self.is_held("a"), self.lives(server)), (False, True))
+
+    def test_server_that_resets_its_signals_is_spared_below_two_shells(self) -> None:
+        Path("script").write_text("setsid ./reset ./server a & read -r _; exit 137")
+        self.run_job("sh", "-c", "sh script; exit")
+        self.await_searches()
+        self.first.send("")
+        self.assert_exits(self.first, 137)
+        self.assertEqual((self.is_held("a"), self.lives("a")), (False, True))
+
+    def test_server_is_spared_if_the_command_exits_with_the_status_of_a_signal(self) -> None:
+        """A Java program, such as the client of a build server, answers SIGTERM like that."""
+        start = "subprocess.Popen(['./server', 'a'], start_new_session=True)"
+        self.run_job("python3", "-c", f"import subprocess; {start}; input(); raise SystemExit(143)")
+        self.await_searches()
+        self.first.send("")
+        self.assert_exits(self.first, 143)
+        self.assertEqual((self.is_held("a"), self.lives("a")), (False, True))

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
+#include "client/cli/run/parents.h"
 #include "client/cli/run/servers.h"
 #include "client/cli/run/sessions.h"
 #include "client/cli/text.h"
@@ -277,7 +278,7 @@ static void leave_if_detached(const struct process *process)
 	guard.has_terminal = had_terminal;
 	if (process_is_under_nohup(process, &guard))
 		leave_as_detached(process->pid);
-	else if (process_is_detached(process, &guard))
+	else if (process_is_detached(process, &guard) && !parents_was_abandoned(process))
 		leave((struct exempt){
 			.pid = process->pid,
 			.is_detached = true,
@@ -319,7 +320,7 @@ static void leave_servers(pid_t command, enum server_scope scope)
 		return;
 	for (const struct process *process = members; process < members + n_members; process++)
 		if (!process->killed && may_be_spared(process, command, scope) &&
-		    server_is_launched(process, &guard, command))
+		    !parents_was_abandoned(process) && server_is_launched(process, &guard, command))
 			leave_as_detached(process->pid);
 	/* The list grows meanwhile, so this also finds the helpers of helpers. */
 	for (size_t i = 0; i < n_left; i++)
@@ -335,8 +336,9 @@ static bool is_orphan_of_signal(const struct process *process, enum tree_look lo
 	if (look == TREE_ALL || look == TREE_CHILDREN || process->parent != getpid() ||
 	    process_ignores(process, SIGHUP) || process->start >= settled)
 		return false;
-	return look == TREE_AFTER_SIGNAL || !process_read(getpid(), &guard) ||
-	       !server_is_launched(process, &guard, 0);
+	if (look == TREE_AFTER_SIGNAL || !process_read(getpid(), &guard))
+		return true;
+	return !parents_was_launched(process) && !server_is_launched(process, &guard, 0);
 }
 
 void tree_leave_detached(pid_t command, enum tree_look look)
@@ -352,6 +354,11 @@ void tree_leave_detached(pid_t command, enum tree_look look)
 		leave_servers(command, has_failed ? IN_JOB : IN_INTERRUPTED_SESSIONS);
 }
 
+void tree_watch(pid_t command)
+{
+	parents_watch(command, is_left);
+}
+
 pid_t tree_reap(int *status)
 {
 	siginfo_t info = {0};
@@ -363,6 +370,7 @@ pid_t tree_reap(int *status)
 	if (info.si_code != CLD_EXITED && getsid(info.si_pid) == info.si_pid)
 		note_killed_leader(info.si_pid);
 	session_note_reaped(info.si_pid);
+	parents_note_reaped(info.si_pid);
 	return waitpid(info.si_pid, status, 0);
 }
 

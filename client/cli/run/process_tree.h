@@ -23,7 +23,7 @@ enum tree_look {
 	 * is too young for the last TREE_CHILDREN search to have found it, or runs under nohup. */
 	TREE_AFTER_SIGNAL,
 	/* The same, but the command has only reported that signal, and may have exited in order.
-	 * So the servers that servers.h recognizes are detached, too. */
+	 * So the servers that servers.h or parents.h recognizes are detached, too. */
 	TREE_AFTER_KILLED_STEP,
 };
 
@@ -37,6 +37,8 @@ void tree_leave_children(void);
 /* tree_leave_detached - tree_leave() for all detached processes. @command never counts as one.
  * Call this before the first signal: the end of a parent makes its children look detached. */
 void tree_leave_detached(pid_t command, enum tree_look look);
+/* tree_watch - note what will tell later orphans from servers; see parents.h. Call it regularly. */
+void tree_watch(pid_t command);
 /* tree_reap - waitpid(2) for any child, without blocking. Notes the end of a session. */
 pid_t tree_reap(int *status);
 /*

@@ -30,22 +30,18 @@ static void set_add(struct session_set *set, pid_t session)
 		set->ids[set->n_added++ % SESSIONS_MAX] = session;
 }
 
-static bool is_su(pid_t pid)
+bool session_is_su(const struct process *process)
 {
-	struct process process;
-
-	if (!process_read(pid, &process))
-		return false;
-	return strcmp(process.comm, "su") == 0 || strcmp(process.comm, "runuser") == 0;
+	return strcmp(process->comm, "su") == 0 || strcmp(process->comm, "runuser") == 0;
 }
 
 bool session_inspect(pid_t session)
 {
-	struct process leader;
+	struct process leader, parent;
 
 	if (!process_read(session, &leader))
 		return false;
-	if (leader.exiting && is_su(leader.parent))
+	if (leader.exiting && process_read(leader.parent, &parent) && session_is_su(&parent))
 		set_add(&ended_below_su, session);
 	return !leader.exiting;
 }

@@ -10,6 +10,9 @@
  */
 #include "common/process.h"
 
+/* True for su(1) and runuser(1). */
+bool session_is_su(const struct process *process);
+
 /*
  * session_inspect - look at the session of an orphan
  * Return: true if its leader is still running, so that no end of the leader has made that orphan.

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "client/cli/run/parents.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/run/sessions.h"
+#include "client/cli/text.h"
+
+enum { WATCHED_MAX = 64, NOTES_MAX = 32, CHILDREN_MAX = 16 };
+
+/* The children of a process's first thread, oldest first. */
+struct children {
+	pid_t pids[CHILDREN_MAX];
+	size_t n;
+};
+
+enum relation { RELATION_AWAITED, RELATION_LAUNCHED };
+
+static struct note {
+	pid_t pid; /* 0: the note is unused */
+	unsigned long long start;
+	pid_t parent;
+	enum relation relation;
+	struct children siblings; /* the parent may have waited for any of these instead */
+} notes[NOTES_MAX];
+
+/* ---- notes ---- */
+
+static struct note *find_note(const struct process *process)
+{
+	for (struct note *note = notes; note < notes + NOTES_MAX; note++)
+		if (note->pid == process->pid && note->start == process->start)
+			return note;
+	return NULL;
+}
+
+static struct note *find_unused_note(void)
+{
+	for (struct note *note = notes; note < notes + NOTES_MAX; note++)
+		if (note->pid == 0 || (kill(note->pid, 0) < 0 && errno == ESRCH))
+			return note;
+	return NULL;
+}
+
+static void add_note(const struct process *child, enum relation relation,
+		     const struct children *siblings)
+{
+	struct note *note = find_note(child);
+
+	if (note == NULL)
+		note = find_unused_note();
+	if (note != NULL)
+		*note = (struct note){child->pid, child->start, child->parent, relation, *siblings};
+}
+
+void parents_note_reaped(pid_t pid)
+{
+	for (struct note *note = notes; note < notes + NOTES_MAX; note++)
+		for (size_t i = 0; i < note->siblings.n; i++)
+			if (note->siblings.pids[i] == pid)
+				note->siblings.pids[i] = note->siblings.pids[--note->siblings.n];
+}
+
+bool parents_was_abandoned(const struct process *process)
+{
+	struct note *note = find_note(process);
+	struct process sibling;
+
+	if (note == NULL || note->relation != RELATION_AWAITED || note->parent == process->parent)
+		return false;
+	/* If the parent has reaped one of them, its wait has ended in order. */
+	for (size_t i = 0; i < note->siblings.n; i++)
+		if (!process_read(note->siblings.pids[i], &sibling))
+			return false;
+	note->siblings.n = 0; /* they have outlived the parent, and may end now */
+	return true;
+}
+
+bool parents_was_launched(const struct process *process)
+{
+	const struct note *note = find_note(process);
+
+	return note != NULL && note->relation == RELATION_LAUNCHED;
+}
+
+/* ---- what a parent does ---- */
+
+static struct children children_of(pid_t pid)
+{
+	struct children children = {.n = 0};
+	char list[CHILDREN_MAX * sizeof("4194304 ")], *at = list;
+	pid_t child;
+
+	process_file(pid, text_of("task/%d/children", (int)pid).s, list, sizeof(list));
+	while (children.n < CHILDREN_MAX && (child = (pid_t)strtol(at, &at, 10)) > 0)
+		children.pids[children.n++] = child;
+	return children;
+}
+
+/* True if the process sleeps in wait(2), and these are still all its children. */
+static bool is_waiting(pid_t pid, const struct children *children)
+{
+	char function[16];
+	struct children now;
+
+	process_file(pid, "wchan", function, sizeof(function));
+	if (strcmp(function, "do_wait") != 0)
+		return false;
+	now = children_of(pid);
+	return now.n < CHILDREN_MAX && now.n == children->n &&
+	       memcmp(now.pids, children->pids, now.n * sizeof(*now.pids)) == 0;
+}
+
+/* The name of a script's process is that of the script, so this looks at the program. */
+static bool is_shell(pid_t pid)
+{
+	char path[PATH_MAX] = "";
+	const char *name;
+
+	if (readlink(text_of("/proc/%d/exe", (int)pid).s, path, sizeof(path) - 1) < 0)
+		return false;
+	name = strrchr(path, '/');
+	return name != NULL && (strcmp(name, "/dash") == 0 || strcmp(name, "/bash") == 0 ||
+				strcmp(name, "/busybox") == 0);
+}
+
+/* ---- the search ---- */
+
+struct watched {
+	struct process process;
+	bool is_in_session_of_su;
+};
+
+/* Takes a note if @child needs one. @siblings: all children of @parent */
+static void watch_child(struct watched *child, const struct watched *parent,
+			const struct children *siblings, pid_t command)
+{
+	const struct process *process = &child->process;
+	const bool is_leader = process->session == process->pid;
+	const bool is_youngest = process->pid == siblings->pids[siblings->n - 1];
+	const bool is_shell_of_su = is_leader && session_is_su(&parent->process);
+
+	child->is_in_session_of_su = is_leader ? is_shell_of_su : parent->is_in_session_of_su;
+	if (is_shell_of_su) {
+		add_note(process, RELATION_AWAITED, &(struct children){.n = 0});
+	} else if (child->is_in_session_of_su) {
+		if (is_youngest && is_waiting(process->parent, siblings))
+			add_note(process, RELATION_AWAITED, siblings);
+	} else if (is_leader && (process->parent == command || is_shell(process->parent))) {
+		if (!is_youngest || !is_waiting(process->parent, siblings))
+			add_note(process, RELATION_LAUNCHED, siblings);
+	}
+}
+
+void parents_watch(pid_t command, bool (*is_exempt)(pid_t pid))
+{
+	struct watched watched[WATCHED_MAX] = {{.process.pid = getpid()}};
+	size_t n = 1;
+
+	for (const struct watched *parent = watched; parent < watched + n && n < WATCHED_MAX;
+	     parent++) {
+		const struct children children = children_of(parent->process.pid);
+
+		for (size_t i = 0; i < children.n && n < WATCHED_MAX; i++) {
+			struct watched *child = &watched[n];
+
+			if (is_exempt(children.pids[i]) ||
+			    !process_read(children.pids[i], &child->process) ||
+			    child->process.parent != parent->process.pid)
+				continue;
+			watch_child(child, parent, &children, command);
+			n++;
+		}
+	}
+}
