@@ -10,6 +10,7 @@
 #include "client/lib/check.h"
 #include "client/lib/entry.h"
 #include "client/lib/error.h"
+#include "client/lib/lease.h"
 #include "client/lib/login.h"
 #include "client/lib/request.h"
 #include "client/lib/resume.h"
@@ -24,6 +25,29 @@ struct redmutex_simple {
 	struct redmutex_lock lock;
 	char name[];
 };
+
+/*
+ * The last lock of which this thread was told that Redis has lost it. The daemon may keep it until
+ * it is released, so a thread that asks for it again would wait for itself.
+ */
+static thread_local struct {
+	char name[PROTO_NAME_MAX + 1];
+	char token[sizeof(((struct redmutex_lock *)NULL)->lock)];
+} last_lost;
+
+static void note_loss(struct redmutex_simple *simple)
+{
+	const struct rm_lease *loss;
+
+	if (rm_enter(simple->rm) < 0)
+		return;
+	loss = rm_lease_find_lost(simple->rm, simple->lock.lock);
+	if (loss != NULL && strcmp(loss->reason, "replaced") == 0) {
+		strcpy(last_lost.name, simple->name);
+		strcpy(last_lost.token, simple->lock.lock);
+	}
+	rm_leave(simple->rm);
+}
 
 /* Keeps errno and the text of the last error, which a failed goodbye would replace. */
 static void simple_free(struct redmutex_simple *simple)
@@ -74,6 +98,10 @@ static int simple_acquire(struct redmutex_simple *simple, int64_t wait_ms)
 	error = simple_connect(simple, wait_ms);
 	if (error < 0)
 		return error;
+	if (last_lost.token[0] != '\0' && strcmp(last_lost.name, simple->name) == 0) {
+		redmutex_release_nowait(simple->rm, simple->name, last_lost.token);
+		last_lost.token[0] = '\0';
+	}
 	return redmutex_acquire(simple->rm, simple->name, &options, &simple->lock);
 }
 
@@ -104,9 +132,14 @@ int redmutex_simple_lock(redmutex_simple_t **lock, const char *name, int64_t wai
 
 int redmutex_simple_check(redmutex_simple_t *lock)
 {
+	int error;
+
 	if (lock == NULL)
 		return rm_error(NULL, REDMUTEX_EUNLOCK_FAIL);
-	return redmutex_check(lock->rm, lock->lock.lock, NULL);
+	error = redmutex_check(lock->rm, lock->lock.lock, NULL);
+	if (error < 0)
+		note_loss(lock);
+	return error;
 }
 
 int64_t redmutex_simple_fence(const redmutex_simple_t *lock)
@@ -125,8 +158,8 @@ int64_t redmutex_simple_left_ms(redmutex_simple_t *lock)
 
 	if (lock == NULL)
 		rm_error(NULL, REDMUTEX_EUNLOCK_FAIL);
-	else
-		rm_check_before_long_step(lock->rm, lock->lock.lock, &left_ms);
+	else if (rm_check_before_long_step(lock->rm, lock->lock.lock, &left_ms) < 0)
+		note_loss(lock);
 	return left_ms;
 }
 
@@ -136,6 +169,8 @@ static void release_lost(struct redmutex_simple *simple)
 	if (rm_enter(simple->rm) < 0)
 		return;
 	rm_release_if_kept(simple->rm, simple->lock.lock);
+	if (strcmp(last_lost.token, simple->lock.lock) == 0)
+		last_lost.token[0] = '\0';
 	rm_leave(simple->rm);
 }
 

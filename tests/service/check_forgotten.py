@@ -195,6 +195,19 @@ class Repeats(HolderCase):
         self.assert_holder_can_ask_again()
 
 
+@for_clients(["c"])
+class SimpleLocks(ForgottenCase):
+    def test_program_that_asks_again_without_unlocking_does_not_wait_for_itself(self) -> None:
+        holder = Holder([f"{world.BUILD}/tests/table/simple_holder"], self.client_environment())
+        self.holders.append(holder)
+        self.assertRegex(holder.ask("lock a 60000"), "^ok")
+        self.token = self.redis.ask("GET", KEY).decode()
+        self.lose()
+        world.until("the loss", lambda: holder.ask("check").startswith("error"))
+        self.command("run", "-n", "a", "true", url=OTHER_HOST, status=1)
+        self.assertRegex(holder.ask("lock a -1"), "^ok")
+
+
 @for_clients(["script"])
 @not_with("sidecar", because="a daemon that sees no processes cannot tell this lock from a library's")
 class Scripts(HolderCase):
