@@ -20,6 +20,16 @@ constexpr int64_t CHECK_US = SECOND_US;
 
 /* ------------------------------------------------------------------ requests */
 
+void drain_read_lineage(struct lineage *lineage, const struct call *call)
+{
+	const pid_t client = call->session->peer.pid;
+
+	/* The locks of `redmutex run` belong to its guard, which is a child of the client. */
+	lineage_read(lineage, call->request.job_pid);
+	if (lineage->n < 2 || lineage->processes[1].pid != client)
+		lineage_read(lineage, client);
+}
+
 const struct lock *drain_walk_next(struct drain_walk *walk)
 {
 	while (walk->n_processes_seen < walk->lineage->n) {
@@ -81,7 +91,7 @@ void drain_admit(struct call *call)
 	table_take_over(table, SIZE_MAX);
 	table_recover_urgent(table, SIZE_MAX);
 	if (drain_n_owned(table) > 0)
-		lineage_read(&lineage, call->session->peer.pid);
+		drain_read_lineage(&lineage, call);
 	/* When a drain is done, only the job that has run it can have a lock in Redis. */
 	while (!call->request.is_exempt && (lock = drain_walk_next(&walk))) {
 		if (lock->slot->key_set->store->in_process)

@@ -20,6 +20,9 @@ int64_t drain_due_us(const struct server *server);
 /* Sets is_exempt of a new ACQUIRE, or tells its client why it waits. Call it during a drain. */
 void drain_admit(struct call *call);
 
+/* Reads the processes whose locks cannot end while this ACQUIRE waits. */
+void drain_read_lineage(struct lineage *lineage, const struct call *call);
+
 /* Visits the locks that the processes of a lineage hold. It finds none without a drain. */
 struct drain_walk {
 	const struct table *table;

@@ -24,6 +24,8 @@ struct drain_reply {
 	/* Local locks whose holders cannot continue before the drain has ended. */
 	const struct lock *stalled[ITEMS_MAX];
 	unsigned n_stalled;
+	/* Each costs several reads of /proc. Beyond the limit, the drain waits for their locks. */
+	unsigned n_blocked_calls;
 	unsigned n_items; /* written so far */
 };
 
@@ -48,44 +50,67 @@ static bool is_stalled(const struct drain_reply *reply, const struct lock *lock)
 	return false;
 }
 
-static bool is_parked_in_local_lock(const struct session *client)
+/* Return: NULL if the client has no such request. */
+static const struct call *find_parked_in_local_lock(const struct session *client)
 {
 	const struct call *call;
 
 	TAILQ_FOREACH (call, &client->calls, entry)
 		if (call->is_in_local_lock && call->request.state == REQUEST_WAITING &&
 		    call->request.is_parked)
-			return true;
-	return false;
+			return call;
+	return NULL;
 }
 
-/* Adds the local locks that a parked client runs inside of, unless they count as enclosing. */
-static void add_stalled(struct drain_reply *reply, const struct session *client)
+/* Adds the local locks that a blocked request comes from, unless they count as enclosing. */
+static void add_stalled(struct drain_reply *reply, const struct call *call)
 {
 	struct lineage lineage;
 	struct drain_walk walk = {.table = reply->table, .lineage = &lineage};
 	const struct lock *lock;
 
-	lineage_read(&lineage, client->peer.pid);
+	if (reply->n_blocked_calls == ITEMS_MAX)
+		return;
+	reply->n_blocked_calls++;
+	drain_read_lineage(&lineage, call);
 	while (reply->n_stalled < ITEMS_MAX && (lock = drain_walk_next(&walk)))
 		if (lock->slot->key_set->store->in_process &&
 		    !lineage_holds(&reply->lineage, lock) && !is_stalled(reply, lock))
 			reply->stalled[reply->n_stalled++] = lock;
 }
 
-/* Each client costs several reads of /proc. Beyond the limit, the drain waits for the locks. */
+/* True if all locks of the mutex are stalled, and the one at @index was found last. */
+static bool completes_stall(const struct drain_reply *reply, unsigned index)
+{
+	const struct mutex *mutex = reply->stalled[index]->mutex;
+	unsigned n = 0;
+
+	for (unsigned i = 0; i <= index; i++)
+		n += reply->stalled[i]->mutex == mutex && !reply->stalled[i]->parent;
+	return !reply->stalled[index]->parent && n == mutex_n_locks(mutex);
+}
+
+static void add_stalled_waiters(struct drain_reply *reply, const struct mutex *mutex)
+{
+	const struct lock_request *waiter;
+
+	TAILQ_FOREACH (waiter, &mutex->pending->queue.members, entry)
+		if (!waiter->is_placeholder && !waiter->parent && !park_awaits(waiter))
+			add_stalled(reply, container_of(waiter, const struct call, request));
+}
+
 static void find_stalled(struct drain_reply *reply)
 {
 	const struct session *client;
-	unsigned n_clients = 0;
+	const struct call *call;
 
-	TAILQ_FOREACH (client, &reply->session->server->sessions, entry) {
-		if (!is_parked_in_local_lock(client))
-			continue;
-		add_stalled(reply, client);
-		if (++n_clients == ITEMS_MAX)
-			break;
-	}
+	TAILQ_FOREACH (client, &reply->session->server->sessions, entry)
+		if ((call = find_parked_in_local_lock(client)))
+			add_stalled(reply, call);
+	/* The list grows meanwhile, so this follows a chain of local locks to its end. */
+	for (unsigned i = 0; i < reply->n_stalled; i++)
+		if (completes_stall(reply, i))
+			add_stalled_waiters(reply, reply->stalled[i]->mutex);
 }
 
 /* The value of blocker= for a lock with an owner; NULL: the drain waits for the lock. */

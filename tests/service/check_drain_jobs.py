@@ -299,6 +299,24 @@ class Done(DrainCase):
         self.advance(QUIET_S)
         self.assertRegex(self.drain().stdout, listed)
 
+    def test_a_second_drain_only_lists_a_chain_of_local_jobs_that_is_parked(self) -> None:
+        self.drain()
+        for held, wanted in ("local-a", "a"), ("local-b", "local-a"), ("local-c", "local-b"):
+            self.hold(self.here, held).send(f"redmutex run {wanted} -- true")
+            self.await_queue(wanted, 1)
+        job = self.hold(self.here, "local-d")
+        self.assertEqual(self.unfinished()["held"], 1)
+        job.exit()
+        self.assert_succeeds(self.start_drain())
+
+    def test_a_second_drain_only_lists_a_job_that_has_some_of_its_locks(self) -> None:
+        self.drain()
+        for held, wanted in ("local-b", "z"), ("local-a", "local-b"):
+            self.shell(self.here, f"{held},{wanted}")
+            self.await_queue(wanted, 1)
+        self.advance(QUIET_S)
+        self.assertEqual(json.loads(self.drain("--json", "-w", "0").stdout)["enclosing"], 2)
+
 
 class Schedules(DrainCase):
     def fall_due(self) -> Holder:
