@@ -13,8 +13,8 @@ from typing import Any
 
 import stores
 import world
-from holders import REDMUTEX, Holder
-from sentinel_case import JOB, NOT_CONFIRMED, AnyHost, SentinelCase, empty, hosts_of_each_kind, restart, url_of
+from holders import REDMUTEX, WAIT_MS, Holder
+from sentinel_case import JOB, NOT_CONFIRMED, AnyHost, Relay, SentinelCase, empty, hosts_of_each_kind, restart, url_of
 
 CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
@@ -29,6 +29,16 @@ class VerdictCase(SentinelCase):
         """Separate these processes and the master from all others."""
         self.store.slow_down_hellos()
         self.network.split_off(*self.machines_of(self.master, *side), resets=resets)
+
+    def add_two_sentinels(self) -> None:
+        self.sentinels += [stores.Sentinel(self.network.new_machine(), self.master) for _ in range(2)]
+        self.store.until_sentinels_have_met()
+        self.store.until_sentinels_see(self.replica)
+
+    def replace_all_sentinels(self) -> None:
+        for index in range(3):
+            self.store.replace_sentinel(index)
+        self.store.until_sentinels_see(self.replica)
 
     def kill_replica(self, hosts: Sequence[AnyHost]) -> None:
         self.replica.kill()
@@ -80,15 +90,27 @@ class Splits(VerdictCase):
         self.check_restart_beyond_a_split()
 
     def test_one_of_five_sentinels_may_be_emptied_in_a_split(self) -> None:
-        self.sentinels += [stores.Sentinel(self.network.new_machine(), self.master) for _ in range(2)]
-        self.store.until_sentinels_have_met()
-        self.store.until_sentinels_see(self.replica)
+        self.add_two_sentinels()
         near = self.sentinels[:2]
         hosts = [*self.hosts(), self.host(url_of(*self.sentinels[:3]))]
         self.split(*near, *hosts, resets=True)
         empty(near[0], self.master)
         world.until("its neighbour", lambda: self.store.about(near[0])[b"num-other-sentinels"] == b"1")
         self.assert_grants_nothing(*hosts, self.host(machine=hosts[0].machine), wait_s=6)
+
+    def test_daemon_behind_a_load_balancer_does_not_settle_for_an_emptied_sentinel(self) -> None:
+        self.add_two_sentinels()
+        emptied, informed, *far = self.sentinels
+        balancer = Relay(informed)
+        host = self.host(url_of(balancer), f"connect_timeout_ms = {WAIT_MS}")
+        self.next_lock(host)
+        self.cut([self.master, emptied, informed], [self.replica, *far], resets=True)
+        empty(emptied, self.master)
+        world.until("its neighbour", lambda: self.store.about(emptied)[b"num-other-sentinels"] == b"1")
+        balancer.use_for_new_connections(emptied, informed)
+        while "it knows too few other sentinels" not in host.log_text():
+            self.assert_grants_nothing(host)
+        self.assert_grants_nothing(host)
 
 
 class TwoReplicas(VerdictCase):
@@ -120,11 +142,18 @@ class TwoReplicas(VerdictCase):
 
 class Outages(VerdictCase):
     def test_locks_work_while_one_of_the_replaced_pods_is_away(self) -> None:
-        for index in range(3):
-            self.store.replace_sentinel(index)
-        self.store.until_sentinels_see(self.replica)
+        self.replace_all_sentinels()
         hosts = self.hosts()
         self.sentinels[0].kill()
+        self.kill_replica(hosts)
+
+    def test_daemon_behind_a_load_balancer_finds_a_younger_sentinel(self) -> None:
+        self.replace_all_sentinels()
+        oldest, younger, youngest = self.sentinels
+        balancer = Relay(oldest)
+        hosts = self.hosts(url_of(balancer))
+        youngest.kill()
+        balancer.use_for_new_connections(younger)
         self.kill_replica(hosts)
 
     def test_one_address_is_enough_to_do_without_a_killed_replica(self) -> None:

@@ -51,8 +51,11 @@ class Relay(Mock):
         self.host, self.port = self.socket.getsockname()
         self.address = f"{self.host}:{self.port}"
 
-    def use(self, *servers: Any) -> None:
+    def use_for_new_connections(self, *servers: Any) -> None:
         self.servers = itertools.cycle(servers)
+
+    def use(self, *servers: Any) -> None:
+        self.use_for_new_connections(*servers)
         self.hang_up()
 
     def hang_up(self) -> None:

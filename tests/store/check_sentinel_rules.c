@@ -398,6 +398,30 @@ static const struct {
 	const char *name;
 	struct opinion opinions[OPINIONS_MAX];
 	unsigned n;
+	bool wants_another; /* in place of the first */
+} searches[] = {
+	{"it misses most", OPINIONS({AMONG(5, 1)}), true},
+	{"two addresses lead to it", OPINIONS({AMONG(5, 1)}, {AMONG(5, 1)}), true},
+	{"it misses half", OPINIONS({AMONG(4, 1)}), false},
+	{"it misses all", OPINIONS({FOR(1, 1)}), false},
+	{"the other one has an address", OPINIONS({AMONG(5, 1)}, {AMONG(5, 2)}), false},
+	{"no views", OPINIONS({BLIND}), false},
+};
+
+START_TEST(another_sentinel_is_wanted_only_if_it_could_vouch)
+{
+	const struct opinion *opinions = searches[_i].opinions;
+
+	ck_assert_msg(opinions_want_another(opinions, searches[_i].n, &opinions[0]) ==
+			      searches[_i].wants_another,
+		      "%s", searches[_i].name);
+}
+END_TEST
+
+static const struct {
+	const char *name;
+	struct opinion opinions[OPINIONS_MAX];
+	unsigned n;
 	unsigned n_replicas;
 } counts[] = {
 	{"nobody has answered", OPINIONS({AWAITED}, {MISSING}, {MISSING}), 0},
@@ -443,6 +467,8 @@ static Suite *sentinel_rules_suite(void)
 	tcase_add_test(tc, weak_answer_never_counts_while_better_ones_come);
 	tcase_add_loop_test(tc, sentinels_vouch_only_for_a_master_that_cannot_be_replaced, 0,
 			    ARRAY_SIZE(vouchings));
+	tcase_add_loop_test(tc, another_sentinel_is_wanted_only_if_it_could_vouch, 0,
+			    ARRAY_SIZE(searches));
 	tcase_add_loop_test(tc, replicas_count_if_any_sentinel_may_know_them, 0,
 			    ARRAY_SIZE(counts));
 	suite_add_tcase(suite, tc);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/basics.h"
 #include "store/message.h"
 #include "store/redis/sentinel_choice.h"
 #include "store/redis/sentinel_peer.h"
@@ -45,6 +46,8 @@ enum {
 	/* Too few votes are reported after this time. Before, a sentinel's PING may be pending. */
 	TOO_FEW_TOLD_MS = 2000,
 	TOO_FEW_KEPT_MS = 15000, /* longer than an idle daemon takes between two verdicts */
+	SEARCH_PAUSE_MAX_MS = 4000,
+	SEARCH_ENDS_MS = 10000, /* after its last step */
 	WHY_SIZE = 256,
 };
 
@@ -53,6 +56,11 @@ struct too_few {
 	int64_t since_us, until_us;
 	bool is_told;
 	char text[64];
+};
+
+/* A time in which the daemon reconnects in search of another sentinel behind the same address. */
+struct search {
+	int64_t since_us, last_step_us; /* 0: there has been none */
 };
 
 struct sentinel {
@@ -64,6 +72,7 @@ struct sentinel {
 	bool is_checked;		/* a server there has had choice.run_id */
 	int64_t view_until_us;
 	struct too_few too_few;
+	struct search search;
 	bool denial_told;
 	char why[WHY_SIZE]; /* the last failure of a peer */
 	unsigned n_peers;
@@ -158,6 +167,31 @@ static bool sentinel_wants_view(struct sentinel_peer *peer)
 		return false;
 	return !peer->ask.established || !sentinel->choice.is_made ||
 	       sentinel_now_us(sentinel) < sentinel->view_until_us;
+}
+
+static bool sentinel_is_searching(const struct sentinel *sentinel)
+{
+	const int64_t last_us = sentinel->search.last_step_us;
+
+	return last_us && sentinel_now_us(sentinel) - last_us < SEARCH_ENDS_MS * MS_US;
+}
+
+/* The pauses double, since the address may lead to only one sentinel, which all daemons ask. */
+static void sentinel_search(struct sentinel_peer *peer)
+{
+	struct sentinel *sentinel = sentinel_of(peer);
+	struct search *search = &sentinel->search;
+	const int64_t now_us = sentinel_now_us(sentinel);
+	const int64_t pause_us =
+		min_i64(search->last_step_us - search->since_us, SEARCH_PAUSE_MAX_MS * MS_US);
+
+	if (now_us >= sentinel->view_until_us || now_us < search->last_step_us + pause_us ||
+	    !opinions_want_another(sentinel->opinions, sentinel->n_peers, peer->opinion))
+		return;
+	if (!sentinel_is_searching(sentinel))
+		search->since_us = now_us;
+	search->last_step_us = now_us;
+	peer_reconnect(peer);
 }
 
 unsigned sentinel_n_replicas(const struct sentinel *sentinel)
@@ -299,6 +333,11 @@ static bool sentinel_doubts(struct sentinel_peer *peer, const struct opinion *an
 {
 	struct sentinel *sentinel = sentinel_of(peer);
 
+	/* In a split, the search must not end at a sentinel that has forgotten the other side. */
+	if (sentinel_is_searching(sentinel) && answer->n_sentinels < SENTINELS_MIN) {
+		*why = "it knows too few other sentinels";
+		return true;
+	}
 	*why = sentinel->choice.is_made ? "it names another master, but seems cut off from the "
 					  "other sentinels"
 					: NULL;
@@ -332,6 +371,7 @@ static void sentinel_note_opinion(struct sentinel_peer *peer)
 	/* There is no timer for the first choice. A later answer ends its wait. */
 	if (!sentinel->choice.is_made && peer->opinion->state == OPINION_GIVEN)
 		peer_ask_soon(peer);
+	sentinel_search(peer);
 }
 
 static void sentinel_note_announcement(struct sentinel_peer *peer)

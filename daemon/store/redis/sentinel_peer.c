@@ -84,6 +84,12 @@ void peer_ask_soon(struct sentinel_peer *peer)
 		peer_ask_later(peer);
 }
 
+void peer_reconnect(struct sentinel_peer *peer)
+{
+	conn_close(&peer->ask);
+	conn_wake_in(&peer->ask, 0);
+}
+
 /*
  * Plans the next question after an answer. Until the sentinel has answered in time, the questions
  * count as steps of the handshake, whose timeouts don't close the connection.

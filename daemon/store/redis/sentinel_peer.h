@@ -72,5 +72,7 @@ struct sentinel_peer {
 void peer_free(struct sentinel_peer *peer);
 /* Asks again, a moment after the last question. Does nothing while there is no connection. */
 void peer_ask_soon(struct sentinel_peer *peer);
+/* Asks over a new connection, which a load balancer may lead to another sentinel. */
+void peer_reconnect(struct sentinel_peer *peer);
 
 #endif

@@ -9,8 +9,6 @@
 
 /* A sentinel needs this long to miss another one. */
 constexpr int64_t NOTICE_US = 2200 * MS_US;
-/* Fewer sentinels are no working set-up, but may be one side of a split. */
-constexpr unsigned SENTINELS_MIN = 3;
 
 /* Numbers of sentinels. Each counts once, even if several addresses lead to it. */
 struct turnout {
@@ -102,6 +100,15 @@ static bool opinion_is_in_touch(const struct opinion *opinion, unsigned n_all)
 	if (opinion->view.is_refused)
 		return !opinion->is_alone;
 	return 2 * opinion->view.n_sentinels_alive >= n_all;
+}
+
+bool opinions_want_another(const struct opinion *opinions, unsigned n,
+			   const struct opinion *opinion)
+{
+	const struct turnout turnout = count_turnout(opinions, n);
+
+	return turnout.n_addressed == 1 && opinion->state == OPINION_GIVEN &&
+	       opinion->view.n_sentinels_alive > 1 && !opinion_is_in_touch(opinion, turnout.n_all);
 }
 
 /* Is the view too old to miss a sentinel that the daemon has lost? */

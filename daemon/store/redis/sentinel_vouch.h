@@ -10,6 +10,9 @@
  */
 #include "store/redis/sentinel_opinion.h"
 
+/* Fewer sentinels are no working set-up, but may be one side of a split. */
+constexpr unsigned SENTINELS_MIN = 3;
+
 enum verdict_kind {
 	VERDICT_OPEN, /* a sentinel has yet to give its view, or leads a failover */
 	VERDICT_TOO_FEW,
@@ -34,5 +37,13 @@ unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n);
 struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned n,
 				       const struct named_server *master, int64_t since_us,
 				       const struct replica_counts *counts);
+
+/*
+ * Could another sentinel vouch where the sender of @opinion cannot? That is so if the daemon hears
+ * only this one, and it misses most of its peers but not all. Those may have been replaced, in
+ * which case a younger sentinel has never known them.
+ */
+bool opinions_want_another(const struct opinion *opinions, unsigned n,
+			   const struct opinion *opinion);
 
 #endif
