@@ -194,8 +194,8 @@ class Obstacles(DrainCase):
         with self.outage():
             self.queue("a", 1)
             world.until("the failure", lambda: "failure" in self.unfinished()["waiters"][0])
-            command = self.start_drain()
             began_s = self.clock.now_ns() / 1e9
+            command = self.start_drain()
 
             def has_exited() -> bool:
                 self.advance(0.5)
