@@ -10,7 +10,6 @@ from typing import Any
 
 from once_case import host, upgrade
 from once_per_case import OncePerCase
-from url_case import world
 from connection import Connection
 import releases
 
@@ -138,12 +137,13 @@ class NotRun(OncePerCase):
         self.assertEqual(self.log(daemon), [])
 
     def test_try_that_outwaits_the_last_periods_mark_has_no_entry(self) -> None:
-        daemon = self.host()
-        self.assert_runs(self.job(self.host(), skew=-2))
+        daemon = self.host("local:")  # in Redis, the mark would expire while the clock stands still
+        self.clock.stop()
+        self.begin_at("2037-01-05 03:00:10")
+        self.assert_runs(self.job(daemon, skew=-2))
         self.advance_to("2037-01-06 03:00")
         job = self.job(daemon, "-n")
         self.await_waiters(daemon, 1)
-        self.advance(2)
+        self.advance(2.01)
         self.assert_runs(job)
-        world.until("the entry", lambda: self.log(daemon))
-        self.assertEqual([entry["result"] for entry in self.log(daemon)], ["released"])
+        self.assertEqual([entry["result"] for entry in self.log(daemon)], ["released", "released"])
