@@ -16,6 +16,7 @@ from connection import Connection
 from url_case import DAEMON, PORT, URL, UrlCase, own_machine, start_server, world
 
 from mocks import KvrocksProxy, Proxy
+from timeouts import patient_ini
 
 PLAIN_URL = f"redis://127.0.0.1:{PORT}"
 N_LOCKS = 20
@@ -61,7 +62,7 @@ class PlainCase(UrlCase):
         self.redis.ask("CONFIG", "SET", "repl-ping-replica-period", 3600)
         ini = Path(own_machine.HOMES, "me/.config/redmutexd.ini")
         ini.parent.mkdir(exist_ok=True)
-        ini.write_text(f"[mutex *]\nurl = {url}\n")
+        ini.write_text(patient_ini(f"[mutex *]\nurl = {url}\n"))
         service = world.Daemon(f"[mutex *]\nurl = {url}\n", program=DAEMON)
         for words, variable in ((["-s", service.path], None), ([], url), (["--user"], None)):
             self.daemon_kind = "user" if words == ["--user"] else "url"
