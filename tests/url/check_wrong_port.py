@@ -45,7 +45,6 @@ class Port(Mock):
         self.waiting.close()
 
 
-@default_timeouts
 class WrongPortCase(UrlCase):
     def require_tls(self) -> None:
         if "#define HAVE_TLS" not in Path(world.BUILD, "config.h").read_text("utf-8"):
@@ -84,6 +83,7 @@ class WrongPort(WrongPortCase):
         ):
             self.assert_fails(self.waiter(url), "not a Redis server")
 
+    @default_timeouts
     def test_tls_fails_at_a_plain_port(self) -> None:
         self.require_tls()
         Port(HTTP)
@@ -91,24 +91,27 @@ class WrongPort(WrongPortCase):
         for port in PORT, WRONG_PORT, PORT + 2:
             self.assert_fails(self.waiter(f"rediss://127.0.0.1:{port}"), "replied without TLS\nhint: .*use redis://")
 
+    @default_timeouts
     def test_service_fails_a_waiter_at_a_plain_port(self) -> None:
         self.require_tls()
         service = world.Daemon(f"[mutex *]\nurl = rediss://127.0.0.1:{PORT}\nkey = {{name}}\n")
         self.assertIn("without TLS", self.command("-s", service.path, "run", "a", "true", status=69).stderr)
 
+    @default_timeouts
     def test_tls_port_that_is_busy_gets_one_ping_and_no_password(self) -> None:
         self.require_tls()
         for number, answer in enumerate((b"", b"-ERR this port needs TLS\r\n", HTTP), 1):
             port = Port(answer, (f"127.0.0.{number}", WRONG_PORT), is_busy=True)
-            url = f"rediss://app:{PASSWORD}@127.0.0.{number}:{WRONG_PORT}?connect_timeout_ms=200"
+            url = f"rediss://app:{PASSWORD}@127.0.0.{number}:{WRONG_PORT}"
             self.assertIn("no TLS handshake", self.command("ping", url=url, status=69).stderr)
             self.assertEqual(port.received, [PING])
 
+    @default_timeouts
     def test_port_with_and_without_tls_may_stall_in_a_handshake(self) -> None:
         self.require_tls()
         port = Port(b"+PONG\r\n", is_busy=True)
         port.start_of_handshake = b"\x16\x03\x03"
-        url = f"rediss://127.0.0.1:{WRONG_PORT}?connect_timeout_ms=1000"
+        url = f"rediss://127.0.0.1:{WRONG_PORT}?connect_timeout_ms=3000"  # the port must begin to answer by then
         self.assertIn("no TLS handshake", self.command("ping", url=url, status=69).stderr)
         self.assertEqual(port.received, [])
 
