@@ -190,11 +190,11 @@ class Outages(VerdictCase):
 class Exits(VerdictCase):
     """Each job has a container, whose URL daemon is killed as soon as the job has ended."""
 
-    def job(self, name: str, url: str = "") -> Holder:
+    def job(self, name: str, url: str = "", parameters: str = "") -> Holder:
         self.master.until_settled()
         path = f"{os.path.dirname(world.DAEMON)}:{os.environ['PATH']}"
         argv = [*CONTAINER, "sh", "-c", '"$@"; exit', "-", REDMUTEX, "run", name, "--", "sh", "-c", "echo held; cat"]
-        job = Holder(argv, {"PATH": path, "REDMUTEX_URL": f"{url or self.store.url}?key={{name}}"})
+        job = Holder(argv, {"PATH": path, "REDMUTEX_URL": f"{url or self.store.url}?key={{name}}{parameters}"})
         self.addCleanup(job.close)
         job.expect("held")
         return job
@@ -220,8 +220,10 @@ class Exits(VerdictCase):
         self.assertEqual(self.master.ask("EXISTS", "job"), 0)
 
     def test_exit_takes_one_more_wait_but_not_with_a_plain_url(self) -> None:
-        for url, n_waits in ((self.store.url, 1), (f"redis://{self.master.address}", 0)):
-            job = self.job(next(self.names), url)
+        # Without a number, the first WAIT ends after 100 ms, and a replica that is slower gets a second one.
+        patient = f"&wait_replicas=1&command_timeout_ms={WAIT_MS}"
+        for url, parameters, n_waits in ((self.store.url, patient, 1), (f"redis://{self.master.address}", "", 0)):
+            job = self.job(next(self.names), url, parameters)
             self.master.ask("CONFIG", "RESETSTAT")
             self.end_jobs(job)
             self.assertEqual(self.master.n_calls("wait"), n_waits, url)
