@@ -146,6 +146,15 @@ def family_of(pid: int) -> list[int]:
     return family
 
 
+def open_files(pid: int) -> list[str]:
+    """Return what the descriptors of a process refer to. It may close some of them meanwhile."""
+    targets = []
+    for number in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            targets.append(os.readlink(f"/proc/{pid}/fd/{number}"))
+    return targets
+
+
 @contextlib.contextmanager
 def paused(*pids: int) -> Iterator[None]:
     """Keep processes from running, so that they see several steps as one event. Stopped ones stay stopped."""

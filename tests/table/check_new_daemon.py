@@ -3,9 +3,7 @@
 
 from __future__ import annotations
 
-import glob
 import json
-import os
 from typing import Any
 
 from url_case import PORT, PYTHON, URL, Holder, UrlCase, for_clients, key_of, world
@@ -103,8 +101,7 @@ class Module(TwoServers):
         self.ask("select", {"REDMUTEX_URL": self.second_url})
 
     def n_sockets(self) -> int:
-        paths = glob.glob(f"/proc/{self.program.process.pid}/fd/*")
-        return sum("socket:" in os.path.realpath(path) for path in paths)
+        return sum(target.startswith("socket:") for target in world.open_files(self.program.process.pid))
 
     def test_new_locks_follow_the_variable_and_held_ones_stay(self) -> None:
         for name in "abc":

@@ -254,8 +254,7 @@ class Daemon(UrlCase):
         (daemon,) = daemons()
         self.assertEqual(os.readlink(f"/proc/{daemon}/cwd"), "/")
         self.assertEqual(os.getsid(daemon), daemon)
-        for descriptor in glob.glob(f"/proc/{daemon}/fd/*"):
-            with contextlib.suppress(FileNotFoundError):
-                self.assertNotIn(self.redis.directory, os.readlink(descriptor))
+        for target in world.open_files(daemon):
+            self.assertNotIn(self.redis.directory, target)
         with open(f"/proc/{daemon}/environ", "rb") as variables:
             self.assertNotIn(b"SECRET", variables.read())

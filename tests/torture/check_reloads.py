@@ -164,10 +164,7 @@ def has_own_network() -> bool:
 
 def listening_addresses(pid: int) -> list[str]:
     """Return the paths, and the TCP addresses as the kernel writes them."""
-    descriptors = set()
-    for path in Path(f"/proc/{pid}/fd").iterdir():
-        with contextlib.suppress(FileNotFoundError):
-            descriptors.add(os.readlink(path))
+    descriptors = world.open_files(pid)
 
     def rows(table: str, inode_column: int) -> list[list[str]]:
         lines = Path(f"/proc/{pid}/net/{table}").read_text("utf-8", "replace").splitlines()
