@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import socket
+import time
 from pathlib import Path
 
 from url_case import PASSWORD, PORT, URL, WAIT_MS, Holder, UrlCase, environment, for_clients, world
@@ -16,6 +17,8 @@ WRONG_PORT = PORT + 1
 HTTP = b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"
 PING = b"*1\r\n$4\r\nPING\r\n"
 FOR_LONG = f"lock a {10 * WAIT_MS}"
+IMPATIENT = "?connect_timeout_ms=100"
+PATIENCE_S = 3  # with that timeout, for a proxy to find its Redis
 
 
 class Port(Mock):
@@ -39,6 +42,14 @@ class Port(Mock):
                 peer.close()
             else:
                 peer.sendall(self.start_of_handshake)
+
+    def outlast_patience(self, n_attempts: int) -> None:
+        """Return after this many attempts that would fail a call if they were all that the daemon knew."""
+        world.until("the first attempts", lambda: len(self.received) > 1)
+        end = time.monotonic() + PATIENCE_S
+        world.until("the end of the patience", lambda: time.monotonic() > end)
+        n_early = len(self.received)
+        world.until("several attempts", lambda: len(self.received) > n_early + n_attempts)
 
     def end(self) -> None:
         super().end()
@@ -65,7 +76,7 @@ class EachDaemon(WrongPortCase):
     def test_http_port_fails_the_call(self) -> None:
         self.redis.kill()
         Port(HTTP, ("127.0.0.1", PORT))
-        self.assert_fails(self.waiter(URL), "not a Redis server")
+        self.assert_fails(self.waiter(URL + IMPATIENT), "not a Redis server")
 
 
 class WrongPort(WrongPortCase):
@@ -81,7 +92,7 @@ class WrongPort(WrongPortCase):
             f"redis-sentinel://cache.test:{WRONG_PORT}/locks",
             " ".join(f"redis://{address}" for address in addresses),
         ):
-            self.assert_fails(self.waiter(url), "not a Redis server")
+            self.assert_fails(self.waiter(url + IMPATIENT), "not a Redis server")
 
     @default_timeouts
     def test_tls_fails_at_a_plain_port(self) -> None:
@@ -115,13 +126,19 @@ class WrongPort(WrongPortCase):
         self.assertIn("no TLS handshake", self.command("ping", url=url, status=69).stderr)
         self.assertEqual(port.received, [])
 
-    def test_proxy_that_hangs_up_is_a_late_redis(self) -> None:
-        port = Port(b"")
-        holder = self.waiter(f"redis://127.0.0.1:{WRONG_PORT}")
+    def assert_waits_for_redis_after(self, answer: bytes, parameters: str) -> None:
+        port = Port(answer)
+        holder = self.waiter(f"redis://127.0.0.1:{WRONG_PORT}{parameters}")
         world.until("several attempts", lambda: len(port.received) > 3)
         port.end()
         self.server(WRONG_PORT)
         holder.expect("ok")
+
+    def test_proxy_that_hangs_up_is_a_late_redis(self) -> None:
+        self.assert_waits_for_redis_after(b"", "")
+
+    def test_proxy_may_answer_in_http_until_its_redis_has_started(self) -> None:
+        self.assert_waits_for_redis_after(HTTP, f"?connect_timeout_ms={WAIT_MS}")
 
     def test_another_address_of_the_host_may_be_redis(self) -> None:
         Port(HTTP, ("127.0.0.2", PORT))
@@ -133,26 +150,26 @@ class WrongPort(WrongPortCase):
     def test_another_node_of_the_cluster_may_be_late(self) -> None:
         port = Port(HTTP)
         for nodes in (f"127.0.0.1:{WRONG_PORT},127.0.0.1:1", f"127.0.0.1:1,127.0.0.1:{WRONG_PORT}"):
-            job = Holder(["redmutex", "run", "a", "true"], environment(f"redis-cluster://{nodes}"))
+            job = Holder(["redmutex", "run", "a", "true"], environment(f"redis-cluster://{nodes}{IMPATIENT}"))
             self.holders.append(job)
-        world.until("several rounds", lambda: len(port.received) > 6)
+        port.outlast_patience(4)
         self.assertEqual([job.process.poll() for job in self.holders], [None, None])
 
     def test_another_sentinel_may_be_late(self) -> None:
         port = Port(HTTP)
-        holder = self.waiter(f"redis-sentinel://127.0.0.1:{WRONG_PORT},127.0.0.1:26379/locks")
-        world.until("several attempts", lambda: len(port.received) > 4)
+        holder = self.waiter(f"redis-sentinel://127.0.0.1:{WRONG_PORT},127.0.0.1:26379/locks{IMPATIENT}")
+        port.outlast_patience(2)
         world.Sentinel("port 26379", "bind 127.0.0.1", f"sentinel monitor locks 127.0.0.1 {PORT} 1")
         holder.expect("ok")
 
     def test_port_that_has_served_is_in_an_outage(self) -> None:
-        holder = self.holder(client="python")
+        holder = self.holder(URL + IMPATIENT, client="python")
         holder.lock("b")
         holder.release()
         self.redis.kill()
         port = Port(HTTP, ("127.0.0.1", PORT))
         holder.send(FOR_LONG)
-        world.until("several attempts", lambda: len(port.received) > 3)
+        port.outlast_patience(2)
         port.end()
         self.redis.start()
         holder.expect("ok")

@@ -184,6 +184,19 @@ static void conn_note_foreign(struct conn *conn)
 	conn->lasting = !conn->established_us && conn->n_foreign >= n_addresses * conn->n_hosts;
 }
 
+/* Some proxies answer in HTTP until their Redis has started, so give that some time. */
+static void conn_note_protocol_error(struct conn *conn)
+{
+	constexpr int64_t N_TIMEOUTS = 30;
+	const int64_t now_us = clock_now_us(conn->env->clock);
+
+	conn_note_foreign(conn);
+	if (!conn->first_foreign_us)
+		conn->first_foreign_us = now_us;
+	if (now_us - conn->first_foreign_us < N_TIMEOUTS * conn->timeout_ms * MS_US)
+		conn->lasting = false;
+}
+
 void conn_fail_without_tls(struct conn *conn)
 {
 	conn_note_foreign(conn);
@@ -197,7 +210,7 @@ static void conn_fail_by_context(struct conn *conn)
 	const bool reset = context->err == REDIS_ERR_IO && is_reset(errno);
 
 	if (context->err == REDIS_ERR_PROTOCOL)
-		conn_note_foreign(conn);
+		conn_note_protocol_error(conn);
 	if (conn->n_elements > REPLY_ELEMENTS_MAX)
 		conn_fail(conn, "reply too large (over %d elements)", REPLY_ELEMENTS_MAX);
 	else if (context->err == REDIS_ERR_EOF || reset)

@@ -124,7 +124,8 @@ struct conn {
 	/* How many attempts in a row have met another protocol, and whether this one has. */
 	size_t n_foreign;
 	bool is_foreign;
-	size_t n_hosts;	 /* set by the owner if it tries several hosts in turn */
+	int64_t first_foreign_us; /* when a reply was first not in Redis's protocol; 0: never */
+	size_t n_hosts;		  /* set by the owner if it tries several hosts in turn */
 	bool masks_host; /* set by the owner: a server has named the host, so it may be a secret */
 	bool lasting;	 /* read in closed(): the failure lasts until an administrator acts */
 	bool has_skipped_all; /* read in closed(): skips() has left no address to try */
