@@ -180,7 +180,8 @@ extended_tests = \
 	tests/url/check_login.py \
 	tests/url/check_releases.py \
 	tests/url/check_rivals.py \
-	tests/url/check_tools.py
+	tests/url/check_tools.py \
+	tests/url/check_wrong_port.py
 
 # scripts/test builds only the selected programs, and the check_PROGRAMS that these variables name for them.
 tests_client_check_service_runs = tests/client/event_service
