@@ -18,6 +18,7 @@ enum { N_KEYS = 4, ROUND_TRIP_US = 1000, TIMEOUT_MS = 60000 };
 #define DONE ":0\r\n"
 #define ONE_REPLICA ":1\r\n"
 #define NO_REPLICA ":0\r\n"
+#define DEMOTED "-READONLY You can't write against a read only replica.\r\n"
 
 static struct store_fixture fixture;
 static struct fake_redis fake;
@@ -301,6 +302,51 @@ START_TEST(lost_connection_leaves_all_batches_unknown)
 }
 END_TEST
 
+/* Submits a release that waits for the replicas, as GOODBYE does. */
+static void repeat_release(void)
+{
+	answer_init(&answers[0], STORE_RELEASE, &keys[0], 'a');
+	answers[0].op.release.awaits_replicas = true;
+	fixture_submit(&fixture, &answers[0]);
+	settle();
+	expect_commands("oW");
+}
+
+START_TEST(replica_that_only_lags_puts_no_release_in_doubt)
+{
+	repeat_release();
+	reply(DONE);
+	test_now_us += TIMEOUT_MS * MS_US / 2;
+	reply(NO_REPLICA);
+	expect_commands("I");
+	reply(info_reply());
+	expect_answers("+");
+}
+END_TEST
+
+START_TEST(release_is_in_doubt_without_time_to_count_the_replicas)
+{
+	repeat_release();
+	reply(DONE);
+	test_now_us += TIMEOUT_MS * MS_US - 1;
+	reply(NO_REPLICA);
+	expect_answers("?");
+}
+END_TEST
+
+START_TEST(release_is_in_doubt_at_a_master_that_is_being_left)
+{
+	repeat_release();
+	submit(1, STORE_RELEASE);
+	expect_commands("o");
+	reply(DONE NO_REPLICA DEMOTED);
+	expect_commands("I");
+	is_greeted = false;
+	reply(info_reply());
+	expect_answers("?");
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_pipeline");
@@ -319,6 +365,9 @@ int main(void)
 	tcase_add_test(tcase, nothing_follows_a_wait_whose_locks_are_near_their_deadline);
 	tcase_add_test(tcase, nothing_follows_a_wait_with_a_count_of_the_replicas);
 	tcase_add_test(tcase, lost_connection_leaves_all_batches_unknown);
+	tcase_add_test(tcase, replica_that_only_lags_puts_no_release_in_doubt);
+	tcase_add_test(tcase, release_is_in_doubt_without_time_to_count_the_replicas);
+	tcase_add_test(tcase, release_is_in_doubt_at_a_master_that_is_being_left);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

@@ -219,7 +219,10 @@ bool confirmation_take(struct confirmation *confirmation, const redisReply *repl
 	replicas_describe_shortfall(replicas, confirmation->n_confirmed, confirmation->n_required,
 				    confirmation->failure);
 	confirmation->outcome.failure = confirmation->failure;
-	confirmation->outcome.is_lag = replicas->census.counts.n_listed >= confirmation->n_required;
+	/* An earlier census may list a replica that has been promoted since. */
+	if (answered == CONFIRM_INFO && facts->is_current)
+		confirmation->outcome.is_lag =
+			replicas->census.counts.n_listed >= confirmation->n_required;
 	return true;
 }
 
