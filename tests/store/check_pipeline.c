@@ -347,6 +347,15 @@ START_TEST(release_is_in_doubt_at_a_master_that_is_being_left)
 }
 END_TEST
 
+START_TEST(store_that_leaves_its_master_is_not_down_yet)
+{
+	submit(0, STORE_RELEASE);
+	reply(DEMOTED);
+	ck_assert(!redis_is_up(fixture.store));
+	ck_assert(!store_is_down(fixture.store));
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_pipeline");
@@ -368,6 +377,7 @@ int main(void)
 	tcase_add_test(tcase, replica_that_only_lags_puts_no_release_in_doubt);
 	tcase_add_test(tcase, release_is_in_doubt_without_time_to_count_the_replicas);
 	tcase_add_test(tcase, release_is_in_doubt_at_a_master_that_is_being_left);
+	tcase_add_test(tcase, store_that_leaves_its_master_is_not_down_yet);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

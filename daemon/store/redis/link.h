@@ -178,6 +178,7 @@ struct link {
 	int64_t probe_publish_us; /* when to test PUBLISH (again); CLOCK_NEVER: it works */
 	int64_t probe_loss_us;	  /* the same for the loss channel */
 	bool failed;		  /* the connection has failed since the link was last up */
+	bool has_left;		  /* the last failure only ended a drain; no attempt has failed */
 	bool hung;		  /* the last command timed out, and no reply has come since */
 	bool greets_briefly;	  /* the next connection uses handshake_resume() */
 	bool resumes;		  /* the server closed an idle connection; the link reconnects */
