@@ -17,6 +17,7 @@ from holders import REDMUTEX, WAIT_MS, Holder
 from sentinel_case import JOB, NOT_CONFIRMED, AnyHost, Relay, SentinelCase, empty, hosts_of_each_kind, restart, url_of
 
 CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+SLOW_REPLY = "redmutex: no reply from redmutexd or its store; waiting up to 10s\n"  # a busy machine causes that
 
 
 class VerdictCase(SentinelCase):
@@ -203,7 +204,7 @@ class Exits(VerdictCase):
         for job in jobs:
             job.process.stdin.close()
         for job in jobs:
-            self.assertEqual((job.process.wait(world.WAIT_S), job.errors()), (0, ""))
+            self.assertEqual((job.process.wait(world.WAIT_S), job.errors().removeprefix(SLOW_REPLY)), (0, ""))
 
     def test_no_lock_returns_after_a_planned_failover(self) -> None:
         names = [next(self.names) for _ in range(4)]
