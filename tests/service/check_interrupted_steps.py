@@ -112,6 +112,28 @@ class PlainRun(SuCase):
         self.assert_exits(self.first, 0)
         self.assertEqual((self.is_held("a"), self.lives("b")), (False, True))
 
+    def start_server_that_signals(self, launcher: str, rest: str) -> None:
+        """The shell of su waits until the server reports that it is ready, as Xvfb does."""
+        Path("ready").write_text("kill -USR1 $1; exec ./server b")
+        script = f"trap : USR1; {{ ./step a; exec {launcher} sh ready $$; }} & wait; {rest}"
+        self.run_job("-c", f"su -s /bin/bash alice -c '{script}'; true")
+        self.await_searches()
+        os.write(self.gate, b"\n")
+        self.pid_of("b")
+
+    def test_server_is_spared_if_it_makes_a_session_while_its_parent_waits(self) -> None:
+        self.start_server_that_signals("setsid", "true")
+        self.assert_exits(self.first, 0)
+        self.assertEqual((self.is_held("a"), self.lives("b")), (False, True))
+
+    def test_server_is_spared_if_its_parent_continues_after_a_wait(self) -> None:
+        self.start_server_that_signals("", "./step c; true")
+        self.pid_of("c")
+        self.await_searches()
+        self.open_gate()
+        self.assert_exits(self.first, 0)
+        self.assertEqual((self.is_held("a"), self.lives("b")), (False, True))
+
     def test_sigkill_to_a_launcher_below_a_shell(self) -> None:
         self.run_job("-c", "timeout 4h setsid -fw ./step a; exit")
         self.await_searches()

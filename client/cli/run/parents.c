@@ -26,6 +26,7 @@ enum relation { RELATION_AWAITED, RELATION_LAUNCHED };
 static struct note {
 	pid_t pid; /* 0: the note is unused */
 	unsigned long long start;
+	pid_t session; /* the note ends when the process makes a new one */
 	pid_t parent;
 	enum relation relation;
 	struct children siblings; /* the parent may have waited for any of these instead */
@@ -36,7 +37,8 @@ static struct note {
 static struct note *find_note(const struct process *process)
 {
 	for (struct note *note = notes; note < notes + NOTES_MAX; note++)
-		if (note->pid == process->pid && note->start == process->start)
+		if (note->pid == process->pid && note->start == process->start &&
+		    note->session == process->session)
 			return note;
 	return NULL;
 }
@@ -57,7 +59,16 @@ static void add_note(const struct process *child, enum relation relation,
 	if (note == NULL)
 		note = find_unused_note();
 	if (note != NULL)
-		*note = (struct note){child->pid, child->start, child->parent, relation, *siblings};
+		*note = (struct note){child->pid,    child->start, child->session,
+				      child->parent, relation,	   *siblings};
+}
+
+static void drop_note(const struct process *process)
+{
+	struct note *note = find_note(process);
+
+	if (note != NULL)
+		*note = (struct note){0};
 }
 
 void parents_note_reaped(pid_t pid)
@@ -151,7 +162,9 @@ static void watch_child(struct watched *child, const struct watched *parent,
 	if (is_shell_of_su) {
 		add_note(process, RELATION_AWAITED, &(struct children){.n = 0});
 	} else if (child->is_in_session_of_su) {
-		if (is_youngest && is_waiting(process->parent, siblings))
+		if (!is_youngest) /* the parent has continued, as after a signal that it traps */
+			drop_note(process);
+		else if (is_waiting(process->parent, siblings))
 			add_note(process, RELATION_AWAITED, siblings);
 	} else if (is_leader && (process->parent == command || is_shell(process->parent))) {
 		if (!is_youngest || !is_waiting(process->parent, siblings))
