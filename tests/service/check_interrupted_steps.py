@@ -209,3 +209,20 @@ class PlainRun(SuCase):
         self.first.send("")
         self.assert_exits(self.first, 143)
         self.assertEqual((self.is_held("a"), self.lives("a")), (False, True))
+
+    def test_worker_keeps_the_lock_if_its_launcher_did_not_wait_all_the_time(self) -> None:
+        Path("launcher").write_text(
+            "import signal, subprocess\n"
+            "signal.signal(signal.SIGTERM, lambda *_: (print('cleaning up', flush=True), input(), exit(143)))\n"
+            "worker = subprocess.Popen(['./step', 'a'], start_new_session=True)\n"
+            "input(); print('waiting', flush=True); worker.wait()"
+        )
+        self.run_job("python3", "launcher")
+        self.await_searches()
+        self.assertEqual(self.first.ask(""), "waiting")
+        self.await_searches()
+        self.first.process.terminate()
+        self.first.expect("cleaning up")
+        self.await_searches()
+        self.first.send("")
+        self.assert_step_keeps_the_lock(143)

@@ -21,7 +21,11 @@ struct children {
 	size_t n;
 };
 
-enum relation { RELATION_AWAITED, RELATION_LAUNCHED };
+enum relation {
+	RELATION_AWAITED,  /* in a session of su */
+	RELATION_LAUNCHED, /* a leader for which its parent has never been seen waiting */
+	RELATION_WORKER,   /* any other leader */
+};
 
 static struct note {
 	pid_t pid; /* 0: the note is unused */
@@ -167,7 +171,9 @@ static void watch_child(struct watched *child, const struct watched *parent,
 		else if (is_waiting(process->parent, siblings))
 			add_note(process, RELATION_AWAITED, siblings);
 	} else if (is_leader && (process->parent == command || is_shell(process->parent))) {
-		if (!is_youngest || !is_waiting(process->parent, siblings))
+		if (is_youngest && is_waiting(process->parent, siblings))
+			add_note(process, RELATION_WORKER, siblings);
+		else if (find_note(process) == NULL)
 			add_note(process, RELATION_LAUNCHED, siblings);
 	}
 }
