@@ -203,12 +203,16 @@ class PlainRun(SuCase):
 
     def test_server_is_spared_if_the_command_exits_with_the_status_of_a_signal(self) -> None:
         """A Java program, such as the client of a build server, answers SIGTERM like that."""
-        start = "subprocess.Popen(['./server', 'a'], start_new_session=True)"
-        self.run_job("python3", "-c", f"import subprocess; {start}; input(); raise SystemExit(143)")
-        self.await_searches()
-        self.first.send("")
-        self.assert_exits(self.first, 143)
-        self.assertEqual((self.is_held("a"), self.lives("a")), (False, True))
+        for server, call in ("a", "start()"), (
+            "b",
+            "thread = threading.Thread(target=start); thread.start(); thread.join()",
+        ):
+            start = f"def start(): subprocess.Popen(['./server', '{server}'], start_new_session=True); input()"
+            self.run_job("python3", "-c", f"import subprocess, threading\n{start}\n{call}; exit(143)", steps=server)
+            self.await_searches()
+            self.first.send("")
+            self.assert_exits(self.first, 143)
+            self.assertEqual((self.is_held("a"), self.lives(server)), (False, True))
 
     def test_worker_keeps_the_lock_if_its_launcher_did_not_wait_all_the_time(self) -> None:
         Path("launcher").write_text(

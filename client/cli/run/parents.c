@@ -3,6 +3,7 @@
 
 #include "client/cli/run/parents.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <signal.h>
@@ -13,10 +14,11 @@
 #include "client/cli/run/sessions.h"
 #include "client/cli/text.h"
 
-enum { WATCHED_MAX = 64, NOTES_MAX = 32, CHILDREN_MAX = 16 };
+enum { WATCHED_MAX = 64, THREADS_MAX = 64, NOTES_MAX = 32, CHILDREN_MAX = 16 };
 
-/* The children of a process's first thread, oldest first. */
+/* The children of a thread, oldest first. */
 struct children {
+	pid_t thread;
 	pid_t pids[CHILDREN_MAX];
 	size_t n;
 };
@@ -107,28 +109,28 @@ bool parents_was_launched(const struct process *process)
 
 /* ---- what a parent does ---- */
 
-static struct children children_of(pid_t pid)
+static struct children children_of(pid_t thread)
 {
-	struct children children = {.n = 0};
+	struct children children = {.thread = thread};
 	char list[CHILDREN_MAX * sizeof("4194304 ")], *at = list;
 	pid_t child;
 
-	process_file(pid, text_of("task/%d/children", (int)pid).s, list, sizeof(list));
+	process_file(thread, text_of("task/%d/children", (int)thread).s, list, sizeof(list));
 	while (children.n < CHILDREN_MAX && (child = (pid_t)strtol(at, &at, 10)) > 0)
 		children.pids[children.n++] = child;
 	return children;
 }
 
-/* True if the process sleeps in wait(2), and these are still all its children. */
-static bool is_waiting(pid_t pid, const struct children *children)
+/* True if their thread sleeps in wait(2), and these are still all its children. */
+static bool is_waiting(const struct children *children)
 {
 	char function[16];
 	struct children now;
 
-	process_file(pid, "wchan", function, sizeof(function));
+	process_file(children->thread, "wchan", function, sizeof(function));
 	if (strcmp(function, "do_wait") != 0)
 		return false;
-	now = children_of(pid);
+	now = children_of(children->thread);
 	return now.n < CHILDREN_MAX && now.n == children->n &&
 	       memcmp(now.pids, children->pids, now.n * sizeof(*now.pids)) == 0;
 }
@@ -153,7 +155,7 @@ struct watched {
 	bool is_in_session_of_su;
 };
 
-/* Takes a note if @child needs one. @siblings: all children of @parent */
+/* Takes a note if @child needs one. @siblings: all children of its thread in @parent */
 static void watch_child(struct watched *child, const struct watched *parent,
 			const struct children *siblings, pid_t command)
 {
@@ -168,34 +170,63 @@ static void watch_child(struct watched *child, const struct watched *parent,
 	} else if (child->is_in_session_of_su) {
 		if (!is_youngest) /* the parent has continued, as after a signal that it traps */
 			drop_note(process);
-		else if (is_waiting(process->parent, siblings))
+		else if (is_waiting(siblings))
 			add_note(process, RELATION_AWAITED, siblings);
 	} else if (is_leader && (process->parent == command || is_shell(process->parent))) {
-		if (is_youngest && is_waiting(process->parent, siblings))
+		if (is_youngest && is_waiting(siblings))
 			add_note(process, RELATION_WORKER, siblings);
 		else if (find_note(process) == NULL)
 			add_note(process, RELATION_LAUNCHED, siblings);
 	}
 }
 
+struct search {
+	pid_t command;
+	bool (*is_exempt)(pid_t pid);
+	struct watched watched[WATCHED_MAX];
+	size_t n;
+};
+
+static void watch_thread(struct search *search, const struct watched *parent, pid_t thread)
+{
+	const struct children children = children_of(thread);
+
+	for (size_t i = 0; i < children.n && search->n < WATCHED_MAX; i++) {
+		struct watched *child = &search->watched[search->n];
+
+		if (search->is_exempt(children.pids[i]) ||
+		    !process_read(children.pids[i], &child->process) ||
+		    child->process.parent != parent->process.pid)
+			continue;
+		watch_child(child, parent, &children, search->command);
+		search->n++;
+	}
+}
+
+/* Java never starts a process in its first thread, and Go may not. */
+static void watch_oldest_threads(struct search *search, const struct watched *parent)
+{
+	DIR *threads = opendir(text_of("/proc/%d/task", (int)parent->process.pid).s);
+	const struct dirent *entry;
+
+	if (threads == NULL)
+		return;
+	for (int n = 0; n < THREADS_MAX && (entry = readdir(threads)) != NULL; n++)
+		if (entry->d_name[0] != '.')
+			watch_thread(search, parent, atoi(entry->d_name));
+	closedir(threads);
+}
+
 void parents_watch(pid_t command, bool (*is_exempt)(pid_t pid))
 {
-	struct watched watched[WATCHED_MAX] = {{.process.pid = getpid()}};
-	size_t n = 1;
+	struct search search = {command, is_exempt, .watched = {{.process.pid = getpid()}}, .n = 1};
 
-	for (const struct watched *parent = watched; parent < watched + n && n < WATCHED_MAX;
-	     parent++) {
-		const struct children children = children_of(parent->process.pid);
+	for (size_t i = 0; i < search.n && search.n < WATCHED_MAX; i++) {
+		const struct watched *parent = &search.watched[i];
 
-		for (size_t i = 0; i < children.n && n < WATCHED_MAX; i++) {
-			struct watched *child = &watched[n];
-
-			if (is_exempt(children.pids[i]) ||
-			    !process_read(children.pids[i], &child->process) ||
-			    child->process.parent != parent->process.pid)
-				continue;
-			watch_child(child, parent, &children, command);
-			n++;
-		}
+		if (parent->process.pid == command)
+			watch_oldest_threads(&search, parent);
+		else
+			watch_thread(&search, parent, parent->process.pid);
 	}
 }
