@@ -31,6 +31,7 @@ struct redmutex_simple {
  * it is released, so a thread that asks for it again would wait for itself.
  */
 static thread_local struct {
+	pid_t pid; /* a forked child must wait for its parent, which may still be working */
 	char name[PROTO_NAME_MAX + 1];
 	char token[sizeof(((struct redmutex_lock *)NULL)->lock)];
 } last_lost;
@@ -43,6 +44,7 @@ static void note_loss(struct redmutex_simple *simple)
 		return;
 	loss = rm_lease_find_lost(simple->rm, simple->lock.lock);
 	if (loss != NULL && strcmp(loss->reason, "replaced") == 0) {
+		last_lost.pid = simple->rm->pid;
 		strcpy(last_lost.name, simple->name);
 		strcpy(last_lost.token, simple->lock.lock);
 	}
@@ -98,9 +100,9 @@ static int simple_acquire(struct redmutex_simple *simple, int64_t wait_ms)
 	error = simple_connect(simple, wait_ms);
 	if (error < 0)
 		return error;
-	if (last_lost.token[0] != '\0' && strcmp(last_lost.name, simple->name) == 0) {
+	if (last_lost.pid == simple->rm->pid && strcmp(last_lost.name, simple->name) == 0) {
 		redmutex_release_nowait(simple->rm, simple->name, last_lost.token);
-		last_lost.token[0] = '\0';
+		last_lost.pid = 0;
 	}
 	return redmutex_acquire(simple->rm, simple->name, &options, &simple->lock);
 }
@@ -170,7 +172,7 @@ static void release_lost(struct redmutex_simple *simple)
 		return;
 	rm_release_if_kept(simple->rm, simple->lock.lock);
 	if (strcmp(last_lost.token, simple->lock.lock) == 0)
-		last_lost.token[0] = '\0';
+		last_lost.pid = 0;
 	rm_leave(simple->rm);
 }
 

@@ -197,15 +197,24 @@ class Repeats(HolderCase):
 
 @for_clients(["c"])
 class SimpleLocks(ForgottenCase):
-    def test_program_that_asks_again_without_unlocking_does_not_wait_for_itself(self) -> None:
+    def holder_of_lost_lock(self) -> Holder:
         holder = Holder([f"{world.BUILD}/tests/table/simple_holder"], self.client_environment())
         self.holders.append(holder)
         self.assertRegex(holder.ask("lock a 60000"), "^ok")
         self.token = self.redis.ask("GET", KEY).decode()
         self.lose()
         world.until("the loss", lambda: holder.ask("check").startswith("error"))
+        return holder
+
+    def test_program_that_asks_again_without_unlocking_does_not_wait_for_itself(self) -> None:
+        holder = self.holder_of_lost_lock()
         self.command("run", "-n", "a", "true", url=OTHER_HOST, status=1)
         self.assertRegex(holder.ask("lock a -1"), "^ok")
+
+    def test_forked_child_does_not_release_the_lock_of_its_parent(self) -> None:
+        holder = self.holder_of_lost_lock()
+        self.assertRegex(holder.ask("child locks a 500"), "^error")
+        self.command("run", "-n", "a", "true", url=OTHER_HOST, status=1)
 
 
 @for_clients(["script"])

@@ -37,15 +37,28 @@ static int lock_in_scope(const char *name)
 	return redmutex_simple_lock(&lock, name, 0);
 }
 
-/* Return: the result of the child's unlock. */
-static int unlock_in_child(redmutex_simple_t **lock)
+static int await_result_of_child(void)
 {
 	int status;
 
-	if (fork() == 0)
-		exit(-unlock(lock));
 	wait(&status);
 	return WIFEXITED(status) ? -WEXITSTATUS(status) : REDMUTEX_EINTERNAL;
+}
+
+static int unlock_in_child(redmutex_simple_t **lock)
+{
+	if (fork() == 0)
+		exit(-unlock(lock));
+	return await_result_of_child();
+}
+
+static int lock_in_child(const char *name, int64_t wait_ms)
+{
+	redmutex_simple_t *lock;
+
+	if (fork() == 0)
+		exit(-redmutex_simple_lock(&lock, name, wait_ms));
+	return await_result_of_child();
 }
 
 static void report_sigterm(int)
@@ -73,6 +86,8 @@ static int handle_line(redmutex_simple_t **lock, const char *line)
 
 	if (sscanf(line, "lock %255s %lld", word, &number) == 2)
 		return redmutex_simple_lock(lock, word, number);
+	if (sscanf(line, "child locks %255s %lld", word, &number) == 2)
+		return lock_in_child(word, number);
 	if (sscanf(line, "scope %255s", word) == 1)
 		return lock_in_scope(word);
 	if (sscanf(line, "setuid %lld", &number) == 1)
