@@ -108,10 +108,10 @@ class Splits(VerdictCase):
         self.cut([self.master, emptied, informed], [self.replica, *far], resets=True)
         empty(emptied, self.master)
         world.until("its neighbour", lambda: self.store.about(emptied)[b"num-other-sentinels"] == b"1")
-        balancer.use_for_new_connections(emptied, informed)
+        balancer.use_for_new_connections(emptied)
         while "it knows too few other sentinels" not in host.log_text():
             self.assert_grants_nothing(host)
-        self.assert_grants_nothing(host)
+        self.assert_grants_nothing(host, wait_s=16)  # a search without steps ends after 10 s
 
 
 class TwoReplicas(VerdictCase):

@@ -335,6 +335,7 @@ static bool sentinel_doubts(struct sentinel_peer *peer, const struct opinion *an
 
 	/* In a split, the search must not end at a sentinel that has forgotten the other side. */
 	if (sentinel_is_searching(sentinel) && answer->n_sentinels < SENTINELS_MIN) {
+		sentinel->search.last_step_us = sentinel_now_us(sentinel);
 		*why = "it knows too few other sentinels";
 		return true;
 	}
