@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 """On macOS or Windows: installs both libraries, and runs the tests of an application in other_system/ with them.
 
-Usage: check_other_system.py [PIP-SOURCE NPM-SOURCE]   (default: the git URL of this clone)
+It installs from $INSTALL_FROM, or else from the git URL of this clone.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
-PIP_SOURCE, NPM_SOURCE = sys.argv[1:] or [f"git+{TOP.as_uri()}"] * 2
+SOURCE = os.environ.get("INSTALL_FROM", f"git+{TOP.as_uri()}")
 
 
 @unittest.skipIf(sys.platform == "linux", "this test is for other systems; check_windows.py runs it under Wine")
@@ -35,15 +35,15 @@ class OtherSystem(unittest.TestCase):
     def test_python(self) -> None:
         python = str(self.directory / "venv" / ("Scripts" if os.name == "nt" else "bin") / "python")
         self.succeeds(sys.executable, "-m", "venv", "venv")
-        self.succeeds(python, "-m", "pip", "install", "--no-index", PIP_SOURCE)
+        self.succeeds(python, "-m", "pip", "install", "--no-index", SOURCE)
         self.succeeds(python, "application.py")
         self.succeeds(python, "-B", str(TOP / "tests/python/check_memory.py"))
 
     def test_node(self) -> None:
         (self.directory / "package.json").write_text("{}")
-        self.succeeds("npm", "install", "--no-audit", "--install-links", "--allow-git=root", NPM_SOURCE)
+        self.succeeds("npm", "install", "--no-audit", "--install-links", "--allow-git=root", SOURCE)
         self.succeeds("node", "application.mjs")
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1], verbosity=2)
+    unittest.main(verbosity=2)

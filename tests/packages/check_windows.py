@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Runs check_other_system.py with Python and Node.js for Windows, under Wine. Run it like check_packages.py."""
+"""Runs check_other_system.py with Python for Windows, under Wine. Run it like check_packages.py.
+
+Only the hosted workflow tests Node.js on Windows, since not every mirror of conda-forge has version 26 for it.
+"""
 
 from __future__ import annotations
 
-import os
+from pathlib import Path
 
 import tools
 import world
@@ -11,7 +14,7 @@ from project import PACKAGES, Project, commit_source
 
 tools.require("wine")
 # Python 3.12 calls CopyFile2(), which the Wine of Debian 12 lacks.
-WINDOWS = tools.from_conda("windows", "--platform=win-64", "python=3.11", "nodejs=26")
+WINDOWS = tools.from_conda("windows", "--platform=win-64", "python=3.11")
 
 
 def setUpModule() -> None:
@@ -24,12 +27,12 @@ class Windows(Project):
         self.environment.update(WINEDEBUG="-all", WINEPATH=f"Z:{WINDOWS}".replace("/", "\\"))
         self.output_of(f"git clone {commit_source()} clone && wine winecfg -v win10")
 
-    def check_installation(self, *sources: os.PathLike[str]) -> None:
-        arguments = " ".join(f"Z:{source}" for source in sources)
-        self.output_of(f"wine {WINDOWS}/python.exe clone/tests/packages/check_other_system.py {arguments}")
+    def check_installation(self, source: Path) -> None:
+        test = "clone/tests/packages/check_other_system.py OtherSystem.test_python"
+        self.output_of(f"wine {WINDOWS}/python.exe {test}", INSTALL_FROM=f"Z:{source}")
 
     def test_the_source_installs_without_a_shell_or_a_compiler(self) -> None:
-        self.check_installation(self.directory / "clone", self.directory / "clone")
+        self.check_installation(self.directory / "clone")
 
-    def test_the_pure_wheel_and_the_npm_package_install(self) -> None:
-        self.check_installation(*PACKAGES.glob("wheel/*-any.whl"), *PACKAGES.glob("npm/*.tgz"))
+    def test_the_pure_wheel_installs(self) -> None:
+        self.check_installation(*PACKAGES.glob("wheel/*-any.whl"))
