@@ -499,6 +499,7 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 		 bool same)
 {
 	if (same) {
+		oracle_found(server->world, call->daemon, call->value);
 		server_remove(server, call->key, REMOVED_REPLACED, server->world->now_us);
 		server_set(server, call->key, call->next, call->ttl_ms, false);
 		remove_announcement(call, key);
