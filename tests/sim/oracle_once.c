@@ -123,11 +123,17 @@ static bool is_done_for(const struct sim_request *request)
 	return !period || period == world->server.keys[request->key].mark.period;
 }
 
-/* A quorum refuses as soon as a grant is impossible, so one server without the mark can hide it. */
-static bool is_marked_everywhere(const struct sim_request *request)
+/*
+ * A quorum refuses as soon as a grant is impossible, so one server without the mark can hide it. So
+ * can another host's turn, during which the advisor does not look at the key.
+ */
+static bool must_see_mark(const struct sim_request *request)
 {
 	const struct world *world = request->daemon->world;
 
+	if (world->traits.n_nodes &&
+	    world->server.keys[request->key].last_deferred_us >= request->arrived_us)
+		return false;
 	for (int i = 0; i < world->traits.n_nodes; i++) {
 		const struct sim_key *key = &world->nodes[i].keys[request->key];
 
@@ -151,7 +157,7 @@ void oracle_once_answered(const struct sim_request *request)
 	if (outcome == OUTCOME_OK && request->done_until_us && !request->was)
 		mark->until_us = request->done_until_us;
 	if (outcome == OUTCOME_ALREADY_LOCKED && is_later_try && world->traits.faultless &&
-	    is_done_for(request) && is_marked_everywhere(request))
+	    is_done_for(request) && must_see_mark(request))
 		world_fail(world, "d%d: %s was refused as locked and was done",
 			   request->daemon->index, mutex_word(request->mutex));
 }
