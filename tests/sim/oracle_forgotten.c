@@ -161,6 +161,8 @@ static void check_end(struct sim_work *work, const struct lock *lock)
 	struct daemon *daemon = work->daemon;
 	struct world *world = daemon->world;
 	const struct sim_key *key = &world->server.keys[work->at_key];
+	/* While a lost command may still arrive, the holder's lease ends before the key does. */
+	const int64_t expiry_us = lock->lease.from_us + lock->lease.ttl_us;
 
 	if (work->ended_us && world->now_us > work->ended_us + ENDED_US &&
 	    oracle_is_clear(daemon, ENDED_US) && !oracle_find(world, work->token))
@@ -169,9 +171,8 @@ static void check_end(struct sim_work *work, const struct lock *lock)
 	if (!lock->renew && !lock_claim(lock)->internal && key_is(key, work->value) &&
 	    work->was_restored && !world->traits.slow && !world->traits.cut &&
 	    !world->traits.freezes && !strings_have(&world->left, work->value) &&
-	    key->expire_ms * MS >
-		    server_us(&world->server, daemon_true_us(daemon, work->lease_end_us)) +
-			    lock->lease.ttl_us / 25 + 100 * MS)
+	    key->expire_ms * MS > server_us(&world->server, daemon_true_us(daemon, expiry_us)) +
+					  lock->lease.ttl_us / 25 + 100 * MS)
 		world_fail(world, "d%d: the key of the forgotten lock %.6s outlasts its lease",
 			   daemon->index, work->token);
 }
