@@ -79,6 +79,8 @@ void oracle_check_margin(const struct sim_lock *held);
 void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);
 void oracle_check_listening(struct daemon *daemon);
+/* If a hung daemon still listens for an expired lock, the next holder gets a grace period. */
+void oracle_expired(struct world *world, int index);
 void oracle_loss_reported(const struct sim_lock *held);
 /* No lock is granted while a listening holder stops, after a flush or a BREAK. */
 void oracle_check_overlap(const struct sim_lock *held);
