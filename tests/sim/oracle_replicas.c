@@ -66,7 +66,8 @@ void oracle_check_turn_used(struct daemon *daemon, const struct store_op *op, in
 	const int64_t since_us = local_now(daemon) - daemon_local_us(daemon, given_up_us);
 
 	/* Waiters that return after a restart keep the time of their first arrival. */
-	if (!given_up_us || daemon->world->traits.resumes)
+	if (!given_up_us || daemon->world->traits.resumes ||
+	    (daemon->world->nested && daemon->started_us > given_up_us))
 		return;
 	if (op->queuing.waited_us > since_us + daemon->base->round_trip_us + MS)
 		world_fail(daemon->world,
