@@ -48,6 +48,7 @@ void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int ke
 		if (op->verb == STORE_ACQUIRE && op->is_unreplicated &&
 		    oracle_may_be_in_grace(daemon, key, op->value))
 			continue;
+		request->has_lacked_replicas |= op->is_unreplicated;
 		if (is_attempt)
 			request->outage_end_us = outage_end_us(&daemon->world->server, op);
 		else if (op->status == STORE_REFUSED && op->written)
@@ -55,12 +56,14 @@ void oracle_note_outage(struct daemon *daemon, const struct store_op *op, int ke
 	}
 }
 
-static bool has_outage(const struct world *world)
+/* A daemon learns of missing replicas only from a command of its own. */
+static bool has_outage(const struct sim_request *request)
 {
+	const struct world *world = request->daemon->world;
 	const struct sim_server *server = &world->server;
 
 	return server->state != SERVER_UP || world->now_us < server->refuse_until_us ||
-	       world->now_us < server->replicas_back_us;
+	       (request->has_lacked_replicas && world->now_us < server->replicas_back_us);
 }
 
 /* A waiter whose own attempt has failed is not told "locked" while that outage lasts. */
@@ -72,7 +75,7 @@ static void check_outage_reported(const struct sim_request *request)
 	if (world->calm || request->was)
 		return;
 	/* A shorter outage may have replaced the one that the request has met. */
-	if (world->now_us < request->outage_end_us && has_outage(world))
+	if (world->now_us < request->outage_end_us && has_outage(request))
 		world_fail(world, "d%d: %s was refused as locked during an outage",
 			   request->daemon->index, mutex_word(request->mutex));
 }
