@@ -6,6 +6,7 @@ from __future__ import annotations
 import itertools
 import json
 import re
+import subprocess
 import time
 import unittest
 from pathlib import Path
@@ -15,6 +16,7 @@ from typing import Any
 import machines
 import stores
 import world
+from holders import REDMUTEX
 from sentinel_case import IS_APART, AnyHost, Host, hosts_of_each_kind, restart, restart_slowly
 from timeouts import default_timeouts
 
@@ -97,7 +99,8 @@ class ClusterCase(NetworkCase):
         world.until("a lag", lambda: int(re.findall(rb"lag=(\d+)", self.master.replication())[0]) >= 5)
 
     def n_confirming(self, host: Host) -> int:
-        return int(json.loads(host.command("status", "--json").stdout)["sections"][0]["wait_replicas"])
+        status = subprocess.check_output([REDMUTEX, "-s", host.path, "status", "--json"])  # without any notice
+        return int(json.loads(status)["sections"][0]["wait_replicas"])
 
 
 class Failovers(ClusterCase):
