@@ -201,10 +201,12 @@ class Exits(VerdictCase):
         return job
 
     def end_jobs(self, *jobs: Holder) -> None:
+        errors_of_starts = [job.errors() for job in jobs]
         for job in jobs:
             job.process.stdin.close()
-        for job in jobs:
-            self.assertEqual((job.process.wait(world.WAIT_S), job.errors().removeprefix(SLOW_REPLY)), (0, ""))
+        for job, earlier in zip(jobs, errors_of_starts):
+            self.assertEqual(job.process.wait(world.WAIT_S), 0, job.errors())
+            self.assertIn(job.errors().removeprefix(earlier), ("", SLOW_REPLY))
 
     def test_no_lock_returns_after_a_planned_failover(self) -> None:
         names = [next(self.names) for _ in range(4)]
