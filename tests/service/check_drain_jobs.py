@@ -306,8 +306,9 @@ class Done(DrainCase):
             self.await_queue(wanted, 1)
         job = self.hold(self.here, "local-d")
         self.assertEqual(self.unfinished()["held"], 1)
+        command = self.start_drain()
         job.exit()
-        self.assert_succeeds(self.start_drain())
+        self.assert_succeeds(command)
 
     def test_a_second_drain_only_lists_a_job_that_has_some_of_its_locks(self) -> None:
         self.drain()
