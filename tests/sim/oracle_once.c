@@ -168,8 +168,8 @@ void oracle_once_granted(const struct sim_lock *held)
 
 	/* An internal claim keeps its value for the next holder. */
 	world->server.keys[held->at_key].mark.reported.value[0] = '\0';
-	if (held->vanished)
-		return;
+	if (held->vanished && mark_lasts(world, held->at_key))
+		return; /* the answer is older than the mark */
 	if (mark_lasts(world, held->at_key))
 		world_fail(world, "d%d: k%d was granted while it is marked as done",
 			   held->daemon->index, held->at_key);
