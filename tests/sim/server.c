@@ -102,6 +102,9 @@ static void tell_removed(struct sim_server *server, int index, const char *value
 
 	TRACE(world, "server%d: k%d %t %s", server->node, index, trace_tag(value),
 	      (intptr_t)words[cause]);
+	/* Its daemon does not foresee this expiry: see rare-cases.md. */
+	if (cause == REMOVED_EXPIRED && server->keys[index].is_cut_short)
+		cause = server->node >= 0 ? REMOVED_LOST : REMOVED_VANISHED;
 	if (server->node >= 0)
 		nodes_removed(server, index, value, cause, at_us);
 	else if (cause == REMOVED_VANISHED)
@@ -184,6 +187,7 @@ void server_set(struct sim_server *server, int index, const char *value, int64_t
 	assert(!key->stands);
 	TRACE(world, "server%d: k%d = %t for %d ms", server->node, index, trace_tag(value), ttl_ms);
 	key->stands = true;
+	key->is_cut_short = false;
 	key->foreign = foreign;
 	key->forever = !ttl_ms;
 	key->expire_ms = server_ms(server) + ttl_ms;
@@ -417,8 +421,22 @@ static void answer_held(struct sim_server *server, struct server_call *call,
 }
 
 /* The value expires ttl_ms from now. */
+/* Is this the command of a process that has crashed, and has its successor renewed the key? */
+static bool is_overtaken(const struct sim_server *server, const struct server_call *call,
+			 const struct sim_key *key)
+{
+	return key->prolonged_by.daemon == call->daemon && key->prolonged_by.born > call->born &&
+	       server->world->daemons[call->daemon].started_us >= call->submitted_us;
+}
+
 static void prolong(struct sim_server *server, const struct server_call *call, struct sim_key *key)
 {
+	if (is_overtaken(server, call, key)) {
+		key->is_cut_short |= server_ms(server) + call->ttl_ms < key->expire_ms;
+	} else {
+		key->is_cut_short = false;
+		key->prolonged_by = (struct sim_host){.daemon = call->daemon, .born = call->born};
+	}
 	if (call->ttl_ms < server->world->traits.ttl_ms)
 		server->keys[key_base(call->key)].short_us = server->world->now_us;
 	key->forever = false;
