@@ -427,7 +427,6 @@ static void answer_held(struct sim_server *server, struct server_call *call,
 	want(server, call);
 }
 
-/* The value expires ttl_ms from now. */
 /* Called before a command replaces the expiry @expire_ms. */
 static void note_renewal(const struct sim_server *server, const struct server_call *call,
 			 struct sim_renewal *last, int64_t expire_ms)
@@ -442,6 +441,7 @@ static void note_renewal(const struct sim_server *server, const struct server_ca
 		*last = (struct sim_renewal){.daemon = call->daemon, .born = call->born};
 }
 
+/* The value expires ttl_ms from now. */
 static void prolong(struct sim_server *server, const struct server_call *call, struct sim_key *key)
 {
 	note_renewal(server, call, &key->renewal, key->expire_ms);
