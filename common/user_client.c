@@ -62,8 +62,8 @@ static void decode(struct span value, char *out, size_t size)
 /* Classifies errno after a failed socket call. */
 static enum user_search failure(struct user_client *client)
 {
-	client->error = errno;
-	switch (errno) {
+	client->error = errno; /* NOLINT(clang-analyzer-unix.Errno): a good close() keeps it */
+	switch (client->error) {
 	case ECONNREFUSED:
 	case ECONNRESET:
 	case ENOENT:

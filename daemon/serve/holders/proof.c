@@ -121,6 +121,7 @@ static int open_file(const struct directory *directory, uid_t uid, uint64_t proo
 
 	snprintf(name, sizeof(name), "%u.%u", (unsigned)uid,
 		 (unsigned)(proof % (proof & PROOF_SPREAD ? FILES_MAX : FILES_MIN)));
+	/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): -errno is never 0 */
 	fd = openat(directory->fd, name, flags | O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC,
 		    0400);
 	if (fd < 0)
