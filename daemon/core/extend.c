@@ -86,6 +86,7 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 	slot->extension = task_new_for_slot(slot, TASK_EXTEND, STORE_EXTEND, ttl_ms);
 	TAILQ_INSERT_TAIL(&slot->extension->requests, request, entry);
 	task_submit(slot->extension);
+	slot_journal_late_ttl(slot);
 }
 
 void lock_extend(struct mutex *mutex, struct lock_request *request)

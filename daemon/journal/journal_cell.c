@@ -10,6 +10,7 @@
 
 #include "core/absent.h"
 #include "core/clock.h"
+#include "core/slot.h"
 #include "proto/basics.h"
 #include "proto/name.h"
 #include "proto/proto.h"
@@ -207,6 +208,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.once_ms = lock->once_ms,
 		.is_done = stands->is_done,
 		.period = lock->period,
+		.late_ttl_ms = slot_late_ttl_ms(lock->slot),
 		.unseen_us = absent ? absent->unseen_us : 0,
 		.reclaim = lock->reclaim && kind == HOLDER_PID,
 		.renew = lock->renew && kind == HOLDER_NOBODY && id.born,
@@ -416,6 +418,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	entry->is_done = extra.is_done != 0;
 	entry->pid_namespace = extra.pid_namespace;
 	entry->unseen_us = time_valid(extra.unseen_us) ? max_i64(extra.unseen_us, 0) : 0;
+	entry->late_ttl_ms = min_i64(extra.late_ttl_ms & INT64_MAX, LEASE_MAX_MS);
 	entry->unsettled = (grant->unsettled & 1) != 0;
 	entry->at_quorum = (grant->unsettled & JOURNAL_AT_QUORUM) != 0;
 	entry->lock = (struct lock){

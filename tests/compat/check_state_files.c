@@ -50,6 +50,8 @@ static void print_entry(FILE *out, const struct journal_entry *entry)
 	}
 	if (lock->period)
 		fprintf(out, " period=%" PRId64, lock->period);
+	if (entry->late_ttl_ms)
+		fprintf(out, " late_ttl=%" PRId64, entry->late_ttl_ms);
 	if (entry->at_quorum)
 		fputs(" quorum", out);
 	if (entry->is_done)

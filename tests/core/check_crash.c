@@ -244,12 +244,13 @@ START_TEST(changed_lease_is_recorded)
 	NOTED("claim1 grant1 ");
 	world_pass_ms(3400);
 	op = world_expect(STORE_EXTEND);
+	NOTED("grant1 "); /* the open command */
 	world_answer(op, STORE_OK);
 	NOTED("grant1 ");
 	extend = (struct call){.request.options.ttl_ms = 5000};
 	strcpy(extend.request.token, acquire_a.token);
 	world_request(&extend, REQUEST_EXTEND);
-	NOTED("grant1 "); /* shorter: at once */
+	NOTED("grant1 grant1 "); /* shorter: at once; then the open command */
 	world_reply(STORE_EXTEND, STORE_OK);
 	NOTED("grant1 ");
 	table_drop_holder(table, &a.holder);

@@ -172,6 +172,45 @@ START_TEST(released_lock_gets_no_margin_from_a_restart)
 }
 END_TEST
 
+/* An EXTEND of a lock with a lease of 30 s comes before the crash, and one for 90 s after it. */
+static const struct open_extension {
+	int64_t ttl_ms; /* 0: the first one is a renewal */
+	bool is_answered;
+	enum store_status status;
+	int64_t granted_ms;
+} open_extensions[] = {
+	{.granted_ms = 30000},
+	{.is_answered = true, .status = STORE_UNKNOWN, .granted_ms = 30000},
+	{.is_answered = true, .status = STORE_REFUSED, .granted_ms = 90000},
+	{.is_answered = true, .status = STORE_OK, .granted_ms = 90000},
+	{.ttl_ms = 60000, .granted_ms = 60000},
+	{.ttl_ms = 90000, .granted_ms = 90000},
+};
+
+START_TEST(next_daemon_promises_no_lease_that_a_late_command_could_undo)
+{
+	const struct open_extension *row = &open_extensions[_i];
+
+	world_hold_ttl(&acquire_b, &b, 30000, row->ttl_ms == 0);
+	strcpy(survivor, acquire_b.token);
+	if (row->ttl_ms)
+		world_extend(&second_extend, survivor, row->ttl_ms);
+	else
+		world_jump_ms(10000);
+	world_expect(STORE_EXTEND);
+	if (row->is_answered)
+		world_reply(STORE_EXTEND, row->status);
+	crash();
+	world_pass_ms(0);
+	world_answer(world_first(), STORE_OK);
+	world_extend(&extend, survivor, 90000);
+	world_reply(STORE_EXTEND, STORE_OK);
+	OUTCOME(extend, OUTCOME_OK);
+	ck_assert_int_eq(extend.request.ttl_left_ms,
+			 lease_make(0, row->granted_ms * MS_US).end_us / MS_US);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/recovery");
@@ -181,6 +220,8 @@ int main(void)
 	tcase_add_loop_test(tc, restarts_do_not_cut_a_margin, 0, 2 * ARRAY_SIZE(losses));
 	tcase_add_loop_test(tc, second_restart_keeps_the_margin_that_the_first_has_found, 0, 2);
 	tcase_add_test(tc, released_lock_gets_no_margin_from_a_restart);
+	tcase_add_loop_test(tc, next_daemon_promises_no_lease_that_a_late_command_could_undo, 0,
+			    ARRAY_SIZE(open_extensions));
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

@@ -631,7 +631,7 @@ static void tear(const struct snapshot *before, const struct snapshot *after, bo
 
 START_TEST(interrupted_write_leaves_the_old_or_the_new_entry)
 {
-	struct snapshot shots[8] = {0};
+	struct snapshot shots[7] = {0};
 	size_t n = 0;
 
 	/* One write from each to the next: that is what a kill can cut in two. */
@@ -644,9 +644,8 @@ START_TEST(interrupted_write_leaves_the_old_or_the_new_entry)
 	world_acquire(&acquire_a, &a, 0);
 	snap(&shots[n++]); /* claimed */
 	world_answer_ok(STORE_ACQUIRE, 7);
-	snap(&shots[n++]); /* granted */
-	world_pass_ms(680);
-	snap(&shots[n++]); /* the holder was given more of the claim */
+	snap(&shots[n++]);  /* granted */
+	world_pass_ms(680); /* an open renewal takes a second cell: see the next test */
 	world_reply(STORE_EXTEND, STORE_OK);
 	snap(&shots[n++]); /* renewed */
 	world_acquire(&acquire_b, &b, CLOCK_NEVER);
@@ -660,11 +659,35 @@ START_TEST(interrupted_write_leaves_the_old_or_the_new_entry)
 	world_end();
 	ck_assert_int_eq(shots[1].entry.state, JOURNAL_CLAIMED);
 	ck_assert_int_eq(shots[2].entry.state, JOURNAL_GRANTED);
-	ck_assert_str_eq(shots[5].entry.lock.token, acquire_b.token);
-	ck_assert_int_eq(shots[6].entry.state, JOURNAL_REVOKED);
-	ck_assert(!shots[7].valid);
+	ck_assert_str_eq(shots[4].entry.lock.token, acquire_b.token);
+	ck_assert_int_eq(shots[5].entry.state, JOURNAL_REVOKED);
+	ck_assert(!shots[6].valid);
 	for (size_t i = 0; i + 1 < n; i++)
 		tear(&shots[i], &shots[i + 1], shots[i].valid && shots[i + 1].valid);
+}
+END_TEST
+
+START_TEST(interrupted_write_to_a_second_cell_is_completed)
+{
+	struct journal_cell *cells;
+	struct journal_entry entry;
+
+	open_file();
+	world_begin();
+	world_hold_ttl(&acquire_a, &a, 3000, true);
+	world_pass_ms(1000);
+	world_expect(STORE_EXTEND);
+	cells = (struct journal_cell *)file->space.mapping.parts[1];
+	ck_assert_uint_eq(cells[0].more[0], 2);
+	cells[0].grant_commit = 0;
+	memset(&cells[1].claim, 'x', sizeof(cells[1].claim));
+	space_complete(&file->space);
+	ck_assert(space_read(&file->space, 1, &file->now, &entry));
+	ck_assert_str_eq(entry.lock.token, acquire_a.token);
+	ck_assert_int_eq(entry.late_ttl_ms, 3000);
+	world_reply(STORE_EXTEND, STORE_OK);
+	world_journal = NULL;
+	world_end();
 }
 END_TEST
 
@@ -1222,6 +1245,7 @@ static Suite *journal_suite(void)
 	tcase_add_test(tc, a_text_without_an_entry_is_free_at_the_next_start);
 	CASE("damage");
 	tcase_add_test(tc, interrupted_write_leaves_the_old_or_the_new_entry);
+	tcase_add_test(tc, interrupted_write_to_a_second_cell_is_completed);
 	tcase_add_test(tc, flipped_bit_does_not_make_a_grant_look_ungranted);
 	tcase_add_test(tc, mixed_page_versions_do_not_make_a_lock_look_ungranted);
 	tcase_add_test(tc, a_cell_that_is_used_again_never_shows_its_former_holder);

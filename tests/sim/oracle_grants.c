@@ -161,8 +161,6 @@ void oracle_check_promised(struct sim_lock *held)
 	/* At a quorum, nodes_check_locks() makes a stricter check. */
 	if (!held->live || held->vanished || world->traits.n_nodes || !key_is(key, held->value))
 		return;
-	if (key_is_cut_short(key, held->value))
-		return; /* see rare-cases.md */
 	over_us = server_us(&world->server, daemon_true_us(daemon, held->end_us)) -
 		  key_expire_ms(key, held->value) * MS;
 	if (over_us > 0)

@@ -78,13 +78,6 @@ int64_t key_expire_ms(const struct sim_key *key, const char *value)
 	return member ? member->expire_ms : key->expire_ms;
 }
 
-bool key_is_cut_short(const struct sim_key *key, const char *value)
-{
-	const struct sim_member *member = find_member(key, value);
-
-	return member ? member->renewal.is_cut_short : key->renewal.is_cut_short;
-}
-
 const char *key_left(struct world *world, const struct sim_key *key, int at_key)
 {
 	const struct sim_member *member;
@@ -109,9 +102,6 @@ static void tell_removed(struct sim_server *server, int index, const char *value
 
 	TRACE(world, "server%d: k%d %t %s", server->node, index, trace_tag(value),
 	      (intptr_t)words[cause]);
-	/* Its daemon does not foresee this expiry: see rare-cases.md. */
-	if (cause == REMOVED_EXPIRED && key_is_cut_short(&server->keys[index], value))
-		cause = server->node >= 0 ? REMOVED_LOST : REMOVED_VANISHED;
 	if (server->node >= 0)
 		nodes_removed(server, index, value, cause, at_us);
 	else if (cause == REMOVED_VANISHED)
@@ -194,7 +184,6 @@ void server_set(struct sim_server *server, int index, const char *value, int64_t
 	assert(!key->stands);
 	TRACE(world, "server%d: k%d = %t for %d ms", server->node, index, trace_tag(value), ttl_ms);
 	key->stands = true;
-	key->renewal.is_cut_short = false;
 	key->foreign = foreign;
 	key->forever = !ttl_ms;
 	key->expire_ms = server_ms(server) + ttl_ms;
@@ -427,24 +416,9 @@ static void answer_held(struct sim_server *server, struct server_call *call,
 	want(server, call);
 }
 
-/* Called before a command replaces the expiry @expire_ms. */
-static void note_renewal(const struct sim_server *server, const struct server_call *call,
-			 struct sim_renewal *last, int64_t expire_ms)
-{
-	const bool is_overtaken =
-		last->daemon == call->daemon && last->born > call->born &&
-		server->world->daemons[call->daemon].started_us >= call->submitted_us;
-
-	if (is_overtaken)
-		last->is_cut_short |= server_ms(server) + call->ttl_ms < expire_ms;
-	else
-		*last = (struct sim_renewal){.daemon = call->daemon, .born = call->born};
-}
-
 /* The value expires ttl_ms from now. */
 static void prolong(struct sim_server *server, const struct server_call *call, struct sim_key *key)
 {
-	note_renewal(server, call, &key->renewal, key->expire_ms);
 	if (call->ttl_ms < server->world->traits.ttl_ms)
 		server->keys[key_base(call->key)].short_us = server->world->now_us;
 	key->forever = false;
@@ -898,7 +872,6 @@ static void acquire_shared(struct sim_server *server, struct server_call *call, 
 		member->since_us = server->world->now_us;
 		LIST_INSERT_HEAD(&key->members, member, entry);
 	}
-	note_renewal(server, call, &member->renewal, member->expire_ms);
 	member->expire_ms = server_ms(server) + call->ttl_ms;
 	take(server, call, call->key);
 	set_shared_expiry(key);
@@ -957,7 +930,6 @@ static void execute_shared(struct sim_server *server, struct server_call *call)
 	if (call->verb == STORE_RELEASE) {
 		release_shared(server, call, key, member);
 	} else if (call->verb == STORE_EXTEND) {
-		note_renewal(server, call, &member->renewal, member->expire_ms);
 		member->expire_ms = server_ms(server) + call->ttl_ms;
 		prolong(server, call, key);
 		set_shared_expiry(key);
