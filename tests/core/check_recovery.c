@@ -175,7 +175,7 @@ END_TEST
 /* An EXTEND of a lock with a lease of 30 s comes before the crash, and one for 90 s after it. */
 static const struct open_extension {
 	int64_t ttl_ms; /* 0: the first one is a renewal */
-	bool is_answered;
+	bool is_fixed, is_answered;
 	enum store_status status;
 	int64_t granted_ms;
 } open_extensions[] = {
@@ -185,13 +185,15 @@ static const struct open_extension {
 	{.is_answered = true, .status = STORE_OK, .granted_ms = 90000},
 	{.ttl_ms = 60000, .granted_ms = 60000},
 	{.ttl_ms = 90000, .granted_ms = 90000},
+	/* No renewal would add the rest later. */
+	{.ttl_ms = 30000, .is_fixed = true, .granted_ms = 90000},
 };
 
 START_TEST(next_daemon_promises_no_lease_that_a_late_command_could_undo)
 {
 	const struct open_extension *row = &open_extensions[_i];
 
-	world_hold_ttl(&acquire_b, &b, 30000, row->ttl_ms == 0);
+	world_hold_ttl(&acquire_b, &b, 30000, !row->is_fixed);
 	strcpy(survivor, acquire_b.token);
 	if (row->ttl_ms)
 		world_extend(&second_extend, survivor, row->ttl_ms);
