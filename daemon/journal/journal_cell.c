@@ -10,7 +10,6 @@
 
 #include "core/absent.h"
 #include "core/clock.h"
-#include "core/slot.h"
 #include "proto/basics.h"
 #include "proto/name.h"
 #include "proto/proto.h"
@@ -187,7 +186,7 @@ static enum holder_kind recorded_kind(const struct lock *lock, const struct hold
 }
 
 void journal_grant_make(struct journal_grant *grant, char *text, const struct journal_now *now,
-			const struct lock *lock)
+			const struct lock *lock, int64_t late_ttl_ms)
 {
 	const struct claim *stands = lock_claim(lock);
 	const struct absent *absent = holder_absence(lock->owner);
@@ -208,7 +207,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.once_ms = lock->once_ms,
 		.is_done = stands->is_done,
 		.period = lock->period,
-		.late_ttl_ms = slot_late_ttl_ms(lock->slot),
+		.late_ttl_ms = late_ttl_ms,
 		.unseen_us = absent ? absent->unseen_us : 0,
 		.reclaim = lock->reclaim && kind == HOLDER_PID,
 		.renew = lock->renew && kind == HOLDER_NOBODY && id.born,

@@ -148,7 +148,7 @@ void journal_claim_make(struct journal_claim *claim, char *text, const struct mu
 /* Makes the grant from the holder and the lease of a lock. @text: out, JOURNAL_GRANT_TEXT_MAX bytes
  */
 void journal_grant_make(struct journal_grant *grant, char *text, const struct journal_now *now,
-			const struct lock *lock);
+			const struct lock *lock, int64_t late_ttl_ms);
 
 /* The length of the name at the start of the claim's text. */
 size_t journal_claim_name_len(const struct journal_claim *claim);

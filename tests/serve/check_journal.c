@@ -691,6 +691,32 @@ START_TEST(interrupted_write_to_a_second_cell_is_completed)
 }
 END_TEST
 
+START_TEST(open_renewal_does_not_push_the_proof_out_of_a_full_file)
+{
+	struct journal_entry entry;
+	struct rlimit size, no_growth;
+
+	open_file();
+	world_begin();
+	world_hold_ttl(&acquire_a, &a, 3000, true);
+	TAILQ_FIRST(&a.holder.owned)->proof = 7;
+	for (unsigned i = 1; i < STATE_FILE_CHUNK_CELLS; i++)
+		world_journal->class->claim(world_journal, world_mutex(), acquire_a.token, false);
+	getrlimit(RLIMIT_FSIZE, &size);
+	no_growth = (struct rlimit){STATE_FILE_HEADER_SIZE + STATE_FILE_CHUNK_SIZE, size.rlim_max};
+	signal(SIGXFSZ, SIG_IGN);
+	setrlimit(RLIMIT_FSIZE, &no_growth);
+	world_pass_ms(1000);
+	setrlimit(RLIMIT_FSIZE, &size);
+	ck_assert(space_read(&file->space, 1, &file->now, &entry));
+	ck_assert_int_eq(entry.late_ttl_ms, 0);
+	ck_assert_uint_eq(entry.lock.proof, 7);
+	world_reply(STORE_EXTEND, STORE_OK);
+	world_journal = NULL;
+	world_end();
+}
+END_TEST
+
 /* A grant that can't be read may be anybody's, so the entry is damaged, not without a grant. */
 START_TEST(flipped_bit_does_not_make_a_grant_look_ungranted)
 {
@@ -1246,6 +1272,7 @@ static Suite *journal_suite(void)
 	CASE("damage");
 	tcase_add_test(tc, interrupted_write_leaves_the_old_or_the_new_entry);
 	tcase_add_test(tc, interrupted_write_to_a_second_cell_is_completed);
+	tcase_add_test(tc, open_renewal_does_not_push_the_proof_out_of_a_full_file);
 	tcase_add_test(tc, flipped_bit_does_not_make_a_grant_look_ungranted);
 	tcase_add_test(tc, mixed_page_versions_do_not_make_a_lock_look_ungranted);
 	tcase_add_test(tc, a_cell_that_is_used_again_never_shows_its_former_holder);
