@@ -71,6 +71,13 @@ static void finish(struct daemon *daemon)
 
 static void end(struct daemon *daemon)
 {
+	struct sim_request *request;
+
+	/* A parked waiter starts anew, so a restart since its last attempt gives no grace period.
+	 */
+	TAILQ_FOREACH (request, &daemon->requests, entry)
+		if (request->request.is_parked)
+			request->denied_run_id = 0;
 	TRACE(daemon->world, "d%d: the drain ends", daemon->index);
 	daemon->drain.until_us = 0;
 	daemon->drain.is_waiting = false;
