@@ -302,6 +302,8 @@ static void check_restored(struct world *world, const struct server_call *call)
 	forgotten->client = nullptr;
 	work->missing_us = 0;
 	work->was_restored = true;
+	/* The next daemon may have found the key gone, and so have given the lock up. */
+	work->is_protected &= call->submitted_us >= work->daemon->started_us;
 	world->losses.restored_fences[call->key] = work->fence;
 	world->n_restored++;
 }
