@@ -95,7 +95,7 @@ class AdvisoryLocks(OriginalCase):
         try_name = select(f"pg_try_advisory_lock({key.old[0]})")
         self.assertEqual([first(try_name), second(try_name)], ["True", "False"])
         first("named = redmutex.acquire('name')")
-        for session, words in (first, "not re-entrant"), (self.session(database="template1"), "to one database"):
+        for session, words in (first, "not reentrant"), (self.session(database="template1"), "to one database"):
             self.assertEqual(session(try_name), "True")
             self.assertRegex(session.error_of("redmutex.acquire('name', wait=0)"), "AlreadyLocked|Deadlock")
             self.assert_page_says(words)

@@ -48,7 +48,7 @@ function watchForDeadlock(socket, name) {
     // Created now, so that --trace-warnings shows the caller.
     const warning = new Error(
         `possible deadlock: waited ${LONG_WAIT_MS / 1000}s for lock '${name}', which this process holds\n` +
-        "hint: locks are not re-entrant, so a callback must not await its own lock",
+        "hint: locks are not reentrant, so a callback must not await its own lock",
     );
     warning.name = "RedmutexWarning";
     return alarm(now() + LONG_WAIT_MS, () => {
