@@ -180,14 +180,14 @@ static void watch_child(struct watched *child, const struct watched *parent,
 	}
 }
 
-struct search {
+struct parents_search {
 	pid_t command;
 	bool (*is_exempt)(pid_t pid);
 	struct watched watched[WATCHED_MAX];
 	size_t n;
 };
 
-static void watch_thread(struct search *search, const struct watched *parent, pid_t thread)
+static void watch_thread(struct parents_search *search, const struct watched *parent, pid_t thread)
 {
 	const struct children children = children_of(thread);
 
@@ -204,7 +204,7 @@ static void watch_thread(struct search *search, const struct watched *parent, pi
 }
 
 /* Java never starts a process in its first thread, and Go may not. */
-static void watch_oldest_threads(struct search *search, const struct watched *parent)
+static void watch_oldest_threads(struct parents_search *search, const struct watched *parent)
 {
 	DIR *threads = opendir(text_of("/proc/%d/task", (int)parent->process.pid).s);
 	const struct dirent *entry;
@@ -219,7 +219,8 @@ static void watch_oldest_threads(struct search *search, const struct watched *pa
 
 void parents_watch(pid_t command, bool (*is_exempt)(pid_t pid))
 {
-	struct search search = {command, is_exempt, .watched = {{.process.pid = getpid()}}, .n = 1};
+	struct parents_search search = {command, is_exempt, .watched = {{.process.pid = getpid()}},
+					.n = 1};
 
 	for (size_t i = 0; i < search.n && search.n < WATCHED_MAX; i++) {
 		const struct watched *parent = &search.watched[i];

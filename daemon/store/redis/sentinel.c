@@ -59,7 +59,7 @@ struct too_few {
 };
 
 /* A time in which the daemon reconnects in search of another sentinel behind the same address. */
-struct search {
+struct sentinel_search {
 	int64_t since_us, last_step_us; /* 0: there has been none */
 };
 
@@ -72,7 +72,7 @@ struct sentinel {
 	bool is_checked;		/* a server there has had choice.run_id */
 	int64_t view_until_us;
 	struct too_few too_few;
-	struct search search;
+	struct sentinel_search search;
 	bool denial_told;
 	char why[WHY_SIZE]; /* the last failure of a peer */
 	unsigned n_peers;
@@ -180,7 +180,7 @@ static bool sentinel_is_searching(const struct sentinel *sentinel)
 static void sentinel_search(struct sentinel_peer *peer)
 {
 	struct sentinel *sentinel = sentinel_of(peer);
-	struct search *search = &sentinel->search;
+	struct sentinel_search *search = &sentinel->search;
 	const int64_t now_us = sentinel_now_us(sentinel);
 	const int64_t pause_us =
 		min_i64(search->last_step_us - search->since_us, SEARCH_PAUSE_MAX_MS * MS_US);
