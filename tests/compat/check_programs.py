@@ -123,7 +123,7 @@ def command_of(program: Path, version: str) -> list[str]:
         return [str(build(program, version))]
     if program.suffix == ".mjs" and not has_node():
         raise unittest.SkipTest(NO_NODE)
-    interpreter = shutil.which(INTERPRETERS[program.suffix], path="/usr/bin:/bin")
+    interpreter = shutil.which(INTERPRETERS[program.suffix], path=f"{STAGE}/bin:/usr/bin:/bin")
     interpreter = interpreter or shutil.which(INTERPRETERS[program.suffix])
     if interpreter is None:
         raise unittest.SkipTest(f"{INTERPRETERS[program.suffix]} is not installed")
@@ -256,6 +256,8 @@ def setUpModule() -> None:
     os.umask(0o022)
     (STAGE / "bin").mkdir(parents=True)
     shutil.copy(HERE / "machine", STAGE / "bin")
+    if has_node():  # /usr/bin may have an older one
+        (STAGE / "bin/node").symlink_to(str(shutil.which("node")))
     # A process keeps the package that it has started with: it may import more of it after an upgrade.
     (STAGE / "site").mkdir()
     choose_package = f"import os, sys\nsys.path.insert(0, os.path.realpath('{PREFIX}/python'))\n"
