@@ -20,10 +20,10 @@ static int64_t outage_end_us(const struct sim_server *server, const struct store
 	return op->status == STORE_REFUSED ? server->refuse_until_us : 0;
 }
 
-/* A full server still removes keys. The daemon takes such a release for a recovery. */
+/* A full server still answers releases. The daemon takes that for a recovery. */
 static bool feigns_recovery(const struct world *world, const struct store_op *op)
 {
-	return op->verb == STORE_RELEASE && op->status == STORE_OK &&
+	return op->verb == STORE_RELEASE && op_is_answered(op) &&
 	       world->now_us < world->server.refuse_until_us;
 }
 
