@@ -135,7 +135,7 @@ static bool is_waiting(const struct children *children)
 	       memcmp(now.pids, children->pids, now.n * sizeof(*now.pids)) == 0;
 }
 
-/* The name of a script's process is that of the script, so this looks at the program. */
+/* A process that runs a script is named after the script, so check its executable instead. */
 static bool is_shell(pid_t pid)
 {
 	char path[PATH_MAX] = "";
