@@ -2,6 +2,7 @@
 /* What a holder is still owed after the daemon has been restarted, with a real state file. */
 #include "config.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "core/state.h"
@@ -42,7 +43,7 @@ static struct holder *find_owner(void *, const struct journal_entry *entry)
 }
 
 /* The open commands never arrive. */
-static void crash(void)
+static void replace_table(void)
 {
 	const int64_t crashed_us = world_now_us;
 
@@ -50,6 +51,11 @@ static void crash(void)
 	world_end();
 	world_begin();
 	world_now_us = crashed_us;
+}
+
+static void crash(void)
+{
+	replace_table();
 	journal_recover(file, table, find_owner, NULL);
 	ck_assert_int_eq(mutex_lock_of(world_mutex(), survivor) != NULL, *survivor != '\0');
 }
@@ -213,6 +219,51 @@ START_TEST(next_daemon_promises_no_lease_that_a_late_command_could_undo)
 }
 END_TEST
 
+static void configure_family(void)
+{
+	struct section *family = world_section("n-*", "n:{name}", &world_settings);
+
+	table_configure(table, &family, 1);
+}
+
+/* Client a, which has no proof, takes n locks with different names. */
+static void hold_many(unsigned n, bool shared)
+{
+	const struct lock_request request = {.options = {.ttl_ms = 30000, .shared = shared}};
+
+	for (unsigned i = 0; i < n; i++) {
+		char name[16];
+		const size_t len = (size_t)snprintf(name, sizeof(name), "n-%u", i);
+
+		world_acquire_in(table_find(table, name, len), &acquire_a, &a, request);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		OUTCOME(acquire_a, OUTCOME_OK);
+	}
+}
+
+/* Commands of clients would wait behind all removals that are due at the same time. */
+START_TEST(many_locks_of_an_ended_client_are_removed_in_batches)
+{
+	const unsigned n_locks = 20 * TABLE_BATCH;
+	unsigned n_removed = 0;
+
+	configure_family();
+	hold_many(n_locks, _i);
+	replace_table();
+	configure_family();
+	journal_recover(file, table, find_owner, NULL);
+	world_pass_ms(999);
+	ck_assert_uint_eq(world_n_open(), 0);
+	for (int ms = 0; ms < 1000; ms++) {
+		world_pass_ms(1);
+		ck_assert_uint_le(world_n_open(), 4 * TABLE_BATCH);
+		for (; world_first(); n_removed++)
+			world_reply(STORE_RELEASE, STORE_OK);
+	}
+	ck_assert_uint_eq(n_removed, n_locks);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/recovery");
@@ -224,6 +275,7 @@ int main(void)
 	tcase_add_test(tc, released_lock_gets_no_margin_from_a_restart);
 	tcase_add_loop_test(tc, next_daemon_promises_no_lease_that_a_late_command_could_undo, 0,
 			    ARRAY_SIZE(open_extensions));
+	tcase_add_loop_test(tc, many_locks_of_an_ended_client_are_removed_in_batches, 0, 2);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

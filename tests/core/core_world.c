@@ -353,13 +353,19 @@ static void request_done(struct lock_request *request)
 	}
 }
 
-void world_acquire_as(struct call *call, struct client *client, struct lock_request options)
+void world_acquire_in(struct mutex *mutex, struct call *call, struct client *client,
+		      struct lock_request options)
 {
 	*call = (struct call){.request = options};
 	call->request.done = request_done;
 	call->request.owner = call->request.acquirer = &client->holder;
-	mutex_request(world_mutex(), &call->request, REQUEST_ACQUIRE);
+	mutex_request(mutex, &call->request, REQUEST_ACQUIRE);
 	table_deliver(table);
+}
+
+void world_acquire_as(struct call *call, struct client *client, struct lock_request options)
+{
+	world_acquire_in(world_mutex(), call, client, options);
 }
 
 static int64_t wait_us(int64_t wait_ms)

@@ -78,6 +78,8 @@ void client_init(struct client *client);
  * These functions send a request, and deliver the answers that the core has by then. So call->done
  * may be true on return.
  */
+void world_acquire_in(struct mutex *mutex, struct call *call, struct client *client,
+		      struct lock_request options);
 void world_acquire_as(struct call *call, struct client *client, struct lock_request options);
 void world_acquire(struct call *call, struct client *client, int64_t wait_ms);
 void world_acquire_ttl(struct call *call, struct client *client, int64_t wait_ms, int64_t ttl_ms,
