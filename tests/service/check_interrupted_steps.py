@@ -100,12 +100,31 @@ class PlainRun(SuCase):
         script = "su alice -c '{ read -r _ <alarm; kill $$; } & ./step a; true'"
         self.kill_and_continue(script, lambda: Path("alarm").write_text("\n"))
 
+    def test_shell_of_su_is_killed_just_after_reaping_another_child(self) -> None:
+        """That child is usually the watchdog, which can exit before the shell has run again."""
+
+        def kill() -> None:
+            sibling = self.pid_of("b")
+            os.kill(sibling, signal.SIGKILL)
+            world.until("the shell's wait", lambda: not os.path.exists(f"/proc/{sibling}"))
+            self.kill_shell()
+
+        self.kill_and_continue("su alice -c './server b & ./step a; true'", kill, steps="ab")
+
     def test_sigkill_to_a_script_below_the_shell_of_su(self) -> None:
         Path("script").write_text("echo $$ >script.pid; ./step a; true")
         self.kill_and_continue("su alice -c 'sh script; true'", lambda: os.kill(self.pid_of("script"), signal.SIGKILL))
 
+    def test_plain_background_job_keeps_the_lock_if_the_shell_of_su_has_waited(self) -> None:
+        """From outside, this looks like the shell that its watchdog has killed."""
+        script = "./server b & other=$!; ./step a & wait $other"
+        self.run_job("-c", f"su -s /bin/bash alice -c '{script}'; true", steps="ab")
+        self.await_searches()
+        os.kill(self.pid_of("b"), signal.SIGKILL)
+        self.assert_step_keeps_the_lock(0)
+
     def test_server_is_spared_if_the_shell_of_su_has_waited_for_another_child(self) -> None:
-        script = "./step a & step=$!; ./reset ./server b & wait $step"
+        script = "./step a & step=$!; nohup ./server b & wait $step"
         self.run_job("-c", f"su -s /bin/bash alice -c '{script}'; true", steps="ab")
         self.await_searches()
         self.open_gate()

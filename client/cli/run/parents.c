@@ -35,7 +35,6 @@ static struct note {
 	pid_t session; /* the note ends when the process makes a new one */
 	pid_t parent;
 	enum relation relation;
-	struct children siblings; /* the parent may have waited for any of these instead */
 } notes[NOTES_MAX];
 
 /* ---- notes ---- */
@@ -57,16 +56,15 @@ static struct note *find_unused_note(void)
 	return NULL;
 }
 
-static void add_note(const struct process *child, enum relation relation,
-		     const struct children *siblings)
+static void add_note(const struct process *child, enum relation relation)
 {
 	struct note *note = find_note(child);
 
 	if (note == NULL)
 		note = find_unused_note();
 	if (note != NULL)
-		*note = (struct note){child->pid,    child->start, child->session,
-				      child->parent, relation,	   *siblings};
+		*note = (struct note){child->pid, child->start, child->session, child->parent,
+				      relation};
 }
 
 static void drop_note(const struct process *process)
@@ -77,27 +75,16 @@ static void drop_note(const struct process *process)
 		*note = (struct note){0};
 }
 
-void parents_note_reaped(pid_t pid)
-{
-	for (struct note *note = notes; note < notes + NOTES_MAX; note++)
-		for (size_t i = 0; i < note->siblings.n; i++)
-			if (note->siblings.pids[i] == pid)
-				note->siblings.pids[i] = note->siblings.pids[--note->siblings.n];
-}
-
+/*
+ * The parent may have waited for an older child instead. Having reaped that child would not prove
+ * it, since a shell that is killed by its watchdog can still reap the watchdog.
+ */
 bool parents_was_abandoned(const struct process *process)
 {
-	struct note *note = find_note(process);
-	struct process sibling;
+	const struct note *note = find_note(process);
 
-	if (note == NULL || note->relation != RELATION_AWAITED || note->parent == process->parent)
-		return false;
-	/* If the parent has reaped one of them, its wait has ended in order. */
-	for (size_t i = 0; i < note->siblings.n; i++)
-		if (!process_read(note->siblings.pids[i], &sibling))
-			return false;
-	note->siblings.n = 0; /* they have outlived the parent, and may end now */
-	return true;
+	return note != NULL && note->relation == RELATION_AWAITED &&
+	       note->parent != process->parent;
 }
 
 bool parents_was_launched(const struct process *process)
@@ -166,17 +153,17 @@ static void watch_child(struct watched *child, const struct watched *parent,
 
 	child->is_in_session_of_su = is_leader ? is_shell_of_su : parent->is_in_session_of_su;
 	if (is_shell_of_su) {
-		add_note(process, RELATION_AWAITED, &(struct children){.n = 0});
+		add_note(process, RELATION_AWAITED);
 	} else if (child->is_in_session_of_su) {
 		if (!is_youngest) /* the parent has continued, as after a signal that it traps */
 			drop_note(process);
 		else if (is_waiting(siblings))
-			add_note(process, RELATION_AWAITED, siblings);
+			add_note(process, RELATION_AWAITED);
 	} else if (is_leader && (process->parent == command || is_shell(process->parent))) {
 		if (is_youngest && is_waiting(siblings))
-			add_note(process, RELATION_WORKER, siblings);
+			add_note(process, RELATION_WORKER);
 		else if (find_note(process) == NULL)
-			add_note(process, RELATION_LAUNCHED, siblings);
+			add_note(process, RELATION_LAUNCHED);
 	}
 }
 

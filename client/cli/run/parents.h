@@ -15,8 +15,6 @@
  * @is_exempt: true for a process to skip, with its descendants
  */
 void parents_watch(pid_t command, bool (*is_exempt)(pid_t pid));
-/* parents_note_reaped - this process reaps @pid, which its first parent has therefore not done */
-void parents_note_reaped(pid_t pid);
 
 /* True for the shell of `su -c`, or one of its steps, whose parent has ended while it waited. */
 bool parents_was_abandoned(const struct process *process);

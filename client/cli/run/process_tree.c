@@ -370,7 +370,6 @@ pid_t tree_reap(int *status)
 	if (info.si_code != CLD_EXITED && getsid(info.si_pid) == info.si_pid)
 		note_killed_leader(info.si_pid);
 	session_note_reaped(info.si_pid);
-	parents_note_reaped(info.si_pid);
 	return waitpid(info.si_pid, status, 0);
 }
 
