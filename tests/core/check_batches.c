@@ -42,14 +42,9 @@ static void hold_many(enum holder_kind kind)
 	a.holder.kind = kind;
 	section = family();
 	table_configure(table, &section, 1);
-	world_acquire(&acquire_a, &a,
-		      0); /* sets acquire_a.request.done, which the other requests use too */
-	table_deliver(table);
 	calls = calloc(MANY, sizeof(*calls));
 	for (int i = 0; i < MANY; i++) {
-		calls[i].request = (struct lock_request){
-			.done = acquire_a.request.done, .owner = &a.holder, .acquirer = &a.holder};
-		mutex_request(member(i), &calls[i].request, REQUEST_ACQUIRE);
+		world_acquire_in(member(i), &calls[i], &a, (struct lock_request){0});
 		world_answer_ok(STORE_ACQUIRE, i + 1);
 		ck_assert(is_held(i));
 	}
@@ -98,7 +93,7 @@ START_TEST(lock_is_not_granted_to_an_owner_that_has_ended)
 
 	hold_many(HOLDER_PID);
 	last.request = (struct lock_request){
-		.done = acquire_a.request.done, .owner = &a.holder, .acquirer = &b.holder};
+		.done = calls[0].request.done, .owner = &a.holder, .acquirer = &b.holder};
 	mutex_request(member(MANY), &last.request, REQUEST_ACQUIRE);
 	world_answer_undelivered(world_expect(STORE_ACQUIRE), STORE_OK);
 	table_drop_holder(table, &a.holder);
