@@ -16,6 +16,7 @@ from unittest import mock
 
 from url_case import LIBRARIES, OTHER_HOST, URL, Peer, UrlCase, environment, for_clients, key_of, world
 from connection import Connection
+from versions import all_permissions
 import releases
 import resp
 
@@ -332,6 +333,63 @@ class Restart(GraceCase):
         self.crash()
         peer.say("@a ACQUIRE a wait=forever")
         self.assertRegex(peer.hear(), "^@a OK")
+
+
+class WithoutInfo(GraceCase):
+    """The daemon cannot see a restart, so it takes an outage for one."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.redis = self.server(7002, "--user", "locker", "on", ">secret", *all_permissions(), "-info")
+
+    def service(self, settings: str = "") -> Any:
+        return service(settings, "redis://locker:secret@127.0.0.1:7002")
+
+    def crash(self, daemon: Any) -> None:
+        """Keep the server away until an attempt of `daemon` has failed."""
+        self.redis.kill()
+        daemon.until_it_logs("refused")
+        with contextlib.suppress(resp.ServerError):  # it is loading its data
+            self.redis.start()
+
+    def test_host_that_was_not_waiting_gives_a_grace_period(self) -> None:
+        daemon = self.service()
+        host = self.connect(daemon)
+        self.crash(daemon)
+        self.ask_in_grace(host, "ACQUIRE a wait=forever")
+
+    def test_snapshot_with_the_counter(self) -> None:
+        daemon = self.service()
+        host = self.connect(daemon)
+        host.ok(f"RELEASE a {host.ok('ACQUIRE a').split()[1]}")
+        self.redis.ask("SAVE")
+        self.crash(daemon)
+        self.ask_in_grace(host, "ACQUIRE a wait=forever")
+
+    def test_new_daemon_that_could_not_reach_the_server_at_first(self) -> None:
+        self.redis.kill()
+        daemon = self.service()
+        daemon.until_it_logs("refused")
+        self.redis.start()
+        self.ask_in_grace(Connection(daemon.path), "ACQUIRE a wait=forever")
+
+    def test_holder_gets_its_forgotten_key_back(self) -> None:
+        slow, daemon = self.service(), self.service()
+        holder, other = self.connect(slow), self.connect(daemon)
+        holder.ok("ACQUIRE a")
+        self.await_listener()
+        slow.signal(signal.SIGSTOP)
+        self.crash(daemon)
+        world.until("the connection", lambda: other.ask("EXISTS a").startswith("OK"))
+        self.assertRegex(other.ask("@a ACQUIRE a"), "^EVENT WARNING")
+        slow.signal(signal.SIGCONT)
+        self.assertRegex(other.hear(), "^@a ERR already_locked")
+
+    def test_closed_connection_delays_nobody(self) -> None:
+        host = self.connect(self.service("pool_size = 1"))  # a spare could still be connecting
+        self.assertRegex(host.ask("@a ACQUIRE a"), "^@a OK")
+        self.assertGreater(self.redis.ask("CLIENT", "KILL", "USER", "locker"), 0)
+        self.assertRegex(host.ask("@b ACQUIRE b wait=forever"), "^@b OK")
 
 
 @for_clients(LIBRARIES)

@@ -19,18 +19,34 @@ enum {
 	YOUNG_S = 300, /* the start of an older server is not why a first attempt has failed */
 };
 
+static bool has_info(const struct restart_facts *facts)
+{
+	return facts->shake->uptime_s >= 0;
+}
+
 /* The log of a promoted replica lacks the locks that did not wait for it. */
 static bool has_whole_log(const struct restart_facts *facts)
 {
 	return facts->shake->has_log && !(facts->shake->has_taken_over && facts->may_lack_writes);
 }
 
+/*
+ * If the server refuses INFO, an outage is the only sign of a restart. A closed connection is none,
+ * since servers and proxies close idle ones. Only the first link that returns counts the outage.
+ */
+static bool ends_outage(const struct restart *restart, const struct restart_facts *facts)
+{
+	return facts->failed_attempt_us > restart->seen_us;
+}
+
 /* Return: for how many more seconds a holder may be at work whose lock the server has lost. */
-static int64_t doubt_s(const struct restart_facts *facts)
+static int64_t doubt_s(const struct restart *restart, const struct restart_facts *facts)
 {
 	const struct handshake *shake = facts->shake;
 
-	if (shake->uptime_s < 0 || (has_whole_log(facts) && shake->has_loaded))
+	if (!has_info(facts))
+		return ends_outage(restart, facts) ? DOUBT_S : 0;
+	if (has_whole_log(facts) && shake->has_loaded)
 		return 0;
 	if (facts->last)
 		return strcmp(facts->last->run_id, shake->run_id) != 0 ? DOUBT_S : 0;
@@ -44,12 +60,13 @@ static int64_t doubt_s(const struct restart_facts *facts)
 
 void restart_note_connection(struct restart *restart, const struct restart_facts *facts)
 {
-	const int64_t seconds = doubt_s(facts);
+	const int64_t seconds = doubt_s(restart, facts);
 
 	if (seconds <= 0)
 		return;
+	restart->seen_us = facts->established_us;
 	restart->doubt_until_us = facts->established_us + seconds * SECOND_US;
-	restart->has_log = has_whole_log(facts);
+	restart->has_log = has_info(facts) && has_whole_log(facts);
 }
 
 void restart_note_answer(const struct restart *restart, struct store_op *op)

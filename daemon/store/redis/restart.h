@@ -9,6 +9,7 @@
 #include "store/redis/handshake.h"
 
 struct restart {
+	int64_t seen_us;	/* when the last restart was noticed; 0: never */
 	int64_t doubt_until_us; /* until then, such holders may be at work; 0: there are none */
 	bool has_log;		/* the server has kept its recent writes, unless it is empty */
 };
@@ -17,9 +18,10 @@ struct restart {
 struct restart_facts {
 	const struct handshake *shake;
 	const struct handshake *last; /* of the connection before; NULL: this is the first */
-	bool has_failed;	      /* an attempt to connect has failed before this one */
+	bool has_failed;	      /* the last connection or attempt to connect has failed */
 	bool is_remote;		      /* see conn_is_remote() */
 	bool may_lack_writes; /* locks are granted even if the replicas have not confirmed them */
+	int64_t failed_attempt_us; /* start of the last attempt that failed before; 0: none */
 	int64_t established_us;
 };
 
