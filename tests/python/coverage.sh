@@ -31,7 +31,7 @@ list_tests()
 	cd "$srcdir/tests"
 	printf '%s\n' python/check_*.py | sort -r # the slow transcripts start early
 	echo packages/check_program.py Python
-	printf 'table/check_%s.py -k _python. -k _aio.\n' goodbye start
+	printf 'table/check_%s.py -k _python_ -k _aio_\n' goodbye start
 }
 
 # Measuring slows programs down and imports more modules, which some tests notice. So a failure is not fatal.
