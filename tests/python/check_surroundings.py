@@ -23,6 +23,7 @@ from world import SRCDIR, WAIT_S
 import redmutex
 import redmutex.aio
 import redmutex.testing
+from redmutex._index import Index
 
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 # Python calls hooks before a fork in reverse order, and hooks after it in the order of registration.
@@ -46,6 +47,48 @@ class Environment(unittest.TestCase):
                 os.environ["REDMUTEX_SOCKET"] = os.path.join(SRCDIR, "missing.sock")
                 with self.assertRaisesRegex(redmutex.ConnectFailed, "missing.sock"):
                     client.exists("a")
+
+    def test_lock_survives_a_switch_to_another_daemon(self) -> None:
+        first, second = daemons = [world.Daemon("[mutex *]\nurl = local:\n") for _ in range(2)]
+        for daemon in daemons:
+            self.addCleanup(daemon.end)
+        with unittest.mock.patch.dict(os.environ, REDMUTEX_SOCKET=first.path), redmutex.Client() as client:
+            with client.lock("a"), redmutex.Client(first.path) as witness:
+                os.environ["REDMUTEX_SOCKET"] = second.path
+                self.assertFalse(client.exists("a"))
+                self.assertTrue(witness.exists("a"))
+
+
+class Errors(unittest.TestCase):
+    def test_subclass_in_a_program_keeps_its_module_and_inherits_the_code(self) -> None:
+        class Busy(redmutex.AlreadyLocked):
+            pass
+
+        self.assertEqual((Busy.__module__, Busy.code), (__name__, "already_locked"))
+
+
+class InterruptedIndex(unittest.TestCase):
+    """Another thread can add a member between the removal of the last one and that of its key."""
+
+    def members_after_race(self, late: object) -> list[object]:
+        class Interrupted(Index):
+            def pop(self, key: str, default: object) -> object:
+                if newcomers:
+                    self.add(key, newcomers.pop())
+                return super().pop(key, default)
+
+        index, first, newcomers = Interrupted(), unittest.mock.Mock(gone=True), [late]
+        index.add("a", first)
+        index.discard("a", first)
+        self.assertEqual("a" in index, index.count("a") > 0)
+        return list(index.members("a"))
+
+    def test_new_member_stays(self) -> None:
+        late = unittest.mock.Mock(gone=False)
+        self.assertEqual(self.members_after_race(late), [late])
+
+    def test_member_that_has_already_left_does_not_return(self) -> None:
+        self.assertEqual(self.members_after_race(unittest.mock.Mock(gone=True)), [])
 
 
 class Surroundings(unittest.TestCase):
