@@ -385,6 +385,15 @@ class WithoutInfo(GraceCase):
         slow.signal(signal.SIGCONT)
         self.assertRegex(other.hear(), "^@a ERR already_locked")
 
+    def test_refused_spare_delays_nobody(self) -> None:
+        daemon = self.service()
+        host = self.connect(daemon)
+        self.redis.ask("ACL", "SETUSER", "locker", "off")  # only for new connections; the spare comes after 2 s
+        daemon.until_it_logs("WRONGPASS")
+        self.redis.ask("ACL", "SETUSER", "locker", "on")
+        daemon.until_it_logs("connection restored")
+        self.assertRegex(host.ask("@a ACQUIRE a"), "^@a OK")
+
     def test_closed_connection_delays_nobody(self) -> None:
         host = self.connect(self.service("pool_size = 1"))  # a spare could still be connecting
         self.assertRegex(host.ask("@a ACQUIRE a"), "^@a OK")

@@ -169,9 +169,8 @@ struct link {
 	struct event deadline_timer;
 	int64_t wake_us; /* the time of deadline_timer, if it is set */
 	int64_t down_since_us;
-	int64_t failing_since_us;  /* first failure since the link was last up, if `failed` */
-	int64_t failed_attempt_us; /* start of the last failed attempt to connect since; 0: none */
-	int64_t retry_us;	   /* the time of the next attempt to connect, if LINK_DOWN */
+	int64_t failing_since_us; /* first failure since the link was last up, if `failed` */
+	int64_t retry_us;	  /* the time of the next attempt to connect, if LINK_DOWN */
 	int64_t lease_ms;  /* the shortest ttl of the EXTENDs since the link was last up; 0: none */
 	int64_t jitter_ms; /* random extra pause before the next attempt to connect */
 	uint32_t origin;   /* token for store_fence.origin, until origin_until_us */
@@ -180,6 +179,7 @@ struct link {
 	int64_t probe_loss_us;	  /* the same for the loss channel */
 	bool failed;		  /* the connection has failed since the link was last up */
 	bool has_left;		  /* the last failure only ended a drain; no attempt has failed */
+	bool attempt_failed;	  /* the last failure was that of an attempt to connect */
 	bool hung;		  /* the last command timed out, and no reply has come since */
 	bool greets_briefly;	  /* the next connection uses handshake_resume() */
 	bool resumes;		  /* the server closed an idle connection; the link reconnects */

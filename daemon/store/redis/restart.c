@@ -30,22 +30,13 @@ static bool has_whole_log(const struct restart_facts *facts)
 	return facts->shake->has_log && !(facts->shake->has_taken_over && facts->may_lack_writes);
 }
 
-/*
- * If the server refuses INFO, an outage is the only sign of a restart. A closed connection is none,
- * since servers and proxies close idle ones. Only the first link that returns counts the outage.
- */
-static bool ends_outage(const struct restart *restart, const struct restart_facts *facts)
-{
-	return facts->failed_attempt_us > restart->seen_us;
-}
-
 /* Return: for how many more seconds a holder may be at work whose lock the server has lost. */
 static int64_t doubt_s(const struct restart *restart, const struct restart_facts *facts)
 {
 	const struct handshake *shake = facts->shake;
 
 	if (!has_info(facts))
-		return ends_outage(restart, facts) ? DOUBT_S : 0;
+		return restart->is_in_outage ? DOUBT_S : 0;
 	if (has_whole_log(facts) && shake->has_loaded)
 		return 0;
 	if (facts->last)
@@ -58,13 +49,18 @@ static int64_t doubt_s(const struct restart *restart, const struct restart_facts
 	return DOUBT_S - max_i64(shake->uptime_s - 1, 0);
 }
 
+void restart_note_outage(struct restart *restart)
+{
+	restart->is_in_outage = true;
+}
+
 void restart_note_connection(struct restart *restart, const struct restart_facts *facts)
 {
 	const int64_t seconds = doubt_s(restart, facts);
 
+	restart->is_in_outage = false;
 	if (seconds <= 0)
 		return;
-	restart->seen_us = facts->established_us;
 	restart->doubt_until_us = facts->established_us + seconds * SECOND_US;
 	restart->has_log = has_info(facts) && has_whole_log(facts);
 }

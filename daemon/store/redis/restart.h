@@ -9,22 +9,26 @@
 #include "store/redis/handshake.h"
 
 struct restart {
-	int64_t seen_us;	/* when the last restart was noticed; 0: never */
 	int64_t doubt_until_us; /* until then, such holders may be at work; 0: there are none */
 	bool has_log;		/* the server has kept its recent writes, unless it is empty */
+	bool is_in_outage;	/* see restart_note_outage() */
 };
 
 /* What is known about a new connection. */
 struct restart_facts {
 	const struct handshake *shake;
 	const struct handshake *last; /* of the connection before; NULL: this is the first */
-	bool has_failed;	      /* the last connection or attempt to connect has failed */
+	bool has_failed;	      /* an attempt to connect has failed before this one */
 	bool is_remote;		      /* see conn_is_remote() */
 	bool may_lack_writes; /* locks are granted even if the replicas have not confirmed them */
-	int64_t failed_attempt_us; /* start of the last attempt that failed before; 0: none */
 	int64_t established_us;
 };
 
+/*
+ * Notes that an attempt to connect has failed while no link was connected. If the server refuses
+ * INFO, that is the only sign of a restart. A closed connection is none: proxies close idle ones.
+ */
+void restart_note_outage(struct restart *restart);
 void restart_note_connection(struct restart *restart, const struct restart_facts *facts);
 /* Sets acquire.doubt_until_us in the answer to an ACQUIRE. */
 void restart_note_answer(const struct restart *restart, struct store_op *op);
