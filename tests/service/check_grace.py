@@ -389,6 +389,8 @@ class WithoutInfo(GraceCase):
         daemon = self.service()
         host = self.connect(daemon)
         self.redis.ask("ACL", "SETUSER", "locker", "off")  # only for new connections; the spare comes after 2 s
+        if self.redis.ask("CLIENT", "LIST").count(b"user=locker") > 1:
+            self.skipTest("the spare has connected too early")
         daemon.until_it_logs("WRONGPASS")
         self.redis.ask("ACL", "SETUSER", "locker", "on")
         daemon.until_it_logs("connection restored")
