@@ -87,6 +87,22 @@ class Splits(VerdictCase):
         self.split(self.sentinels[0], *hosts, resets=True)
         self.assert_grants_nothing(*hosts, wait_s=4)
 
+    def test_replica_that_only_the_master_had_before_a_split_counts(self) -> None:
+        """That happens if a split heals only for a moment, since the sentinel reconnects to each server in turn."""
+        near = self.sentinels[0]
+        hosts = self.hosts(url_of(near))
+
+        def silence_ms() -> int:
+            (replica,) = near.ask("SENTINEL", "REPLICAS", "mymaster")
+            return int(replica[replica.index(b"last-ok-ping-reply") + 1])
+
+        self.store.slow_down_hellos()
+        self.cut([near], [self.replica], resets=True)
+        world.until("the sentinel's loss of the replica", lambda: silence_ms() > 4000)
+        self.assert_grants_soon(*hosts)
+        self.split(near, *hosts, resets=True)
+        self.assert_grants_nothing(*hosts, wait_s=4)
+
     def test_old_side_stops_if_the_replica_restarts_beyond_the_split(self) -> None:
         self.check_restart_beyond_a_split()
 

@@ -395,6 +395,24 @@ START_TEST(second_replica_that_lags_gets_a_patience_of_its_own)
 }
 END_TEST
 
+START_TEST(departure_dates_from_the_last_confirmation_and_ends_with_the_master)
+{
+	const struct replica_counts one = {.n_listed = 1, .n_in_step = 1}, none = {0};
+	struct replica_rule rule;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &one, 1, 100 * SECOND_US);
+	replica_rule_take_wait(&rule, 1, MS_US, 101 * SECOND_US);
+	replica_rule_take_wait(&rule, 0, 100 * MS_US, 102 * SECOND_US);
+	for (int64_t s = 102; s <= 103; s++) {
+		replica_rule_take_counts(&rule, &none, s * SECOND_US);
+		ck_assert_uint_eq(rule.counts.departure.n_before, 1);
+		ck_assert_int_eq(rule.counts.departure.seen_us, 101 * SECOND_US);
+	}
+	replica_rule_init(&rule, REPLICAS_JUDGED, &none, 1, 104 * SECOND_US);
+	ck_assert_uint_eq(rule.counts.departure.n_before, 0);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_census");
@@ -420,6 +438,7 @@ int main(void)
 	tcase_add_test(tcase, first_verdicts_that_keep_a_lost_replica_get_no_pause);
 	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
 	tcase_add_test(tcase, second_replica_that_lags_gets_a_patience_of_its_own);
+	tcase_add_test(tcase, departure_dates_from_the_last_confirmation_and_ends_with_the_master);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

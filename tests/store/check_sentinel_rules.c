@@ -394,6 +394,33 @@ START_TEST(sentinels_vouch_only_for_a_master_that_cannot_be_replaced)
 }
 END_TEST
 
+/* The sentinels have long missed the replica, but the master had it `age_ms` before their views. */
+static const struct {
+	struct opinion opinions[OPINIONS_MAX];
+	unsigned n;
+	int64_t age_ms;
+	unsigned n_alive;
+} departures[] = {
+	{OPINIONS({FOR(1, 3)}), 0, 1},
+	{OPINIONS({FOR(1, 3)}), 3200, 1},
+	{OPINIONS({FOR(1, 3)}), 3201, 0},
+	{OPINIONS({FOR(1, 3)}, {FOR(2, 3)}), 0, 0},
+};
+
+START_TEST(replica_that_has_just_left_the_master_counts_unless_half_vouch)
+{
+	const struct named_server master = {.port = A};
+	const struct replica_counts counts = {
+		.departure = {.n_before = 1, .seen_us = START_US - departures[_i].age_ms * MS_US},
+	};
+	const struct sentinel_verdict verdict = opinions_vouch(
+		departures[_i].opinions, departures[_i].n, &master, START_US, &counts);
+
+	ck_assert_int_eq(verdict.kind, VERDICT_VOUCHED);
+	ck_assert_uint_eq(verdict.n_alive, departures[_i].n_alive);
+}
+END_TEST
+
 static const struct {
 	const char *name;
 	struct opinion opinions[OPINIONS_MAX];
@@ -467,6 +494,8 @@ static Suite *sentinel_rules_suite(void)
 	tcase_add_test(tc, weak_answer_never_counts_while_better_ones_come);
 	tcase_add_loop_test(tc, sentinels_vouch_only_for_a_master_that_cannot_be_replaced, 0,
 			    ARRAY_SIZE(vouchings));
+	tcase_add_loop_test(tc, replica_that_has_just_left_the_master_counts_unless_half_vouch, 0,
+			    ARRAY_SIZE(departures));
 	tcase_add_loop_test(tc, another_sentinel_is_wanted_only_if_it_could_vouch, 0,
 			    ARRAY_SIZE(searches));
 	tcase_add_loop_test(tc, replicas_count_if_any_sentinel_may_know_them, 0,

@@ -130,11 +130,18 @@ static void optional_take_counts(struct replica_rule *rule, const struct replica
 void replica_rule_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
 			      int64_t now_us)
 {
+	struct replica_departure departure = rule->counts.departure;
+
+	if (counts->n_listed < rule->counts.n_listed)
+		departure =
+			(struct replica_departure){n_unexcused(&rule->counts), rule->counted_us};
 	if (rule->mode == REPLICAS_JUDGED)
 		judged_take_counts(rule, counts, now_us);
 	else if (rule->mode == REPLICAS_OPTIONAL)
 		optional_take_counts(rule, counts, now_us);
 	rule->counts = *counts;
+	rule->counts.departure = departure;
+	rule->counted_us = now_us;
 }
 
 bool replica_rule_doubts_counts(const struct replica_rule *rule)
@@ -243,6 +250,8 @@ void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int
 {
 	if (rule->mode == REPLICAS_FIXED)
 		return;
+	if (n_confirmed >= n_unexcused(&rule->counts))
+		rule->counted_us = now_us;
 	if (rule->mode == REPLICAS_OPTIONAL) {
 		rule->n_needed = n_confirmed > 0 && took_us <= SLICE_US;
 		rule->retry_us = rule->n_needed > 0 ? 0 : now_us + RETRY_US;

@@ -34,6 +34,12 @@ enum {
 	REPLICA_PATIENCE_S = 25,
 };
 
+/* The last time that a master's list of replicas became shorter. */
+struct replica_departure {
+	unsigned n_before; /* of the replicas that were not excused; 0: none has left */
+	int64_t seen_us;   /* when the daemon last saw that many */
+};
+
 /* The replicas that a master lists. One that is late, but not for long, is only in n_listed. */
 struct replica_counts {
 	unsigned n_listed;
@@ -43,6 +49,7 @@ struct replica_counts {
 	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
 	unsigned n_unreported;	 /* of the excused: were sent the data, and have yet to report */
 	bool are_hidden;	 /* there may be replicas, but the master does not list them */
+	struct replica_departure departure; /* set by the rule, in its own copy */
 };
 
 enum replica_mode {
@@ -55,7 +62,8 @@ enum replica_mode {
 struct replica_rule {
 	enum replica_mode mode;
 	unsigned n_needed;
-	unsigned n_known; /* by the judges, dead or alive */
+	unsigned n_known;   /* by the judges, dead or alive */
+	int64_t counted_us; /* when a census or a WAIT last bore out `counts` */
 	struct replica_counts counts;
 	int64_t vouched_us;  /* when the last verdict was asked for */
 	int64_t used_us;     /* by a batch of locks */

@@ -14,7 +14,6 @@
 enum {
 	SILENCE_MS = 2000,	   /* a sentinel sends a PING every second */
 	REPLICA_SILENCE_MS = 5000, /* after this, a sentinel does not promote the replica */
-	JUST_LOST_MS = 3200,	   /* SILENCE_MS, and the time between two PINGs */
 	SAME_AGE_MS = 20,	   /* less than any pause between a reply and the next PING */
 	COMPARED_MAX = 64, /* the most replicas among which a second address is looked for */
 };

@@ -5,6 +5,9 @@
 #include "store/redis/handshake.h"
 #include "store/redis/topology.h"
 
+/* A sentinel shows a split within this time of a last reply: a pause between PINGs, and 2 s. */
+constexpr unsigned JUST_LOST_MS = 3200;
+
 enum opinion_state {
 	OPINION_AWAITED, /* the first attempt to ask has not ended yet */
 	OPINION_GIVEN,

@@ -130,13 +130,22 @@ static unsigned opinion_count_alive(const struct opinion *opinion, unsigned n_li
 	return view->n_replicas_alive;
 }
 
+/* Return: how many replicas the master had just before the view, if one has left it; or else 0. */
+static unsigned count_before_departure(const struct sentinel_view *view,
+				       const struct replica_departure *departure)
+{
+	return view->asked_us <= departure->seen_us + JUST_LOST_MS * MS_US ? departure->n_before
+									   : 0;
+}
+
 struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned n,
 				       const struct named_server *master, int64_t since_us,
 				       const struct replica_counts *counts)
 {
 	const struct turnout turnout = count_turnout(opinions, n);
 	struct sentinel_verdict verdict = {.kind = VERDICT_TOO_FEW, .n_all = turnout.n_all};
-	unsigned n_in_touch = 0, n_lately_alive = 0, n_compared = turnout.n_heard;
+	unsigned n_in_touch = 0, n_lately_alive = 0, n_lately_listed = 0;
+	unsigned n_compared = turnout.n_heard;
 	bool sees_others = false; /* a sentinel reaches other replicas than the master does */
 
 	for (unsigned i = 0; i < n; i++) {
@@ -159,6 +168,9 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_alive);
 		n_lately_alive =
 			(unsigned)max_i64(n_lately_alive, n_alive + opinion->view.n_replicas_lost);
+		n_lately_listed = (unsigned)max_i64(
+			n_lately_listed,
+			count_before_departure(&opinion->view, &counts->departure));
 		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all) &&
 			      !view_is_early(&opinion->view, opinions, n);
 	}
@@ -169,6 +181,9 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 	 */
 	if (2 * verdict.n_for < verdict.n_all || sees_others)
 		verdict.n_alive = n_lately_alive;
+	/* So may one that has just left the master, even if these few have long missed it. */
+	if (2 * verdict.n_for < verdict.n_all)
+		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_lately_listed);
 	/*
 	 * Half of all sentinels are enough, since the others cannot elect a leader. The daemon may
 	 * not reach that many, as behind a load balancer. Then most of those that it hears will do,
