@@ -88,7 +88,7 @@ class Splits(VerdictCase):
         self.assert_grants_nothing(*hosts, wait_s=4)
 
     def test_replica_that_only_the_master_had_before_a_split_counts(self) -> None:
-        """That happens if a split heals only for a moment, since the sentinel reconnects to each server in turn."""
+        """If a split heals only for a moment, the sentinel may regain its peers, but not the replica."""
         near = self.sentinels[0]
         hosts = self.hosts(url_of(near))
 
@@ -100,8 +100,9 @@ class Splits(VerdictCase):
         self.cut([near], [self.replica], resets=True)
         world.until("the sentinel's loss of the replica", lambda: silence_ms() > 4000)
         self.assert_grants_soon(*hosts)
-        self.split(near, *hosts, resets=True)
+        self.network.split_off(*self.machines_of(self.master, near, *hosts), resets=True)
         self.assert_grants_nothing(*hosts, wait_s=4)
+        self.assertIn(b"connected_slaves:0", self.master.replication())
 
     def test_old_side_stops_if_the_replica_restarts_beyond_the_split(self) -> None:
         self.check_restart_beyond_a_split()

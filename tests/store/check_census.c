@@ -413,6 +413,17 @@ START_TEST(departure_dates_from_the_last_confirmation_and_ends_with_the_master)
 }
 END_TEST
 
+START_TEST(silent_replica_that_leaves_is_no_departure)
+{
+	const struct replica_counts silent = {.n_listed = 1}, none = {0};
+	struct replica_rule rule;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &silent, 1, 100 * SECOND_US);
+	replica_rule_take_counts(&rule, &none, 101 * SECOND_US);
+	ck_assert_uint_eq(rule.counts.departure.n_before, 0);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_census");
@@ -439,6 +450,7 @@ int main(void)
 	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
 	tcase_add_test(tcase, second_replica_that_lags_gets_a_patience_of_its_own);
 	tcase_add_test(tcase, departure_dates_from_the_last_confirmation_and_ends_with_the_master);
+	tcase_add_test(tcase, silent_replica_that_leaves_is_no_departure);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

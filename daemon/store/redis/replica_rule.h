@@ -34,9 +34,9 @@ enum {
 	REPLICA_PATIENCE_S = 25,
 };
 
-/* The last time that a master's list of replicas became shorter. */
+/* The last time that a replica left its master although it had been in step. */
 struct replica_departure {
-	unsigned n_before; /* of the replicas that were not excused; 0: none has left */
+	unsigned n_before; /* the replicas that were in step until then; 0: none has left */
 	int64_t seen_us;   /* when the daemon last saw that many */
 };
 
@@ -102,7 +102,7 @@ void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int
 bool replica_rule_wants_verdict(struct replica_rule *rule, int64_t now_us, int64_t *since_us);
 /*
  * The judges have vouched for the master. If N stays, the next verdict may be wanted at once.
- * @n_alive: the most replicas that one of them reaches
+ * @n_alive: the most replicas that one of them reaches, or that were there a moment ago
  */
 void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_us);
 

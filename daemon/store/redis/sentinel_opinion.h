@@ -5,7 +5,10 @@
 #include "store/redis/handshake.h"
 #include "store/redis/topology.h"
 
-/* A sentinel shows a split within this time of a last reply: a pause between PINGs, and 2 s. */
+/*
+ * A sentinel shows a split within this time of a replica's last sign of life. That is the pause
+ * between two PINGs, and the 2 s of silence after which a server no longer counts as reached.
+ */
 constexpr unsigned JUST_LOST_MS = 3200;
 
 enum opinion_state {

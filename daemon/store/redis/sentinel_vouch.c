@@ -181,7 +181,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 	 */
 	if (2 * verdict.n_for < verdict.n_all || sees_others)
 		verdict.n_alive = n_lately_alive;
-	/* So may one that has just left the master, even if these few have long missed it. */
+	/* A few sentinels may have lost a replica long before a split took it from the master. */
 	if (2 * verdict.n_for < verdict.n_all)
 		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_lately_listed);
 	/*
