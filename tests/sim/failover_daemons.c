@@ -102,10 +102,11 @@ static void daemon_hear_judges(struct world *world, struct daemon *daemon)
 		daemon->cluster.n_known = cluster_n_known(world);
 }
 
-static unsigned daemon_n_known(const struct daemon *daemon)
+static unsigned daemon_n_known(const struct daemon *daemon, const struct replica_counts *counts)
 {
-	return daemon->n_peers > 0 ? opinions_count_replicas(daemon->opinions, daemon->n_peers)
-				   : daemon->cluster.n_known;
+	if (daemon->n_peers == 0)
+		return daemon->cluster.n_known;
+	return opinions_count_replicas(daemon->opinions, daemon->n_peers, counts->n_listed);
 }
 
 /* If the rule wants a verdict, asks the judges. Return: whether they have vouched. */
@@ -206,9 +207,9 @@ static void daemon_count(struct world *world, struct daemon *daemon)
 
 	if (counts.unexcused_hash != daemon->rule.counts.unexcused_hash)
 		trace(world, "daemon %td counts %u replicas of %u, %u in step and %u excused",
-		      daemon - world->daemons, counts.n_listed, daemon_n_known(daemon),
+		      daemon - world->daemons, counts.n_listed, daemon_n_known(daemon, &counts),
 		      counts.n_in_step, counts.n_excused);
-	replica_rule_take_known(&daemon->rule, daemon_n_known(daemon), world->now_us);
+	replica_rule_take_known(&daemon->rule, daemon_n_known(daemon, &counts), world->now_us);
 	replica_rule_take_counts(&daemon->rule, &counts, world->now_us);
 	daemon_consult(world, daemon);
 	daemon->counted_us = world->now_us;
@@ -234,7 +235,8 @@ static void daemon_write_lock(struct world *world, struct daemon *daemon)
 	const bool is_census_due = world->now_us - daemon->counted_us >= SECOND_US;
 
 	daemon->written_us = world->now_us;
-	replica_rule_take_known(&daemon->rule, daemon_n_known(daemon), world->now_us);
+	replica_rule_take_known(&daemon->rule, daemon_n_known(daemon, &daemon->rule.counts),
+				world->now_us);
 	if (!is_census_due)
 		daemon_consult(world, daemon);
 	daemon_wait(world, daemon, false);
@@ -306,7 +308,7 @@ static void daemon_connect(struct world *world, struct daemon *daemon)
 
 	daemon->is_connected = true;
 	daemon->counted_us = world->now_us;
-	replica_rule_init(&daemon->rule, REPLICAS_JUDGED, &counts, daemon_n_known(daemon),
+	replica_rule_init(&daemon->rule, REPLICAS_JUDGED, &counts, daemon_n_known(daemon, &counts),
 			  world->now_us);
 	daemon_consult(world, daemon);
 }

@@ -120,7 +120,7 @@ static void pass_answer(void *, struct store_op *op)
 	op->done(op);
 }
 
-static unsigned know_one(void *)
+static unsigned know_one(void *, unsigned)
 {
 	return 1;
 }

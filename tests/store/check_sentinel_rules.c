@@ -467,9 +467,19 @@ static const struct {
 
 START_TEST(replicas_count_if_any_sentinel_may_know_them)
 {
-	ck_assert_msg(opinions_count_replicas(counts[_i].opinions, counts[_i].n) ==
+	ck_assert_msg(opinions_count_replicas(counts[_i].opinions, counts[_i].n, 0) ==
 			      counts[_i].n_replicas,
 		      "%s", counts[_i].name);
+}
+END_TEST
+
+START_TEST(emptied_sentinel_may_lack_replicas_on_both_sides_of_a_split)
+{
+	const struct opinion emptied[] = {{FORGETFUL}, {MISSING}, {MISSING}};
+	const struct opinion informed[] = {{FOR(1, 3)}, {MISSING}, {MISSING}};
+
+	ck_assert_uint_eq(opinions_count_replicas(emptied, ARRAY_SIZE(emptied), 1), 2);
+	ck_assert_uint_eq(opinions_count_replicas(informed, ARRAY_SIZE(informed), 1), 1);
 }
 END_TEST
 
@@ -500,6 +510,7 @@ static Suite *sentinel_rules_suite(void)
 			    ARRAY_SIZE(searches));
 	tcase_add_loop_test(tc, replicas_count_if_any_sentinel_may_know_them, 0,
 			    ARRAY_SIZE(counts));
+	tcase_add_test(tc, emptied_sentinel_may_lack_replicas_on_both_sides_of_a_split);
 	suite_add_tcase(suite, tc);
 	return suite;
 }

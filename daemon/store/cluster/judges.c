@@ -430,7 +430,7 @@ static const char *node_objection(void *arg)
 	return node->lacks_votes ? "too few other masters vouch for the master" : NULL;
 }
 
-static unsigned node_n_replicas(void *arg)
+static unsigned node_n_replicas(void *arg, unsigned)
 {
 	const struct node *node = arg;
 

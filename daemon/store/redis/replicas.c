@@ -33,7 +33,7 @@ static unsigned replicas_n_known(const struct replicas *replicas)
 {
 	const struct judges *judges = &replicas->setup.judges;
 
-	return judges->arg ? judges->n_known(judges->arg) : 0;
+	return judges->arg ? judges->n_known(judges->arg, replicas->census.counts.n_listed) : 0;
 }
 
 static bool replicas_exist(const struct replicas *replicas)
@@ -379,8 +379,10 @@ void replicas_note_outcome(struct replicas *replicas, struct link *link,
 
 unsigned replicas_check_missing(const struct replicas *replicas)
 {
+	const struct judges *judges = &replicas->setup.judges;
 	const unsigned n_listed = replicas->census.counts.n_listed;
-	const unsigned n_known = replicas_n_known(replicas);
+	/* Without the master's number, since a replica that is only presumed is not missing. */
+	const unsigned n_known = judges->arg ? judges->n_known(judges->arg, 0) : 0;
 
 	if (replicas->rule.mode != REPLICAS_JUDGED || replicas->failed_link || n_known <= n_listed)
 		return 0;

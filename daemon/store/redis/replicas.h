@@ -26,8 +26,11 @@ enum { REPLICAS_TEXT_SIZE = 256 };
 
 /* Those who decide promotions: the sentinels, or the masters of a cluster. */
 struct judges {
-	/* Return: the number of the master's replicas that they know, dead or alive. */
-	unsigned (*n_known)(void *arg);
+	/*
+	 * Return: the number of the master's replicas that they know, dead or alive.
+	 * @n_listed: the master's own number, for judges that have forgotten some
+	 */
+	unsigned (*n_known)(void *arg, unsigned n_listed);
 	/*
 	 * Have enough of them vouched for the master since @since_us? If not, they are asked, and
 	 * a later call may succeed.

@@ -54,8 +54,8 @@ const char *sentinel_check_server(struct sentinel *sentinel, const char *run_id)
 /* Asks the sentinels at once, since the master that they named can't be used. */
 void sentinel_ask(struct sentinel *sentinel);
 
-/* Return: how many replicas the sentinels know, dead or alive. */
-unsigned sentinel_n_replicas(const struct sentinel *sentinel);
+/* Return: how many replicas the sentinels know, dead or alive. See opinions_count_replicas(). */
+unsigned sentinel_n_replicas(const struct sentinel *sentinel, unsigned n_listed);
 
 /*
  * Have the sentinels vouched for the master since @since_us? If not, they are asked, and the caller

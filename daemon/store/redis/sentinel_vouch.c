@@ -66,7 +66,7 @@ static bool opinion_is_informed(const struct opinion *opinion, unsigned n_all)
 	return opinion->quorum <= 1 || 2 * opinion->n_sentinels > n_all;
 }
 
-unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n)
+unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n, unsigned n_listed)
 {
 	const struct turnout turnout = count_turnout(opinions, n);
 	unsigned n_replicas = 0;
@@ -77,9 +77,12 @@ unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n)
 		n_replicas = (unsigned)max_i64(n_replicas, opinions[i].n_replicas);
 		is_informed |= opinion_is_informed(&opinions[i], turnout.n_all);
 	}
-	/* A sentinel that lost its state in a split has forgotten the replicas beyond the split. */
+	/*
+	 * A sentinel that lost its state in a split has forgotten the replicas beyond the split. It
+	 * may not know all those on its own side yet either.
+	 */
 	if (!is_informed && turnout.n_heard > 0 && 2 * turnout.n_heard < turnout.n_all)
-		return n_replicas + 1;
+		return (unsigned)max_i64(n_replicas, n_listed) + 1;
 	return n_replicas;
 }
 

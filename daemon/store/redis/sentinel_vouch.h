@@ -26,8 +26,8 @@ struct sentinel_verdict {
 	unsigned n_alive;      /* the most replicas that one of the former could promote */
 };
 
-/* Return: how many replicas the master may have, dead or alive. */
-unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n);
+/* Return: how many replicas the master may have, dead or alive. @n_listed: by the master */
+unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n, unsigned n_listed);
 
 /*
  * opinions_vouch - do the sentinels vouch for this master?
