@@ -397,7 +397,8 @@ END_TEST
 
 START_TEST(departure_dates_from_the_last_confirmation_and_ends_with_the_master)
 {
-	const struct replica_counts one = {.n_listed = 1, .n_in_step = 1}, none = {0};
+	const struct replica_counts one = {.n_listed = 1, .n_in_step = 1, .in_step_hash = 1};
+	const struct replica_counts none = {0};
 	struct replica_rule rule;
 
 	replica_rule_init(&rule, REPLICAS_JUDGED, &one, 1, 100 * SECOND_US);
@@ -413,14 +414,33 @@ START_TEST(departure_dates_from_the_last_confirmation_and_ends_with_the_master)
 }
 END_TEST
 
-START_TEST(silent_replica_that_leaves_is_no_departure)
+#define IN_STEP(id) .n_in_step = 1, .in_step_hash = (id)
+
+/* Three censuses in a row. */
+static const struct {
+	const char *name;
+	struct replica_counts counts[3];
+	unsigned n_before;
+} departures[] = {
+	{"a silent one leaves", {{.n_listed = 1}}, 0},
+	{"one that copies leaves later",
+	 {{.n_listed = 2, .n_excused = 1, IN_STEP(1)}, {.n_listed = 1, .n_excused = 1}},
+	 1},
+	{"a late one catches up meanwhile",
+	 {{.n_listed = 2, IN_STEP(1)}, {.n_listed = 1, IN_STEP(2)}, {.n_listed = 1, IN_STEP(2)}},
+	 2},
+};
+
+START_TEST(only_a_replica_that_was_in_step_departs)
 {
-	const struct replica_counts silent = {.n_listed = 1}, none = {0};
+	const struct replica_counts *counts = departures[_i].counts;
 	struct replica_rule rule;
 
-	replica_rule_init(&rule, REPLICAS_JUDGED, &silent, 1, 100 * SECOND_US);
-	replica_rule_take_counts(&rule, &none, 101 * SECOND_US);
-	ck_assert_uint_eq(rule.counts.departure.n_before, 0);
+	replica_rule_init(&rule, REPLICAS_JUDGED, &counts[0], 2, 100 * SECOND_US);
+	replica_rule_take_counts(&rule, &counts[1], 101 * SECOND_US);
+	replica_rule_take_counts(&rule, &counts[2], 102 * SECOND_US);
+	ck_assert_msg(rule.counts.departure.n_before == departures[_i].n_before, "%s",
+		      departures[_i].name);
 }
 END_TEST
 
@@ -450,7 +470,8 @@ int main(void)
 	tcase_add_test(tcase, replica_that_stays_slow_is_left_out_until_it_is_quick);
 	tcase_add_test(tcase, second_replica_that_lags_gets_a_patience_of_its_own);
 	tcase_add_test(tcase, departure_dates_from_the_last_confirmation_and_ends_with_the_master);
-	tcase_add_test(tcase, silent_replica_that_leaves_is_no_departure);
+	tcase_add_loop_test(tcase, only_a_replica_that_was_in_step_departs, 0,
+			    ARRAY_SIZE(departures));
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

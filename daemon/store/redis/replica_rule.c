@@ -132,8 +132,10 @@ void replica_rule_take_counts(struct replica_rule *rule, const struct replica_co
 {
 	struct replica_departure departure = rule->counts.departure;
 
-	if (counts->n_listed < rule->counts.n_listed && counts->n_in_step < rule->counts.n_in_step)
-		departure = (struct replica_departure){rule->counts.n_in_step, rule->counted_us};
+	if (counts->n_listed < rule->counts.n_listed && rule->counts.n_in_step > 0 &&
+	    counts->in_step_hash != rule->counts.in_step_hash)
+		departure =
+			(struct replica_departure){n_unexcused(&rule->counts), rule->counted_us};
 	if (rule->mode == REPLICAS_JUDGED)
 		judged_take_counts(rule, counts, now_us);
 	else if (rule->mode == REPLICAS_OPTIONAL)
@@ -249,7 +251,7 @@ void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int
 {
 	if (rule->mode == REPLICAS_FIXED)
 		return;
-	if (n_confirmed >= rule->counts.n_in_step)
+	if (n_confirmed >= n_unexcused(&rule->counts))
 		rule->counted_us = now_us;
 	if (rule->mode == REPLICAS_OPTIONAL) {
 		rule->n_needed = n_confirmed > 0 && took_us <= SLICE_US;

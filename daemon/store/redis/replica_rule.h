@@ -36,7 +36,7 @@ enum {
 
 /* The last time that a replica left its master although it had been in step. */
 struct replica_departure {
-	unsigned n_before; /* the replicas that were in step until then; 0: none has left */
+	unsigned n_before; /* the unexcused replicas until then; 0: none has left */
 	int64_t seen_us;   /* when the daemon last saw that many */
 };
 
