@@ -444,6 +444,19 @@ START_TEST(only_a_replica_that_was_in_step_departs)
 }
 END_TEST
 
+START_TEST(replica_that_comes_and_goes_between_two_censuses_has_departed)
+{
+	const struct replica_counts none = {0};
+	struct replica_rule rule;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &none, 1, 100 * SECOND_US);
+	replica_rule_take_wait(&rule, 1, MS_US, 101 * SECOND_US);
+	replica_rule_take_counts(&rule, &none, 102 * SECOND_US);
+	ck_assert_uint_eq(rule.counts.departure.n_before, 1);
+	ck_assert_int_eq(rule.counts.departure.seen_us, 101 * SECOND_US);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_census");
@@ -472,6 +485,7 @@ int main(void)
 	tcase_add_test(tcase, departure_dates_from_the_last_confirmation_and_ends_with_the_master);
 	tcase_add_loop_test(tcase, only_a_replica_that_was_in_step_departs, 0,
 			    ARRAY_SIZE(departures));
+	tcase_add_test(tcase, replica_that_comes_and_goes_between_two_censuses_has_departed);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

@@ -253,6 +253,9 @@ void replica_rule_take_wait(struct replica_rule *rule, unsigned n_confirmed, int
 		return;
 	if (n_confirmed >= n_unexcused(&rule->counts))
 		rule->counted_us = now_us;
+	/* A replica has come since the last census, and may be gone again before the next one. */
+	if (n_confirmed > rule->counts.n_in_step && n_confirmed >= rule->n_needed)
+		rule->counts.departure = (struct replica_departure){n_confirmed, now_us};
 	if (rule->mode == REPLICAS_OPTIONAL) {
 		rule->n_needed = n_confirmed > 0 && took_us <= SLICE_US;
 		rule->retry_us = rule->n_needed > 0 ? 0 : now_us + RETRY_US;

@@ -34,7 +34,7 @@ enum {
 	REPLICA_PATIENCE_S = 25,
 };
 
-/* The last time that a replica left its master although it had been in step. */
+/* The last time that a replica left its master while in step, or may have done so unseen. */
 struct replica_departure {
 	unsigned n_before; /* the unexcused replicas until then; 0: none has left */
 	int64_t seen_us;   /* when the daemon last saw that many */
