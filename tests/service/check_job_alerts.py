@@ -25,6 +25,8 @@ METRICS = ("redmutexd_job", "redmutexd_leader", "redmutexd_longest_held", "redmu
 FIRING = 'ALERTS{alertstate="firing",alertname!="RedmutexdDown"}'
 LEADER = f"[mutex leader]\nurl = {URL}\nkey = {key_of('leader')}\nleader = yes\n"
 FOR_YEARS = "ttl=315360000000"
+# Over an hour can pass while a command sleeps. It would find its lease over, and a step would use up its time to ask.
+LONG_LEASE = ("--ttl", "1d", "--renew")
 
 MISSED = ("RedmutexdJobMissed", "a")
 FAILED = ("RedmutexdJobFailed", "a")
@@ -118,7 +120,7 @@ class NoAlert(AlertCase):
         first, second = self.fleet(2)
         self.period = "0 */2 * * *"
         self.until(120)
-        job = self.job(first)
+        job = self.job(first, *LONG_LEASE)
         job.expect("started")
         waiter = self.job(second)
         self.await_waiters(second, 1)
@@ -302,7 +304,7 @@ class Leaders(AlertCase):
             world.until("the standby", lambda: "waiters=1" in client.ok("INFO leader"))
         self.advance(21 * DAY)
         self.zero_s += 21 * DAY
-        self.job(first).expect("started")
+        self.job(first, *LONG_LEASE).expect("started")
 
     def test_job_hangs_beside_a_leader_with_a_section(self) -> None:
         self.hang_beside_a_leader(LEADER)
