@@ -38,6 +38,7 @@ enum {
 	WAITERS_A_CONNECTION = 1000,
 	LOCK_LEN = 44,
 	CONNECT_PAUSE_US = 1000,
+	STATE_PAUSE_US = 100,
 	CROWD = 32
 };
 
@@ -176,10 +177,33 @@ static void new_names(const char *path, unsigned n, const char *family, const ch
 	puts("ready");
 }
 
-/* The daemon reads all of these lines in one turn. */
+/* Waits until the daemon is in one of these states of proc_pid_stat(5). */
+static void await_state(pid_t daemon, const char *states)
+{
+	char path[32], state;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", daemon);
+	for (;; usleep(STATE_PAUSE_US)) {
+		FILE *file = fopen(path, "re");
+
+		if (!file || fscanf(file, "%*d (%*[^)]) %c", &state) != 1 || state == 'Z')
+			bench_die("the daemon has ended");
+		fclose(file);
+		if (strchr(states, state))
+			return;
+	}
+}
+
+/*
+ * The daemon reads all of these lines in one turn. For that, it must have left epoll_wait(2) before
+ * the first line is sent. A traced daemon also looks stopped on its way into that call, so it has
+ * to fall asleep there first.
+ */
 static void say_at_once(pid_t daemon, const int fds[CROWD], char lines[CROWD][128])
 {
+	await_state(daemon, "S");
 	kill(daemon, SIGSTOP);
+	await_state(daemon, "Tt");
 	for (int i = 0; i < CROWD; i++)
 		say(fds[i], lines[i]);
 	kill(daemon, SIGCONT);
