@@ -61,5 +61,5 @@ EXTRA_DIST += \
 	bench/upgrade-pauses \
 	bench/url-memory
 
-bench-programs: $(bench_programs)
+bench-programs: $(bench_programs) tests/test_clock_preload.so
 .PHONY: bench-programs
