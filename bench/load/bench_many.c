@@ -39,7 +39,8 @@ enum {
 	LOCK_LEN = 44,
 	CONNECT_PAUSE_US = 1000,
 	STATE_PAUSE_US = 100,
-	CROWD = 32
+	CROWD = 32,
+	CROWD_TIMEOUT_S = 60
 };
 
 /* Return: the socket, or -1 with errno set. */
@@ -215,6 +216,7 @@ static void crowd(const char *path, unsigned n)
 	int fds[CROWD];
 	pid_t daemon;
 
+	alarm(CROWD_TIMEOUT_S); /* on a stopped clock, the daemon's own timeouts never expire */
 	for (int i = 0; i < CROWD; i++)
 		fds[i] = daemon_open(path);
 	daemon = daemon_pid(*fds);
