@@ -96,6 +96,7 @@ bool process_read(pid_t pid, struct process *process)
 		.start = fields[START],
 		.own_ticks = fields[UTIME] + fields[STIME],
 		.reaped_ticks = fields[CUTIME] + fields[CSTIME],
+		.state = rest[2],
 		.exiting = (fields[FLAGS] & FLAG_EXITING) != 0,
 		/* A process whose first thread has ended is a zombie while other threads run. */
 		.ended = (rest[2] == 'Z' || rest[2] == 'X') && fields[THREADS] <= 1,

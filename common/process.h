@@ -13,6 +13,7 @@ struct process {
 	unsigned long long start; /* in clock ticks since boot */
 	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
 	unsigned long long own_ticks, reaped_ticks;
+	char state;   /* the letter of ps(1) */
 	bool exiting; /* it has begun to exit */
 	bool ended;   /* a zombie: ended, but not reaped yet */
 	bool busy;    /* it runs, or waits for a processor or a disk */

@@ -33,6 +33,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/process.h"
+
 enum {
 	LOCKS_A_CONNECTION = 100,
 	WAITERS_A_CONNECTION = 1000,
@@ -181,16 +183,12 @@ static void new_names(const char *path, unsigned n, const char *family, const ch
 /* Waits until the daemon is in one of these states of proc_pid_stat(5). */
 static void await_state(pid_t daemon, const char *states)
 {
-	char path[32], state;
+	struct process process;
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", daemon);
 	for (;; usleep(STATE_PAUSE_US)) {
-		FILE *file = fopen(path, "re");
-
-		if (!file || fscanf(file, "%*d (%*[^)]) %c", &state) != 1 || state == 'Z')
+		if (!process_read(daemon, &process) || process.ended)
 			bench_die("the daemon has ended");
-		fclose(file);
-		if (strchr(states, state))
+		if (strchr(states, process.state))
 			return;
 	}
 }

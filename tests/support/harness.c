@@ -354,15 +354,10 @@ void daemon_expect_log(struct daemon *daemon, const char *text)
 
 static char process_state(pid_t pid)
 {
-	char path[64], state = '?';
-	FILE *file;
+	struct process process;
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	file = fopen(path, "re");
-	ck_assert_ptr_nonnull(file);
-	ck_assert_int_eq(fscanf(file, "%*d (%*[^)]) %c", &state), 1);
-	fclose(file);
-	return state;
+	ck_assert(process_read(pid, &process));
+	return process.state;
 }
 
 void daemon_await_state(struct daemon *daemon, const char *states)
