@@ -186,7 +186,7 @@ extended_tests = \
 # scripts/test builds only the selected programs, and the check_PROGRAMS that these variables name for them.
 tests_client_check_service_runs = tests/client/event_service
 tests_fuzz_run_sh_runs = $(fuzz_targets)
-tests_sim_mistakes_sh_runs = tests/mistakes/machine tests/mistakes/sim
+tests_sim_mistakes_sh_runs = tests/mistakes/failover tests/mistakes/machine tests/mistakes/sim
 tests_sim_seeds_sh_runs = tests/sim/sim
 
 EXTRA_DIST += \
