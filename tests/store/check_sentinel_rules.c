@@ -13,7 +13,7 @@
 #include "tests/support/suite.h"
 
 enum { NONE, A, B }; /* masters, by their ports */
-enum { OPINIONS_MAX = 5 };
+enum { OPINIONS_MAX = 6 };
 
 constexpr int64_t START_US = 1000 * SECOND_US;
 
@@ -330,6 +330,9 @@ END_TEST
 #define AMONG(n, id) SAYS(A, 0), .n_sentinels = (n), VIEW(id, 2), .reaches_master = true
 #define ONE_OF_TWO(id) .view.n_replicas_alive = 1, .view.alive_hash = (id), .view.n_replicas_lost = 1
 #define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
+#define GONE_FORGETFUL MISSING, .quorum = 2, .is_alone = true, .n_sentinels = 1
+#define UNVIEWED(n) SAYS(A, 0), .n_sentinels = (n)
+#define GONE(n) MISSING, .quorum = 2, .n_sentinels = (n)
 #define BLIND                                                                                      \
 	NAMES(A), KNOWS_ALL, .reaches_master = true, .view.asked_us = START_US,                    \
 			     .view.is_refused = true
@@ -461,6 +464,18 @@ static const struct {
 	{"a split and an emptied one", OPINIONS({FORGETFUL}, {MISSING}, {MISSING}), 1},
 	{"the same, with a replica", OPINIONS({FORGETFUL, .n_replicas = 1}, {MISSING}, {MISSING}),
 	 2},
+	{"the emptied one has gone too", OPINIONS({GONE_FORGETFUL}, {MISSING}, {MISSING}), 1},
+	{"a single one has gone", OPINIONS({GONE_FORGETFUL}), 0},
+	{"three new ones have gone", OPINIONS({GONE_FORGETFUL}, {GONE_FORGETFUL}, {GONE_FORGETFUL}),
+	 0},
+	{"three never meet, and one is down", OPINIONS({EMPTIED(A)}, {EMPTIED(A)}, {MISSING}), 0},
+	{"two addresses each, and one of two is down",
+	 OPINIONS({UNVIEWED(2)}, {UNVIEWED(2)}, {GONE(2)}, {GONE(2)}), 0},
+	{"two addresses each, and one of three is down",
+	 OPINIONS({UNVIEWED(3)}, {UNVIEWED(3)}, {UNVIEWED(3)}, {UNVIEWED(3)}, {GONE(3)}, {GONE(3)}),
+	 0},
+	{"two addresses each, and all are down",
+	 OPINIONS({GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}), 0},
 	{"two emptied ones of five",
 	 OPINIONS({AMONG(2, 1)}, {AMONG(2, 2)}, {MISSING}, {MISSING}, {MISSING}), 1},
 };

@@ -69,19 +69,23 @@ static bool opinion_is_informed(const struct opinion *opinion, unsigned n_all)
 unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n, unsigned n_listed)
 {
 	const struct turnout turnout = count_turnout(opinions, n);
-	unsigned n_replicas = 0;
+	unsigned n_replicas = 0, n_answered = 0;
 	bool is_informed = false;
 
 	/* The last answer of a sentinel that is out of reach counts, too. */
 	for (unsigned i = 0; i < n; i++) {
 		n_replicas = (unsigned)max_i64(n_replicas, opinions[i].n_replicas);
+		n_answered += opinions[i].n_sentinels > 0;
 		is_informed |= opinion_is_informed(&opinions[i], turnout.n_all);
 	}
+
+	const unsigned n_sources = turnout.n_heard > 0 ? turnout.n_heard : n_answered;
+
 	/*
 	 * A sentinel that lost its state in a split has forgotten the replicas beyond the split. It
-	 * may not know all those on its own side yet either.
+	 * may not know all those on its own side yet either. If it goes down, the doubt stays.
 	 */
-	if (!is_informed && turnout.n_heard > 0 && 2 * turnout.n_heard < turnout.n_all)
+	if (!is_informed && n_sources > 0 && 2 * n_sources < turnout.n_all)
 		return (unsigned)max_i64(n_replicas, n_listed) + 1;
 	return n_replicas;
 }
