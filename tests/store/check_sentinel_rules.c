@@ -330,6 +330,7 @@ END_TEST
 #define AMONG(n, id) SAYS(A, 0), .n_sentinels = (n), VIEW(id, 2), .reaches_master = true
 #define ONE_OF_TWO(id) .view.n_replicas_alive = 1, .view.alive_hash = (id), .view.n_replicas_lost = 1
 #define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
+#define FAR_FORGETFUL EMPTIED(A), VIEW(1, 1)
 #define GONE_FORGETFUL MISSING, .quorum = 2, .is_alone = true, .n_sentinels = 1
 #define UNVIEWED(n) SAYS(A, 0), .n_sentinels = (n)
 #define GONE(n) MISSING, .quorum = 2, .n_sentinels = (n)
@@ -370,6 +371,12 @@ static const struct {
 	{"a split and two addresses", OPINIONS({FOR(1, 1)}, {FOR(1, 1)}, {MISSING}), TOO_FEW},
 	{"a split and an emptied one", OPINIONS({FORGETFUL}, {VACANT}, {VACANT}), TOO_FEW},
 	{"both", OPINIONS({FORGETFUL}, {FORGETFUL}, {MISSING}, {MISSING}), TOO_FEW},
+	{"an emptied one on each side", OPINIONS({FORGETFUL}, {MISSING}, {FAR_FORGETFUL}), TOO_FEW},
+	{"two emptied ones beyond a split",
+	 OPINIONS({AMONG(2, 2)}, {FAR_FORGETFUL}, {FAR_FORGETFUL}), TOO_FEW},
+	{"three new ones", OPINIONS({FORGETFUL}, {FORGETFUL}, {FORGETFUL}), 0},
+	{"two addresses each, and one is cut off",
+	 OPINIONS({FOR(1, 2)}, {FOR(1, 2)}, {FOR(2, 2)}, {CUT_OFF(3, 1)}, {CUT_OFF(3, 1)}), 0},
 	{"most lost the master", OPINIONS({FOR(1, 3)}, {CUT_OFF(2, 3)}, {CUT_OFF(3, 3)}), TOO_FEW},
 	{"a failover", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3), .leads_failover = true}),
 	 OPEN},
@@ -476,6 +483,8 @@ static const struct {
 	 0},
 	{"two addresses each, and all are down",
 	 OPINIONS({GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}), 0},
+	{"an emptied one on each side", OPINIONS({FORGETFUL}, {MISSING}, {FAR_FORGETFUL}), 1},
+	{"three new ones", OPINIONS({FORGETFUL}, {FORGETFUL}, {FORGETFUL}), 0},
 	{"two emptied ones of five",
 	 OPINIONS({AMONG(2, 1)}, {AMONG(2, 2)}, {MISSING}, {MISSING}, {MISSING}), 1},
 };

@@ -17,17 +17,17 @@ struct turnout {
 	unsigned n_all;	      /* that there are, as far as anybody knows */
 };
 
-/* Has the sentinel of opinions[i] also given one of the opinions before it? */
-static bool is_repeat(const struct opinion *opinions, unsigned i)
+/* Return: an earlier opinion that seems to come from the same sentinel as opinions[i], or NULL. */
+static const struct opinion *find_twin(const struct opinion *opinions, unsigned i)
 {
 	const uint64_t sender = opinions[i].view.sender;
 
 	if (opinions[i].state != OPINION_GIVEN || !sender)
-		return false;
+		return NULL;
 	for (unsigned k = 0; k < i; k++)
 		if (opinions[k].state == OPINION_GIVEN && opinions[k].view.sender == sender)
-			return true;
-	return false;
+			return &opinions[k];
+	return NULL;
 }
 
 /*
@@ -45,10 +45,14 @@ static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
 	struct turnout turnout = {0};
 
 	for (unsigned i = 0; i < n; i++) {
-		if (opinions[i].state == OPINION_SPARE || is_repeat(opinions, i))
+		const struct opinion *twin = find_twin(opinions, i);
+
+		/* Emptied sentinels can look like one, but disagree if a split parts them. */
+		if (opinions[i].state == OPINION_SPARE ||
+		    (twin && twin->reaches_master == opinions[i].reaches_master))
 			continue;
 		turnout.n_addressed++;
-		turnout.n_heard += opinions[i].state == OPINION_GIVEN;
+		turnout.n_heard += opinions[i].state == OPINION_GIVEN && !twin;
 		turnout.n_all = (unsigned)max_i64(turnout.n_all, opinions[i].n_sentinels);
 	}
 	turnout.n_all = (unsigned)max_i64(turnout.n_all, turnout.n_addressed);
@@ -151,7 +155,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 {
 	const struct turnout turnout = count_turnout(opinions, n);
 	struct sentinel_verdict verdict = {.kind = VERDICT_TOO_FEW, .n_all = turnout.n_all};
-	unsigned n_in_touch = 0, n_lately_alive = 0, n_lately_listed = 0;
+	unsigned n_against = 0, n_in_touch = 0, n_lately_alive = 0, n_lately_listed = 0;
 	unsigned n_compared = turnout.n_heard;
 	bool sees_others = false; /* a sentinel reaches other replicas than the master does */
 
@@ -167,7 +171,11 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		/* Without views, the silent sentinels may be the ones beyond a split. */
 		if (opinion->view.is_refused)
 			n_compared = turnout.n_addressed;
-		if (is_repeat(opinions, i) || !opinion_supports(opinion, master, since_us))
+		if (!opinion_supports(opinion, master, since_us)) {
+			n_against++;
+			continue;
+		}
+		if (find_twin(opinions, i))
 			continue;
 		verdict.n_for++;
 		n_alive = opinion_count_alive(opinion, counts->n_listed);
@@ -181,6 +189,8 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all) &&
 			      !view_is_early(&opinion->view, opinions, n);
 	}
+	/* Emptied sentinels can look like one, so each address that objects counts. */
+	verdict.n_all = (unsigned)max_i64(verdict.n_all, verdict.n_for + n_against);
 	/*
 	 * A sentinel notices its broken connections one by one. So a replica that it has only just
 	 * lost may be the first sign of a split, unless half of the sentinels see just
