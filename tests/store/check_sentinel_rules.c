@@ -415,9 +415,14 @@ static const struct {
 	{OPINIONS({FOR(1, 3)}), 3200, 1},
 	{OPINIONS({FOR(1, 3)}), 3201, 0},
 	{OPINIONS({FOR(1, 3)}, {FOR(2, 3)}), 0, 0},
+	{OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {MISSING}), 0, 0},
+	{OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {CUT_OFF(3, 3)}), 3200, 1},
+	{OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {CUT_OFF(3, 3)}), 3201, 0},
+	{OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {CUT_OFF(3, 3), .silence_ms = 3201}), 0, 0},
+	{OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {NAMES(B), VIEW(3, 3)}), 0, 0},
 };
 
-START_TEST(replica_that_has_just_left_the_master_counts_unless_half_vouch)
+START_TEST(replica_that_has_just_left_the_master_counts_in_case_of_doubt)
 {
 	const struct named_server master = {.port = A};
 	const struct replica_counts counts = {
@@ -528,7 +533,7 @@ static Suite *sentinel_rules_suite(void)
 	tcase_add_test(tc, weak_answer_never_counts_while_better_ones_come);
 	tcase_add_loop_test(tc, sentinels_vouch_only_for_a_master_that_cannot_be_replaced, 0,
 			    ARRAY_SIZE(vouchings));
-	tcase_add_loop_test(tc, replica_that_has_just_left_the_master_counts_unless_half_vouch, 0,
+	tcase_add_loop_test(tc, replica_that_has_just_left_the_master_counts_in_case_of_doubt, 0,
 			    ARRAY_SIZE(departures));
 	tcase_add_loop_test(tc, another_sentinel_is_wanted_only_if_it_could_vouch, 0,
 			    ARRAY_SIZE(searches));

@@ -105,6 +105,13 @@ static bool opinion_supports(const struct opinion *opinion, const struct named_s
 	return opinion->reaches_master && named_server_equals(&opinion->master, master);
 }
 
+/* A sentinel that has only just lost the master may be the first to notice a split. */
+static bool opinion_suggests_split(const struct opinion *opinion, const struct named_server *master)
+{
+	return !opinion->reaches_master && opinion->silence_ms <= JUST_LOST_MS &&
+	       named_server_equals(&opinion->master, master);
+}
+
 /* Is the sentinel in touch with half of all sentinels? Without a view, that is assumed. */
 static bool opinion_is_in_touch(const struct opinion *opinion, unsigned n_all)
 {
@@ -158,6 +165,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 	unsigned n_against = 0, n_in_touch = 0, n_lately_alive = 0, n_lately_listed = 0;
 	unsigned n_compared = turnout.n_heard;
 	bool sees_others = false; /* a sentinel reaches other replicas than the master does */
+	bool suspects_split = false;
 
 	for (unsigned i = 0; i < n; i++) {
 		const struct opinion *opinion = &opinions[i];
@@ -173,6 +181,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 			n_compared = turnout.n_addressed;
 		if (!opinion_supports(opinion, master, since_us)) {
 			n_against++;
+			suspects_split |= opinion_suggests_split(opinion, master);
 			continue;
 		}
 		if (find_twin(opinions, i))
@@ -198,8 +207,11 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 	 */
 	if (2 * verdict.n_for < verdict.n_all || sees_others)
 		verdict.n_alive = n_lately_alive;
-	/* A few sentinels may have lost a replica long before a split took it from the master. */
-	if (2 * verdict.n_for < verdict.n_all)
+	/*
+	 * A few sentinels may have lost a replica long before a split took it from the master. And
+	 * if one has noticed a split, the others may be too young to know that replica.
+	 */
+	if (2 * verdict.n_for < verdict.n_all || suspects_split)
 		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_lately_listed);
 	/*
 	 * Half of all sentinels are enough, since the others cannot elect a leader. The daemon may
