@@ -327,7 +327,8 @@ END_TEST
 	.view.asked_us = START_US, .view.sender = (id), .view.n_sentinels_alive = (n_reached)
 #define CUT_OFF(id, n_reached) NAMES(A), KNOWS_ALL, VIEW(id, n_reached), .view.n_replicas_shown = 1
 #define FOR(id, n_reached) CUT_OFF(id, n_reached), .reaches_master = true
-#define AMONG(n, id) SAYS(A, 0), .n_sentinels = (n), VIEW(id, 2), .reaches_master = true
+#define FAR_AMONG(n, id) SAYS(A, 0), .n_sentinels = (n), VIEW(id, 2)
+#define AMONG(n, id) FAR_AMONG(n, id), .reaches_master = true
 #define ONE_OF_TWO(id) .view.n_replicas_alive = 1, .view.alive_hash = (id), .view.n_replicas_lost = 1
 #define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
 #define FAR_FORGETFUL EMPTIED(A), VIEW(1, 1)
@@ -377,6 +378,10 @@ static const struct {
 	{"three new ones", OPINIONS({FORGETFUL}, {FORGETFUL}, {FORGETFUL}), 0},
 	{"two addresses each, and one is cut off",
 	 OPINIONS({FOR(1, 2)}, {FOR(1, 2)}, {FOR(2, 2)}, {CUT_OFF(3, 1)}, {CUT_OFF(3, 1)}), 0},
+	{"two of four are cut off, with two addresses each",
+	 OPINIONS({AMONG(4, 1)}, {AMONG(4, 2)}, {FAR_AMONG(4, 3)}, {FAR_AMONG(4, 3)},
+		  {FAR_AMONG(4, 4)}, {FAR_AMONG(4, 4)}),
+	 0},
 	{"most lost the master", OPINIONS({FOR(1, 3)}, {CUT_OFF(2, 3)}, {CUT_OFF(3, 3)}), TOO_FEW},
 	{"a failover", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3), .leads_failover = true}),
 	 OPEN},

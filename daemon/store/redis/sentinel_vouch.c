@@ -30,6 +30,18 @@ static const struct opinion *find_twin(const struct opinion *opinions, unsigned 
 	return NULL;
 }
 
+/* Two sentinels that have lost their files can have the same list, and so pass for one. */
+static bool opinion_is_anonymous(const struct opinion *opinion)
+{
+	return opinion->is_alone || opinion->n_sentinels < SENTINELS_MIN;
+}
+
+/* If such twins disagree, they are probably two sentinels on the two sides of a split. */
+static bool are_false_twins(const struct opinion *a, const struct opinion *b)
+{
+	return opinion_is_anonymous(a) && a->reaches_master != b->reaches_master;
+}
+
 /*
  * A sentinel remembers each one that was replaced since its start, so the youngest knows best how
  * many there are. But one that has started in a split knows only its own side.
@@ -47,9 +59,8 @@ static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
 	for (unsigned i = 0; i < n; i++) {
 		const struct opinion *twin = find_twin(opinions, i);
 
-		/* Emptied sentinels can look like one, but disagree if a split parts them. */
 		if (opinions[i].state == OPINION_SPARE ||
-		    (twin && twin->reaches_master == opinions[i].reaches_master))
+		    (twin && !are_false_twins(twin, &opinions[i])))
 			continue;
 		turnout.n_addressed++;
 		turnout.n_heard += opinions[i].state == OPINION_GIVEN && !twin;
@@ -180,7 +191,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		if (opinion->view.is_refused)
 			n_compared = turnout.n_addressed;
 		if (!opinion_supports(opinion, master, since_us)) {
-			n_against++;
+			n_against += !find_twin(opinions, i) || opinion_is_anonymous(opinion);
 			suspects_split |= opinion_suggests_split(opinion, master);
 			continue;
 		}
@@ -198,7 +209,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all) &&
 			      !view_is_early(&opinion->view, opinions, n);
 	}
-	/* Emptied sentinels can look like one, so each address that objects counts. */
+	/* The turnout may have taken two objecting sentinels for one. */
 	verdict.n_all = (unsigned)max_i64(verdict.n_all, verdict.n_for + n_against);
 	/*
 	 * A sentinel notices its broken connections one by one. So a replica that it has only just
