@@ -42,7 +42,7 @@ tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_threads_LINK = $(libtool_link)
 
 # Built with the header of the last release, which its name selects.
-old_header_tests = tests/client/check_old_1.1.0
+old_header_tests = tests/client/check_old_1.2.0
 check_SCRIPTS = $(old_header_tests)
 TESTS += $(old_header_tests)
 CLEANFILES += $(old_header_tests)

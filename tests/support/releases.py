@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Installations of earlier releases, which variables such as REDMUTEX_1_1 name. `.ci/run` builds them."""
+"""Installations of earlier releases, which variables such as REDMUTEX_1_2 name. `.ci/run` builds them."""
 
 import os
 import re
@@ -20,7 +20,7 @@ def last() -> str:
 
 
 def variable(version: str) -> str:
-    """Return REDMUTEX_1_1 for 1.1.0, and REDMUTEX_1_1_2 for 1.1.2."""
+    """Return REDMUTEX_1_2 for 1.2.0, and REDMUTEX_1_2_1 for 1.2.1."""
     return "REDMUTEX_" + version.removesuffix(".0").replace(".", "_")
 
 
@@ -29,7 +29,7 @@ def has(version: str) -> bool:
 
 
 def prefix(version: str) -> str:
-    """Return the prefix of a release such as "1.1.0", or skip the test."""
+    """Return the prefix of a release such as "1.2.0", or skip the test."""
     if not has(version):
         raise unittest.SkipTest(REASON)
     return os.environ[variable(version)]

@@ -123,6 +123,8 @@ export interface Info {
     resting?: number;
     /** True if that cooldown follows a success with `once`. */
     done?: boolean;
+    /** True if Redis has lost the lock, which is kept until its holder ends. */
+    lost?: boolean;
     /** Whether `name` is a pattern from the configuration. */
     family: boolean;
     /** The number of names in use that match the pattern. */
@@ -234,7 +236,7 @@ export interface LockEvent {
  */
 export function subscribe(listener: (event: LockEvent) => unknown): () => void;
 
-/** Closes the client that the module-level functions share. The next call opens a new one. */
+/** Closes the connections of the module-level functions. The next call opens a new one. */
 export function close(): Promise<void>;
 
 export interface ClientOptions {

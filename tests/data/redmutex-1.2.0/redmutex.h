@@ -157,7 +157,7 @@ enum redmutex_error {
 	REDMUTEX_EUNKNOWN_MUTEX = -3,	 /* the name is not configured */
 	REDMUTEX_EDENIED = -4,		 /* no permission for the request or the socket */
 	REDMUTEX_EUNAVAILABLE = -5,	 /* the store timed out or rejected the command */
-	REDMUTEX_ELIMIT = -6,		 /* a daemon or library limit was reached */
+	REDMUTEX_ELIMIT = -6,		 /* a limit was reached, or this host is drained */
 	REDMUTEX_ECANCELLED = -7,	 /* by redmutex_cancel(), _interrupt() or _dequeue() */
 	REDMUTEX_ESHUTTING_DOWN = -8,	 /* the daemon is stopping */
 	REDMUTEX_ESYNTAX = -9,		 /* the daemon could not parse the request */
@@ -480,12 +480,13 @@ struct redmutex_info {
 	char key[768];	   /* redmutex_info(): the lock's key in Redis */
 	char failure[256]; /* while the store fails for this lock, its URL and the reason */
 	int64_t done;	   /* 1 if the cooldown follows a success with once_ms, else 0 */
+	int64_t lost;	   /* 1 if Redis has lost the lock, which is kept until its holder ends */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
 			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0, -1,   \
-			-1, -1, -1, "", "", "", "", "", 0                                          \
+			-1, -1, -1, "", "", "", "", "", 0, 0                                       \
 	}
 
 /* The result of an asynchronous request. */
@@ -608,7 +609,7 @@ REDMUTEX_EXPORT int64_t redmutex_now_us(void);
  * REDMUTEX_SOCKET=user selects the user daemon, and starts it if necessary.
  *
  * Connecting exchanges no data. If the daemon rejects the client (REDMUTEX_ELIMIT), or is older
- * than 1.0.8 (REDMUTEX_EUNSUPPORTED), the first request fails instead.
+ * than 1.1.0 (REDMUTEX_EUNSUPPORTED), the first request fails instead.
  *
  * Return: 0, REDMUTEX_ECONNECT (see errno), REDMUTEX_EDENIED (no permission for the socket),
  * REDMUTEX_ETIMEDOUT, REDMUTEX_EINVAL or REDMUTEX_ENOMEM.
@@ -1031,11 +1032,30 @@ REDMUTEX_EXPORT int redmutex_set_job_background(redmutex_t *rm);
  */
 REDMUTEX_EXPORT int redmutex_set_job_stopped(redmutex_t *rm);
 
+/*
+ * redmutex_set_job_schedule - tell the daemon when a job is due, for its metrics
+ * @start_ms, @end_ms: of the period for which the job is about to be acquired, since the Unix epoch
+ * @next_end_ms: the end of the period after that
+ *
+ * It does not block, and a refusal by the daemon is ignored.
+ *
+ * Return: 0 or an error.
+ */
+REDMUTEX_EXPORT int redmutex_set_job_schedule(redmutex_t *rm, const char *name, int64_t start_ms,
+					      int64_t end_ms, int64_t next_end_ms);
+
+/*
+ * redmutex_forget_job - declare that a job was removed, which ends its alerts until its next call
+ *
+ * Return: 0 or an error; REDMUTEX_EUNSUPPORTED if the daemon has no metrics of that job.
+ */
+REDMUTEX_EXPORT int redmutex_forget_job(redmutex_t *rm, const char *name);
+
 /* A finished lock. Strings are "" if unknown, and valid only in the callback. */
 struct redmutex_log_entry {
 	size_t size;
 	const char *name;
-	const char *result; /* "released", "owner_ended", "unknown", or why the lock was lost */
+	const char *result; /* "released", "owner_ended", "unknown", or why it was lost */
 	const char *note;
 	const char *command, *directory; /* shown only to the lock's user and root */
 	int64_t start_ms;		 /* the time of the grant, since the Unix epoch */
@@ -1045,8 +1065,9 @@ struct redmutex_log_entry {
 	const char *cause;	  /* as in struct redmutex_event */
 	/* Only in the shared history, which has no uid, command or directory. */
 	const char *host, *user, *comm;
-	int64_t failed; /* 1 if the holder reported a failure, such as an exception */
-	int64_t depth;	/* as in struct redmutex_lock */
+	int64_t failed;		 /* 1 if the holder reported a failure, such as an exception */
+	int64_t depth;		 /* as in struct redmutex_lock */
+	int64_t tries, first_ms; /* see redmutex_log_with_refusals(); otherwise 1 and start_ms */
 };
 
 /* Receives one history entry. Return 0 to continue, or nonzero to stop. */
@@ -1079,6 +1100,17 @@ REDMUTEX_EXPORT int redmutex_log_all_hosts(redmutex_t *rm, const char *name, red
  */
 REDMUTEX_EXPORT int redmutex_log_with_gaps(redmutex_t *rm, const char *name, int all_hosts,
 					   redmutex_log_fn *fn, void *arg, int64_t *dropped_ms);
+
+/*
+ * redmutex_log_with_refusals - like redmutex_log_with_gaps(), and include jobs that did not run
+ *
+ * The entry of a job that was refused its lock has the result "not_run", and `cause` says why. It
+ * stands for `tries` refusals, from first_ms to start_ms. The shared history has no such entries.
+ *
+ * Return: as redmutex_log_all_hosts().
+ */
+REDMUTEX_EXPORT int redmutex_log_with_refusals(redmutex_t *rm, const char *name, int all_hosts,
+					       redmutex_log_fn *fn, void *arg, int64_t *dropped_ms);
 
 /*
  * redmutex_last_success - find out when a job under this lock last ended with status 0
@@ -1116,14 +1148,13 @@ REDMUTEX_EXPORT int redmutex_stats(redmutex_t *rm, redmutex_stat_fn *fn, void *a
 REDMUTEX_EXPORT int redmutex_status(redmutex_t *rm, redmutex_stat_fn *fn, void *arg);
 
 /*
- * redmutex_drain_start - make the daemon grant no new locks in Redis, so that other hosts get them
+ * redmutex_drain_start - begin a drain: once this host's jobs have finished, take no locks in Redis
  * @ttl_ms: when the drain ends by itself; 0: in an hour, or later if it already lasts longer
  *
- * Does not wait for the holders: see redmutex_drain_status(). The three functions for drains need
+ * Does not wait for the jobs: see redmutex_drain_status(). The three functions for drains need
  * the same permission as redmutex_break().
  *
- * Return: 0 or an error. REDMUTEX_EUNSUPPORTED with a URL, and REDMUTEX_EUNKNOWN_COMMAND from a
- * daemon before 1.1.0. Since: 1.1
+ * Return: 0 or an error. REDMUTEX_EUNSUPPORTED with a URL. Since: 1.1
  */
 REDMUTEX_EXPORT int redmutex_drain_start(redmutex_t *rm, int64_t ttl_ms);
 
@@ -1139,20 +1170,22 @@ struct redmutex_drain {
 	size_t size;
 	int64_t left_ms;   /* until the drain ends; 0: there is none, and all other fields are 0 */
 	int64_t locks;	   /* the number of locks to wait for */
-	int64_t pending;   /* names with a request that may be granted, or an unconfirmed release */
+	int64_t pending;   /* above 0 while it waits for a waiter, for Redis, or for a quiet time */
 	int64_t detached;  /* locks without an owner, which `locks` does not count */
-	int64_t enclosing; /* locks of the caller's ancestors, which `locks` does not count */
+	int64_t enclosing; /* locks with a blocker, which `locks` does not count */
 	int64_t survives_restart; /* 1 if the daemon has recorded the drain in its state file */
+	int64_t is_waiting;	  /* 1 while the daemon still grants all locks. Since: 1.2 */
 };
 #define REDMUTEX_DRAIN_INIT                                                                        \
 	{                                                                                          \
-		sizeof(struct redmutex_drain), 0, 0, 0, 0, 0, 0                                    \
+		sizeof(struct redmutex_drain), 0, 0, 0, 0, 0, 0, 0                                    \
 	}
 
 /*
  * redmutex_drain_status - report how far the drain has come
- * @fn: called for up to 200 of the remaining locks; may be NULL. An enclosing lock has
- *	REDMUTEX_BLOCKER_ANCESTOR.
+ * @fn: called for up to 200 items; may be NULL. A lock that is held has REDMUTEX_LOCKED, and a
+ *	waiter has a waited_ms of 0 or more. Any other item is a lock that has just ended. The drain
+ *	does not wait for a detached lock, or for an item with a blocker.
  *
  * Return: as redmutex_drain_start(). Since: 1.1
  */
