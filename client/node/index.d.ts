@@ -1,5 +1,12 @@
 // SPDX-License-Identifier: MIT
-// Named, fair locks between processes. All times are in milliseconds.
+// Named, fair locks between processes. All times are in milliseconds. A name is any text of up to 255 bytes without
+// control characters.
+//
+// The module's functions use the daemon that REDMUTEX_URL or REDMUTEX_SOCKET selects, or else the system service. If
+// the variables change, new calls go to the new daemon, and held locks stay where they are.
+//
+// The package also runs in Bun, Deno and jsdom. Its times always pass in real time, even under the fake timers of Jest
+// and Vitest. With Sinon or node:test, import it before you enable fake timers.
 
 declare global {
     interface SymbolConstructor {
@@ -7,8 +14,12 @@ declare global {
     }
 }
 
+/** An unknown option is an error. */
 export interface LockOptions {
-    /** How long to wait for the lock; 0 tries once. Default: Infinity. */
+    /**
+     * How long to wait for the lock; 0 tries once. Default: Infinity.
+     * A call also waits through a drain or an outage of Redis, and warns of an outage after 30 seconds.
+     */
     wait?: number | undefined;
     /** Cancels the wait, which then rejects with the signal's reason. It has no effect once the lock is held. */
     signal?: AbortSignal | undefined;
@@ -22,19 +33,35 @@ export interface LockOptions {
     ttl?: number | undefined;
     /** Let the daemon renew the lease. Default: true, unless `ttl` or `detached` is set. */
     renew?: boolean | undefined;
-    /** Block others for at least this long, even if the lock is released earlier. */
+    /** Block others for at least this long, even after a release or a failure. `release({ rest: false })` ends that. */
     hold?: number | undefined;
-    /** For lock(): if the callback succeeds, calls with `once` fail with "already_done" for this long. */
+    /**
+     * For lock(): if the callback succeeds, calls with `once` fail with "already_done" for this long from the grant,
+     * and for at least 5 seconds. After an error or an early release(), the next caller does the work.
+     * This cannot be used with `hold`, `shared`, slots or a generator. If you nest two such calls, catch the inner
+     * call's "already_done" inside the outer callback.
+     */
     once?: number | undefined;
     /** Keep the lock after the process ends, until `ttl` is over or any process releases it by its token. */
     detached?: boolean | undefined;
     /** Replace an earlier waiter that also set `newest`. That waiter fails with the code "superseded". */
     newest?: boolean | undefined;
-    /** Reuse the lock of a parent `redmutex run`. Default: true with the user daemon, unless `wait` is 0. */
+    /**
+     * Reuse the lock of a parent `redmutex run`. Default: true with the user daemon, unless `wait` is 0.
+     * NESTED LOCKS in redmutex(1) has the rules. Nesting relies on environment variables, so with Turborepo, add
+     * `"globalPassThroughEnv": ["REDMUTEX_*"]` to turbo.json.
+     *
+     * A callback does not pass its lock on to the programs that it starts. They wait for the callback, unless they use
+     * this option or `redmutex run --nested`.
+     */
     nested?: boolean | undefined;
     /** A description of the holder, which `redmutex info` shows. */
     note?: string | undefined;
-    /** Called shortly before the lease ends (5 seconds or a third of it, whichever is less), in time to extend it. */
+    /**
+     * Called shortly before the lease ends (5 seconds or a third of it, whichever is less). Use it to finish a step
+     * during an outage, or to extend a `ttl`: `onExpiring: (held) => held.extend()`. If that extension fails, the
+     * client emits a RedmutexWarning, and does not try again.
+     */
     onExpiring?: ((lock: Lock, left: number) => unknown) | undefined;
 }
 
@@ -45,11 +72,20 @@ export interface ReleaseOptions {
 
 export interface Lock {
     readonly name: string;
-    /** Aborts when the lock is lost. Its reason is a RedmutexError with the code "lost". */
+    /**
+     * Aborts when the lock is lost. Its reason is a RedmutexError with the code "lost".
+     *
+     * The client notices the end of a lease even if the daemon hangs. After the machine has slept or the event loop was
+     * blocked, that can take up to two seconds. After a wait of nearly a whole lease, a lock counts as expired if the
+     * daemon stalls just after the grant.
+     *
+     * The client emits a RedmutexWarning if the callback's error hides a loss. It also does so if nothing listens to
+     * the signal of a lock that is not detached, and no call has reported the loss within ten seconds.
+     */
     readonly signal: AbortSignal;
     /**
      * A fencing token, or undefined if fences are disabled. It grows with each exclusive lock, but can repeat or fall
-     * if the store loses data. CAVEATS in redmutex(1) shows how to use it safely.
+     * if the store loses data. CAVEATS in redmutex(1) shows how to use it safely. In JSON, write `String(fence)`.
      */
     readonly fence: bigint | undefined;
     /** The lowest of `slots`. */
@@ -74,6 +110,14 @@ export type LockCallback<T> = (lock: Lock) => T | PromiseLike<T>;
 /**
  * Holds a lock while the callback runs, and resolves to the callback's result.
  * Rejects with the callback's error, or else with the code "lost" if the lock was lost in the meantime.
+ *
+ * Locks are not reentrant. If a call has waited ten seconds for a lock that its own process holds, it emits a
+ * RedmutexWarning; `node --trace-warnings` shows where the call was made.
+ *
+ * Any number of calls can wait for one name. The client sends the first 768 to the daemon, and keeps the rest in its
+ * own queue, in order. Other processes can overtake the calls in that queue. With the system service, all Node.js
+ * processes of a user can together hold or wait for `max_locks_per_client` locks, 1,024 by default, not counting that
+ * queue. Further calls fail with "limit".
  */
 export function lock<T>(name: string, callback: LockCallback<T>): Promise<T>;
 export function lock<T>(name: string, options: LockOptions | undefined, callback: LockCallback<T>): Promise<T>;
@@ -89,23 +133,65 @@ export type LockAllCallback<T> = (held: Locks) => T | PromiseLike<T>;
 
 /**
  * Like lock(), for all of the names or none. They are taken in sorted order, so two such calls cannot deadlock.
- * `wait` limits the total time.
+ * `wait` limits the total time. A repeated name is locked only once. Each lock's `ttl` runs from its own grant, also
+ * while the call waits for the other locks.
+ *
+ * ```js
+ * import { lockAll } from "redmutex";
+ *
+ * await lockAll(["bob", "alice"], { wait: 5000 }, ({ signal, locks }) => transfer({ signal, fence: locks[0].fence }));
+ * ```
  */
 export function lockAll<T>(names: readonly string[], callback: LockAllCallback<T>): Promise<T>;
 export function lockAll<T>(
     names: readonly string[], options: LockOptions | undefined, callback: LockAllCallback<T>,
 ): Promise<T>;
 
-/** Takes a lock, which lasts until it is released or the process ends. */
+/**
+ * Takes a lock, which lasts until it is released or the process ends. It does not keep the process alive.
+ *
+ * ```js
+ * import { acquire } from "redmutex";
+ *
+ * await using held = await acquire("report", { signal: AbortSignal.timeout(30_000) });
+ * console.log(held.fence);
+ * ```
+ *
+ * `await using` releases the lock at the end of the block. If the block throws a loss, the release throws it too, and
+ * the caller gets a SuppressedError without `code`. So to handle a loss, use lock(), or release in `finally`.
+ */
 export function acquire(name: string, options?: LockOptions): Promise<Lock>;
 
-/** Releases a lock that any process has taken. Rejects with the code "unlock_fail" if the lock has already ended. */
+/**
+ * Releases a lock that any process has taken. Rejects with the code "unlock_fail" if the lock has already ended, and
+ * with "timed_out" if no daemon answers within the client's `timeout`. If the daemon crashes during the call,
+ * "unlock_fail" can also mean that the call has released the lock.
+ *
+ * ```js
+ * import { acquire, release } from "redmutex";
+ *
+ * const { token } = await acquire("export-42", { detached: true, ttl: 600_000, wait: 0 }); // in the web process
+ * await release("export-42", token); // in the worker
+ * ```
+ *
+ * Also use this for a detached lock after close(), when the lock's own release() rejects with "lost".
+ */
 export function release(name: string, token: string): Promise<void>;
 
 /** Resolves to true if the lock is held, or if all its slots are. */
 export function exists(name: string): Promise<boolean>;
 
-/** Sets how many callers can hold a lock at once (1 to 64). Requires the user daemon. */
+/**
+ * Sets how many callers can hold a lock at once (1 to 64). Requires the user daemon; other daemons take `slots` from
+ * their configuration.
+ *
+ * ```js
+ * import { lock, setSlots } from "redmutex";
+ *
+ * await setSlots("database", 4);
+ * await lock("database", ({ slot }) => console.log(`using test_db_${slot}`));
+ * ```
+ */
 export function setSlots(name: string, slots: number): Promise<void>;
 
 /** The state of a lock, of one of its slots, or of a waiter. Members that are unknown or don't apply are missing. */
@@ -210,11 +296,15 @@ export function list(pattern?: string, options?: HostOptions): Promise<Info[]>;
 
 /**
  * Lists a lock's waiters in the order in which they will be served.
- * `allHosts` requires `announce = yes`. The waiters of other hosts have no `place`, and are ordered by `waited`.
+ * `allHosts` requires `announce = yes`, which is the default with a URL. The waiters of other hosts have no `place`,
+ * and are ordered by `waited`.
  */
 export function queue(name: string, options?: HostOptions): Promise<Info[]>;
 
-/** Each attempt ends as "acquired", "busy" or "failed", and each acquired lock as "released" or "lost". */
+/**
+ * Each attempt ends as "acquired", "busy" (also for "already_done") or "failed", and each acquired lock as "released"
+ * or "lost". The end of a detached lock causes an event only if this client releases it.
+ */
 export interface LockEvent {
     readonly type: "acquired" | "busy" | "failed" | "released" | "lost";
     readonly name: string;
@@ -232,7 +322,22 @@ export interface LockEvent {
 
 /**
  * Listens to the diagnostics channel "redmutex:lock", which has the events of all clients in this thread.
- * The listener's exceptions become warnings. Returns a function that unsubscribes.
+ * The listener's exceptions become warnings; with node:diagnostics_channel itself, they would be uncaught.
+ * Returns a function that unsubscribes.
+ *
+ * ```js
+ * import { Counter, Histogram } from "prom-client";
+ * import { subscribe } from "redmutex";
+ *
+ * const events = new Counter({ name: "lock_events_total", help: "Lock events", labelNames: ["type"] });
+ * const waits = new Histogram({ name: "lock_wait_seconds", help: "Time waited for a lock" });
+ * const holds = new Histogram({ name: "lock_hold_seconds", help: "Time a lock was held" });
+ * subscribe(({ type, waited, held }) => {
+ *     events.inc({ type });
+ *     if (held === undefined) waits.observe(waited / 1000);
+ *     else holds.observe(held / 1000);
+ * });
+ * ```
  */
 export function subscribe(listener: (event: LockEvent) => unknown): () => void;
 
@@ -240,13 +345,19 @@ export function subscribe(listener: (event: LockEvent) => unknown): () => void;
 export function close(): Promise<void>;
 
 export interface ClientOptions {
-    /** The path of a daemon's socket, or "user" for the user daemon. */
+    /**
+     * The path of a daemon's socket, or "user" for the user daemon. Node.js cannot use the user daemon's abstract
+     * socket, so if the program has its own /tmp, as with `PrivateTmp=`, mount /tmp/redmutexd-UID into its sandbox.
+     */
     socket?: string | undefined;
     /** Instead of a socket: the URL of a Redis server, or "memory://" for locks inside this process. */
     url?: string | undefined;
     /** How long to wait for a reply, on top of a request's own `wait`. Default: 10000. */
     timeout?: number | undefined;
-    /** How long calls wait for a restarting daemon. With 0, the client never reconnects. Default: 5000. */
+    /**
+     * How long calls wait for a restarting daemon. Default: 5000. With 0, the client never reconnects, and reports its
+     * locks as lost when the daemon exits. They stay for up to a lease, unless you release them.
+     */
     reconnect?: number | undefined;
 }
 
@@ -260,7 +371,20 @@ export interface Reply extends Line {
     items: Line[];
 }
 
-/** A connection to one daemon, opened on first use. The module-level functions share one client. */
+/**
+ * A connection to one daemon, opened on first use. The module-level functions share one client. A wait or a running
+ * callback keeps the process alive, but an idle connection does not.
+ *
+ * If the system service or the user daemon stops, restarts or crashes, a lock stays, and the client reconnects. While
+ * no daemon runs, the lock is lost when its lease ends, or after a minute if you use its `signal`. Holding a lock does
+ * not start a stopped service, but any call does, including the release.
+ *
+ * For that, the client ties its locks to its process, since Node.js cannot receive the file descriptor that the other
+ * clients use. In a worker thread, or in another pid namespace than the daemon, a lock is tied to the connection
+ * instead. If the daemon then restarts while the event loop is blocked, the lock is kept for one more lease.
+ *
+ * With a URL, let a worker thread finish before its container exits, or its lock stays until the lease ends.
+ */
 export class Client {
     /** Without `socket` or `url`, this uses REDMUTEX_URL, then REDMUTEX_SOCKET, and then the system service. */
     constructor(options?: ClientOptions);
@@ -283,7 +407,11 @@ export class Client {
     close(): Promise<void>;
 }
 
-/** An error code. The last five are raised by the client; the others come from the daemon. */
+/**
+ * An error code. Most come from the daemon, and PROTOCOL.md describes them. The client raises the last five: its
+ * connection has ended, the daemon cannot be reached or started, an argument is invalid, the lock was lost, or the
+ * daemon did not answer.
+ */
 export type ErrorCode =
     | "already_done" | "already_locked" | "cancelled" | "deadlock" | "denied" | "internal" | "limit" | "line_too_long"
     | "shutting_down" | "superseded" | "syntax" | "unavailable" | "unknown_command" | "unknown_mutex"
@@ -293,10 +421,13 @@ export type ErrorCode =
 export class RedmutexError extends Error {
     constructor(code: ErrorCode, message: string, details?: { reason?: string; cause?: unknown });
     readonly code: ErrorCode;
-    /** True for the code "unavailable", and for "connect" if the first login with a URL has failed. */
+    /**
+     * True for the code "unavailable", and for "connect" if the first login with a URL has failed. Since that may be
+     * due to a wrong password, the client also emits a RedmutexWarning with the cause.
+     */
     readonly isUnavailable?: boolean;
     /** For the code "already_done": the lock whose work is done. */
     readonly lockName?: string;
-    /** Why a lock was lost, such as "expired", "unavailable", "broken" or "disconnected". */
+    /** Why a lock was lost, such as "expired", "unavailable", "broken", "disconnected", "closed" or "unknown". */
     readonly reason?: string;
 }

@@ -11,6 +11,7 @@ import signal
 import socket
 import subprocess
 import sys
+import textwrap
 import threading
 import unittest
 import unittest.mock
@@ -1137,7 +1138,7 @@ class Examples(Base):
 
     def test_pages(self):
         for page, least in (("README.md", 1), ("doc/application.md", 1), ("doc/python.md", 5)):
-            blocks = [block for block in self.blocks(page) if not re.search("prometheus|examples/shop", block)]
+            blocks = [block for block in self.blocks(page) if "examples/shop" not in block]
             self.assertGreaterEqual(len(blocks), least, page)
             for block in blocks:
                 self.run_program("-", input=block)
@@ -1150,8 +1151,14 @@ class Examples(Base):
         broken_pipe = "import os; reader, writer = os.pipe(); os.dup2(writer, 1); os.close(reader)\n"
         self.run_program("-c", broken_pipe + program, status=76)
 
+    def test_scheduler_runs_each_tick_once_on_hosts_whose_clocks_differ(self):
+        (block,) = [block for block in self.blocks("doc/python.md") if "def send_reports" in block]
+        program = block + "import types\nfor now in (299, 300.01, 320, 600.002, 590):\n"
+        program += "    time = types.SimpleNamespace(time=lambda: now); send_reports()"
+        self.assertEqual(self.run_program("-c", program), "sending\n" * 2)
+
     def test_metrics(self):
-        (block,) = [block for block in self.blocks("doc/python.md") if "prometheus" in block]
+        block = textwrap.dedent(redmutex.add_listener.__doc__.split("counts:\n")[1])
         program = block + "with redmutex.lock('a'): redmutex.lock('a').acquire(False)\n"
         program += "print(metrics().decode())"
         with unittest.mock.patch.dict(os.environ, PROMETHEUS_MULTIPROC_DIR=self.daemon.directory):

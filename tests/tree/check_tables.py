@@ -124,7 +124,7 @@ class Tables(unittest.TestCase):
                 what, "client/python/redmutex", rf"^class LockOptions:(\n(    .*)?)*?\n    {argument}: ", python
             )
             self.expect(what, "client/python/redmutex", f'"{word}"', python)
-            self.expect(what, "doc/python.md", rf"^\| `{argument}=")
+            self.expect(what, "client/python/redmutex/_base.py", rf"^ {{8}}{argument}: [A-Z0-9]")
             if word not in NOT_IN_NODE:
                 self.expect(
                     what,
@@ -133,7 +133,6 @@ class Tables(unittest.TestCase):
                     part("client/node/index.d.ts", r"^export interface LockOptions ", r"^\}"),
                 )
                 self.expect(what, "client/node/lib", rf"^ +{word}: ", node)
-                self.expect(what, "doc/node.md", rf"`{argument}: ")
             self.expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")
             self.expect(
                 what, "tests/core or tests/sim/client.c", rf"[.>]{request.removesuffix('_ms')}(_us|_ms)? = ", simulated

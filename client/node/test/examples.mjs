@@ -4,8 +4,10 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { TOP, temporaryDirectory } from "./harness.mjs";
 
+/** The examples of a page, or of the comments in index.d.ts. */
 export const examplesOf = (page) =>
-    [...fs.readFileSync(`${TOP}/${page}`, "utf8").matchAll(/^```js\n(.*?)^```/gms)].map(([, code]) => code);
+    [...fs.readFileSync(`${TOP}/${page}`, "utf8").replace(/^ \* ?/gm, "").matchAll(/^```js\n(.*?)^```/gms)]
+        .map(([, code]) => code);
 
 /** The examples that begin with the name of their file. */
 export const filesOf = (page) => Object.fromEntries(examplesOf(page).map((code) => [/\/\/ (\S+)/.exec(code)[1], code]));

@@ -6,10 +6,59 @@
     with redmutex.lock("nightly", wait=60) as lock:
         store(report, fence=lock.fence)
 
-For locks across hosts, set REDMUTEX_URL to the URL of a Redis server. For tests, see `redmutex.testing`.
+Times are in seconds. All exceptions derive from `Error`. For asyncio, use `redmutex.aio`; for tests,
+`redmutex.testing`.
 
-The module-level functions share one client per process. Create a `Client` to use a different URL, socket or
-timeouts. Times are in seconds. All exceptions derive from `Error`. For asyncio, use `redmutex.aio`.
+The module-level functions share one client per process, and use the daemon that the environment selects:
+
+    REDMUTEX_URL=redis://HOST   locks among the hosts that share this Redis
+    REDMUTEX_SOCKET=user        locks among your own processes, through the user daemon
+    neither                     the system service, which must be running
+
+If you change the variables, new calls go to the new daemon, and held locks stay where they are. Create a `Client` to
+choose in code. With a URL, use CPython: other interpreters may exit before Redis has confirmed their releases.
+
+Outages of Redis
+----------------
+A waiter keeps its position, and after 30 seconds logs the reason to the logger "redmutex". If its `wait` ends first, it
+gets `Unavailable`. A block that ends during the outage raises no error unless its lease has expired, and the daemon
+releases its lock as soon as it can. With a URL, the first call also waits for a Redis that is not there yet.
+
+Restarts of the daemon
+----------------------
+This applies to the system service and the user daemon; doc/url.md covers a URL. An upgrade in place affects nothing.
+
+- After a restart or a crash, a lock stays held, even while your program is busy, and a waiter keeps its position.
+- After `systemctl stop`, a lock stays held, and its release starts the service again. A waiter queues at the next
+  daemon.
+- If no daemon comes back, a lock is lost when its lease expires, and `check()` fails after a minute at the latest. A
+  waiter gets `ConnectFailed`.
+- At the host's shutdown, a lock is lost, but a block that ends within 5 seconds raises no error. A waiter fails.
+
+If the user daemon is gone, the package starts it again at the next call. With asyncio or `on_lost`, it does so at once.
+
+Forks and threads
+-----------------
+- A forked child gets its own connection. It does not hold its parent's locks, and using them raises `Forked`.
+- With the system service or a URL, a lock ends at `os.exec*()`. With the user daemon it survives, and the new program
+  gets it back by asking for the same name.
+- The package runs a background thread while a lock with a callback is held, and briefly after a loss, an interrupt or a
+  restart of the daemon. Python 3.12 and later warn if you fork during that time, and uWSGI needs `--enable-threads`.
+- If your application starts threads while it loads, run uWSGI with `--lazy-apps` or `--py-call-uwsgi-fork-hooks`.
+- gevent and eventlet can patch the standard library before or after the import.
+- Any number of threads or tasks can wait for one name. The client sends the first 768 to the daemon, and keeps the rest
+  in its own queue, in order. Other processes can overtake the waiters in that queue.
+
+Signal handlers and finalizers
+------------------------------
+- If one has interrupted another call of the package, its `release()` finishes in the background. Its request gets
+  `Deadlock` if it would have to wait for the interrupted call.
+- A finalizer must not wait for another thread that uses the same client.
+- If a handler joins threads that use locks, give the main thread a `Client` of its own, or the join can hang. That is
+  not necessary if the main thread only waits for a lock or for a loss.
+- If your program carries on after a signal, let the handler set a flag instead of raising an exception. Python can
+  raise that exception, such as `KeyboardInterrupt`, between a call and its `with`. The lock then stays held until its
+  client is closed or the process exits. In Python 3.9, the client can also hang.
 """
 
 from __future__ import annotations

@@ -45,6 +45,7 @@ class Blocks(Held):
         """Return the remaining lease time in seconds, or raise `LockLost` if the lock was lost.
 
         This is cheap enough to call between the steps of a job. It blocks only if the lease appears to have expired.
+        It does not ask Redis, so it misses a deleted key until the daemon notices that; `reacquire()` does ask.
         """
         return run_blocking(held.check(self._states))
 
@@ -82,8 +83,13 @@ class Blocks(Held):
 class Lock(Blocks, BaseLock):
     """An acquired lock. Call `release()`, or use it in a `with` statement, which releases it.
 
-    Its attributes are `name`, `token`, `fence`, `slot`, `slots` and `shared`. Once it is lost, `check()`, `extend()`
-    and `release()` raise `LockLost`.
+    Its attributes are `name`, `token`, `fence`, `slot`, `slots` and `shared`. In JSON, write the fence as a string,
+    because it needs more than 53 bits. Don't log the token: anyone who knows it can release the lock. A lock stays held
+    if its object is garbage-collected.
+
+    Once the lock is lost, `check()`, `extend()` and `release()` raise `LockLost`. If neither an exception nor `on_lost`
+    has reported a loss, the package logs it to the logger "redmutex" when the lock is released or dropped, or when the
+    program exits.
     """
 
 
@@ -94,8 +100,24 @@ class Locks(Blocks, BaseLocks[Lock]):
 class Guard(BaseGuard[T]):
     """The reusable lock object that `lock()` returns. Each `with` block acquires and releases the lock.
 
-    It also has `acquire()`, `release()` and `locked()`, like a `threading.Lock`. It can be shared between threads,
-    pickled for another process, and used as a decorator.
+    It also has `acquire()`, `release()` and `locked()`, like a `threading.Lock`, and works in a
+    `threading.Condition`. It can be shared between threads, pickled for another process, and used as a decorator.
+
+        lock = redmutex.lock("nightly")
+        if lock.acquire(timeout=5):
+            try:
+                work()
+            finally:
+                lock.release()
+
+    `held = lock.acquire()` and `with lock as held` give you a second object, the acquired `Lock`. Only `held` has the
+    `fence`, and only `lock` has `locked()`. To release early inside the block, call `held.release()`.
+
+    Locks are not reentrant. A thread or task that asks for a lock inside its own `with` block for that name gets
+    `Deadlock`, with the file and line that took the lock. So does a test whose pytest fixture holds the lock in a
+    `with` block, and a second `acquire()` at the interactive prompt. Otherwise, if the first lock came from
+    `acquire()`, the second request waits, because another thread might still release that lock. Outside asyncio, it
+    also waits if a generator holds the lock. After ten seconds, it logs a warning that says where the lock was taken.
     """
 
     _lock_class = Lock
@@ -141,10 +163,20 @@ class Guard(BaseGuard[T]):
         return run_blocking(self._acquire_with(Caller(), blocking, timeout, blocking_timeout)) or False
 
     def release(self, rest: bool = True) -> None:
-        """Release the lock most recently acquired by this thread or task or, failing that, by any other.
+        """Release a lock that was acquired through this object. With `rest=False`, it skips the cooldown of `hold=`.
 
-        Raises `UnlockFail` if no lock is held, or if the caller holds no lock and its last `acquire()` failed.
-        With `rest=False`, a lock with `hold=` skips its cooldown.
+        The first rule that applies decides:
+
+        1. If the caller holds a lock, that lock is released. Of several, the newest is released, but one from
+           `acquire()` comes before one from `with`.
+        2. If the caller's `acquire()` has just failed, `UnlockFail` is raised. So a `finally` clause cannot release
+           another thread's lock by accident.
+        3. If another thread or task holds a lock, that lock is released, as with a `threading.Semaphore`.
+        4. Otherwise, `UnlockFail` is raised.
+
+        If you call this inside `with lock:`, and any thread or task then calls `lock.acquire()`, the end of the block
+        releases that new lock. A `threading.Condition` relies on that. `lock.__enter__()` cannot replace `acquire()`
+        there, since it looks like the start of another block.
         """
         run_blocking(held.release(self._pop_to_release().states, rest))
 
@@ -189,7 +221,17 @@ class Guard(BaseGuard[T]):
         __aexit__ = __aenter__
 
     def __call__(self, function: F) -> F:
-        """Decorate a function so that each call holds the lock. A generator holds it until it finishes."""
+        """Decorate a function so that each call holds the lock. A generator holds it until it finishes.
+
+        The function must finish its work before it returns, because the lock is released then:
+
+        - Put this decorator below all others, directly above `def`. Another decorator in between can hide that the
+          function is a coroutine or a generator. With `once`, the call then raises `TypeError`. Without `once`, a
+          hidden coroutine causes a warning.
+        - Return a list instead of a generator such as `Path.glob()`, which also raises `TypeError` with `once`.
+        - Wait for a Future or Task inside the function. With `once`, an unfinished one counts as a success, and causes
+          a warning.
+        """
         import inspect  # slow to import
 
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
@@ -224,7 +266,8 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
         `dequeue()`.
 
     Locks survive a stop or crash of a daemon that has a state file. Otherwise, or with `reconnect=0`, a dropped
-    connection loses its locks (reason `disconnected`), unless they have a different `owner`.
+    connection loses its locks (reason `disconnected`), unless they have a different `owner`. Release them all the same,
+    or they can stay for another lease.
 
     Any number of threads can share a client. A forked child gets its own connection, and holds none of the parent's
     locks.

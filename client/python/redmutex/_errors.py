@@ -70,7 +70,11 @@ class Unavailable(ProtocolError, code="unavailable", exit_status=69):
 
 
 class Limit(ProtocolError, code="limit", exit_status=75):
-    """A limit in the daemon's configuration was reached, or this host is drained."""
+    """A limit in the daemon's configuration was reached, or this host is drained.
+
+    On a drained host, a call waits until the drain ends. It raises this if its `wait` ends first, and so does
+    `acquire(blocking=False)`. Nobody else may be doing the work, so put the task back into its queue.
+    """
 
 
 class Cancelled(ProtocolError, code="cancelled", exit_status=75):
@@ -110,7 +114,11 @@ class Forked(Error, code="forked", exit_status=70):
 
 
 class ConnectFailed(Error, code="connect", exit_status=69):
-    """Cannot connect to the daemon."""
+    """Cannot connect to the daemon.
+
+    With a URL, the first login to Redis may have failed, as with a wrong password. The exception is then also an
+    `Unavailable`, and its cause is logged once.
+    """
 
 
 class LoginFailed(ConnectFailed, Unavailable):
@@ -130,7 +138,10 @@ LoginFailed.__qualname__ = ConnectFailed.__qualname__
 
 
 class Closed(Error, code="closed", exit_status=69):
-    """The connection to the daemon is closed."""
+    """The connection to the daemon is closed.
+
+    A finalizer also gets this if it wants a new lock while Python exits.
+    """
 
 
 class TimedOut(Error, TimeoutError, code="timed_out", exit_status=69):

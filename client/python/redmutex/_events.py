@@ -25,7 +25,7 @@ class Event(NamedTuple):
 
     @property
     def failed(self) -> bool:
-        """For "released" and "lost": whether the lock's block had raised an exception."""
+        """For "released" and "lost": whether the lock's block had raised an exception other than a clean exit."""
         return isinstance(self, FailedEvent)
 
 
@@ -45,6 +45,29 @@ def add_listener(listener: L) -> L:
     """Call the function with each `Event` of all clients in this process. This also works as a decorator.
 
     The function may be called in any thread, and should not block. Its exceptions are logged.
+
+    This listener counts the events for Prometheus. Start the server with PROMETHEUS_MULTIPROC_DIR set to an empty
+    directory, where the workers keep their counts:
+
+        import redmutex
+        from prometheus_client import CollectorRegistry, Counter, Histogram, generate_latest, multiprocess
+
+        events = Counter("lock_events", "Lock events", ["type"])
+        waits = Histogram("lock_wait_seconds", "Time waited for a lock")
+        holds = Histogram("lock_hold_seconds", "Time a lock was held")
+
+        @redmutex.add_listener
+        def count(event):
+            events.labels(event.type).inc()
+            if event.held is None:
+                waits.observe(event.waited)
+            else:
+                holds.observe(event.held)
+
+        def metrics():  # the body of /metrics, summed over all worker processes
+            registry = CollectorRegistry()
+            multiprocess.MultiProcessCollector(registry)
+            return generate_latest(registry)
     """
     if not callable(listener) or is_async(listener):
         raise TypeError(f"a listener must be a function that is not async, not {listener!r}")

@@ -4,6 +4,20 @@
 The block must let CancelledError pass if the program has cancelled the task too. Like `asyncio.timeout()`, it tells
 that from the task's count of cancellations. But async-timeout before 4.0.3, and TaskGroup before Python 3.13, leave
 finished cancellations in that count. If the count may be stale, the exception has to show who has cancelled the task.
+
+These limits remain:
+
+- The cancellation can interrupt the block's cleanup if `owned()`, `release()`, `held`, `left` or `lost.wait()` finds
+  the loss, or if two nested blocks lose their locks. So can a program's own `on_lost` that cancels the task.
+- Before Python 3.11, if the program cancels the block during its cleanup after a loss, the block raises LockLost
+  instead of CancelledError. A loop that retries after LockLost then continues.
+- Since Python 3.11, LockLost can hide the program's own cancellation if the block has swallowed that, or if it comes
+  just before the loss while the block awaits a busy task. With async-timeout before 4.0.3, or once a TaskGroup has
+  failed, it can also come while a TaskGroup ends.
+- Before Python 3.13, if the cleanup after a loss catches the failure of a TaskGroup, the block can raise CancelledError
+  instead of LockLost. Python leaves no way to tell that from the program's own cancellation.
+- Once a client has run such a block, a check of any of its locks lets other tasks run before it raises LockLost. Tasks
+  that rely on that check can take a few more steps.
 """
 
 from __future__ import annotations
