@@ -52,7 +52,12 @@ struct claim {
 	int64_t period; /* with is_done: the period of the mark; 0: none */
 	/* Only the answer to a command that was sent after this time can clear `unsettled`. */
 	int64_t unsettled_since_us;
-	/* The shortest ttl that a late command may still give the key; 0: there is none. */
+	/*
+	 * The shortest ttl that a late command may still give the key; 0: there is none. Meanwhile
+	 * no reader and no EXTEND of a renewed lock gets a longer lease. That lasts for up to a
+	 * minute if Redis forbids CLIENT KILL, or if an upgrade or a restart has interrupted the
+	 * command.
+	 */
 	int64_t late_ttl_ms;
 	/* Only the answer to a command that was sent after this time can clear late_ttl_ms. */
 	int64_t late_since_us;

@@ -12,6 +12,9 @@
  * overwritten.
  *
  * The daemon has to see the end of the holder's work, so only locks with outlasts_loss are kept.
+ *
+ * This can undo a deliberate removal that the daemon had not heard of when the store crashed. If
+ * Redis forbids INFO, each reconnection counts as a crash, which undoes a removal of the last 10 s.
  */
 #include "core/state.h"
 

@@ -28,7 +28,9 @@
  * wait.
  *
  * The queue decides the order only. Exclusion depends on the lock's key alone, so a message or an
- * entry that is lost or late costs no more than time.
+ * entry that is lost or late costs no more than time. If the first host crashes or is upgraded, and
+ * another library then releases the lock, no message is sent, and the next host notices up to 2 s
+ * late. Polling by all hosts would load Redis.
  */
 #include "core/state.h"
 

@@ -14,6 +14,9 @@
  *
  * Between two grants to clients the mutex idles for one reservation at most. So after a
  * reservation, placeholders that reach the head before the next client become dormant at once.
+ *
+ * In Redis, a reader has to wait 0.3 s for any writer, so that writers don't starve. A reader that
+ * returns with a shorter wait can therefore lose its reservation to a later local writer.
  */
 #include "core/order.h"
 

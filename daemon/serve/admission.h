@@ -38,7 +38,11 @@ bool verb_may_have_another_lock(struct session *session, const struct request *r
 bool verb_may_keep_place(struct session *session, const struct request *request,
 			 const struct mutex *mutex);
 
-/* After a reload: refuses waiting requests whose user may no longer use the mutex. */
+/*
+ * After a reload: refuses waiting requests whose user may no longer use the mutex. Such a user is
+ * told nothing about a lock. So a holder among them hears "no reply", "expired" or "unknown"
+ * instead of the true reason, and its loss is counted as "unavailable".
+ */
 void verb_check_access(struct session *session);
 
 #endif

@@ -4,6 +4,9 @@
 /*
  * Finds out which holders have survived the previous daemon: by their proofs, or else in /proc. A
  * process that this daemon cannot see is never reported as dead.
+ *
+ * A system container shows the host's boot ID. After the container has rebooted, a dead owner
+ * therefore looks like a live one in another container, and keeps its lock for one lease.
  */
 #include "core/absent.h"
 

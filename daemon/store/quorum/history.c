@@ -2,6 +2,9 @@
 /*
  * HISTORY goes to all members of a quorum, and a majority has to answer. Any two majorities have a
  * member in common, so a reader gets each line at least once.
+ *
+ * A read ends with that majority, so that a dead member does not delay it. If only some members
+ * refuse to write the history, a reader may therefore see missing lines instead of that refusal.
  */
 #include "config.h"
 

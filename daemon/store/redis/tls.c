@@ -209,7 +209,12 @@ static int verify_with_system_cb(X509_STORE_CTX *check, void *arg)
 	return X509_verify_cert(check);
 }
 
-/* Return: the context; NULL on failure, with the name of the file and its error in @why. */
+/*
+ * A new context, as after any change of `cert` or `key`, reads the system's bundle again. If that
+ * fails, so do new connections: the old bundle may have authorities that the system has removed.
+ *
+ * Return: the context; NULL on failure, with the name of the file and its error in @why.
+ */
 static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 {
 	const char *ca = tls->ca, *cert = tls->cert, *key = tls->key;
