@@ -201,8 +201,6 @@ def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) ->
     if RECORDS and setup == SETUPS["own_release"] and output.stat().st_size == 0:
         output.write_text("".join(f"{line}\n" for line in lines), "utf-8")
     expected = output.read_text("utf-8").splitlines()
-    if version == "1.1.0" and (setup.client or setup.upgrade):  # its `log` showed no job that did not run
-        lines = [line for line in lines if not line.startswith('["not_run"')]
     if status != 0 or len(lines) != len(expected) or not all(map(is_same_line, lines, expected)):
         difference = "\n".join(difflib.unified_diff(expected, lines, "released", "now", lineterm=""))
         test.fail(f"{'no end' if status is None else f'status {status}'}\n{difference}\nstandard error:\n{complaints}")

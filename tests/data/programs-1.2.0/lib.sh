@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash
-# Helpers for the shell programs of release 1.1.0.
+# Helpers for the shell programs of release 1.2.0.
 
 # status LABEL COMMAND...: prints the command's output, and then its exit status
 status()

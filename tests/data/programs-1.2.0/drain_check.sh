@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# redmutex(1): a drain does not change the status of check.
+# redmutex(1): check warns on a drained host.
 # shellcheck disable=SC1091
 . ./lib.sh
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# redmutex(1): on a drained host, a command that does not wait finds the lock busy.
+# redmutex(1): on a drained host, a command that gives up exits with 75, regardless of -E.
 # shellcheck disable=SC1091
 . ./lib.sh
 
