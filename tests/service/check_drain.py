@@ -19,7 +19,7 @@ import releases
 
 
 def old_program(path: str) -> str:
-    return f"{releases.prefix('1.1.0')}/{path}"
+    return f"{releases.prefix(releases.last())}/{path}"
 
 
 def restart(daemon: Any) -> None:
@@ -251,29 +251,24 @@ class Releases(DrainCase):
         self.program.unlink(missing_ok=True)
         shutil.copy(program, self.program)
 
-    def assert_opens_as_done(self, event: Any) -> None:
+    def assert_keeps_waiting(self, event: Any) -> None:
         self.start_old_daemon()
         job = self.hold(self.here, "a")
         self.drain("-w", "0", status=1)
         self.install(DAEMON)
         event(self.here)
-        self.assertEqual(self.phase(), "done")
-        self.assertTrue(self.is_drained())
+        self.assertEqual(self.phase(), "waiting")
         self.assertEqual(job.ask("redmutex run b -- true"), "status 0", job.errors())
         command = self.start_drain()
         job.exit()
         self.assert_exits(command, 0)
+        self.assertTrue(self.is_drained())
 
-    def test_a_drain_of_1_1_0_is_done_after_an_upgrade(self) -> None:
-        self.assert_opens_as_done(upgrade)
+    def test_a_drain_of_the_last_release_continues_after_an_upgrade(self) -> None:
+        self.assert_keeps_waiting(upgrade)
 
-    def test_a_drain_of_1_1_0_is_done_after_a_crash(self) -> None:
-        self.assert_opens_as_done(crash)
-
-    def test_an_older_daemon_refuses_a_try_with_the_reason(self) -> None:
-        self.start_old_daemon()
-        self.drain()
-        self.assertIn(REASON, self.at(self.here, "run", "-n", "--verbose", "a", "--", "true", status=1).stderr)
+    def test_a_drain_of_the_last_release_continues_after_a_crash(self) -> None:
+        self.assert_keeps_waiting(crash)
 
     def test_an_older_command_drains_and_is_held_back(self) -> None:
         program = old_program("bin/redmutex")
@@ -293,4 +288,4 @@ class Releases(DrainCase):
         self.here.program = old_program("sbin/redmutexd")
         restart(self.here)
         self.assertEqual(self.ask("EXISTS local-a"), "OK true")
-        self.assertRegex(self.ask("ACQUIRE probe"), f"^ERR already_locked {REASON}")
+        self.assertEqual(self.phase(), "waiting")

@@ -7,7 +7,6 @@ import contextlib
 import json
 import os
 import re
-import signal
 from pathlib import Path
 from typing import Any
 
@@ -116,7 +115,7 @@ HOLDERS = {
 
 
 def old_host() -> Any:
-    return world.Daemon(section(), program=f"{releases.prefix('1.1.0')}/sbin/redmutexd")
+    return world.Daemon(section(), program=f"{releases.prefix(releases.last())}/sbin/redmutexd")
 
 
 class ForgottenCase(OnceCase):
@@ -434,44 +433,23 @@ class LastRelease(ForgottenCase):
         self.lose()
         self.assert_kept_until_released(holder, rival)
 
-    def test_its_waiter_keeps_a_key_that_it_has_taken_first(self) -> None:
-        daemon, waiter = host(), self.connect(old_host())
-        self.take(daemon)
-        daemon.signal(signal.SIGSTOP)
-        self.crash_redis()
-        waiter.say("ACQUIRE a wait=forever")
-        world.until("the waiter's value", lambda: self.is_held("a"))
-        daemon.signal(signal.SIGCONT)
-        token = waiter.hear().split()[1]
-        self.assert_not_kept(daemon)
-        waiter.ok(f"RELEASE a {token}")
-
-    def test_its_daemon_serves_blocks_and_loses_their_locks(self) -> None:
-        daemon, rival = old_host(), self.connect(host())
-        for kind in ("python", "c"):
-            holder = self.start(kind, environment(None, REDMUTEX_SOCKET=daemon.path))
-            self.crash_redis()
-            rival.ok(f"RELEASE a {rival.ok('ACQUIRE a wait=forever').split()[1]}")
-            self.assertEqual(holder.ask(""), "lost")
+    def test_its_holder_keeps_a_waiter_out(self) -> None:
+        holder, rival = self.take(old_host()), self.connect(host())
+        self.lose()
+        self.assert_kept_until_released(holder, rival)
 
     def start_old(self, kind: str, daemon: Any) -> Holder:
-        prefix = releases.prefix("1.1.0")
+        prefix = releases.prefix(releases.last())
         paths = {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "PYTHONPATH": f"{prefix}/python"}
         return self.start(
             kind, environment(None, REDMUTEX_SOCKET=daemon.path, LD_LIBRARY_PATH=f"{prefix}/lib", **paths)
         )
 
-    def test_its_command_keeps_others_out_until_the_work_ends(self) -> None:
+    def test_its_clients_keep_others_out_until_the_work_ends(self) -> None:
         daemon, rival = host(), self.connect(host())
-        for kind in ("script", "job"):
+        for kind in ("script", "job", "python"):
             holder = self.start_old(kind, daemon)
             self.lose()
             self.assertRegex(rival.ask("ACQUIRE a"), BUSY)
             self.assertEqual(holder.ask(""), "lost")
             rival.ok(f"RELEASE a {rival.ok('ACQUIRE a wait=forever').split()[1]}")
-
-    def test_its_block_never_releases_a_lost_lock_and_keeps_none(self) -> None:
-        holder = self.start_old("python", daemon := host())
-        self.crash_redis()
-        self.assert_not_kept(daemon)
-        self.assertEqual(holder.ask(""), "lost")

@@ -4,14 +4,12 @@
 from __future__ import annotations
 
 import json
-import subprocess
 from pathlib import Path
 from typing import Any
 
 from once_case import host, upgrade
 from once_per_case import OncePerCase
 from connection import Connection
-import releases
 
 BUSY = "the lock was busy"
 
@@ -73,16 +71,6 @@ class NotRun(OncePerCase):
         self.assertEqual(self.log(daemon)[0]["status"], 1)
         self.assertEqual(self.refusals(daemon), [(BUSY, n_tries)])
 
-    def test_release_without_refusals_skips_their_lines(self) -> None:
-        daemon = host("local:")
-        self.at(daemon, "run", "--hold", "1h", "a", "--", "true")
-        self.try_job(daemon)
-        self.try_job(daemon)
-        daemon.stop()
-        daemon.program = f"{releases.prefix('1.1.0')}/sbin/redmutexd"
-        daemon.start()
-        self.assertEqual([entry["result"] for entry in self.log(daemon)], ["released"])
-
     def test_a_run_separates_two_series_of_tries(self) -> None:
         daemon = host("local:")
         for _ in range(2):
@@ -122,11 +110,6 @@ class NotRun(OncePerCase):
         self.try_job(daemon)
         with Connection(daemon.path) as client:
             self.assertEqual((client.ok("LOG a"), client.ok("LOG a refusals=yes")), ("OK 1", "OK 2"))
-        old_client = f"{releases.prefix('1.1.0')}/bin/redmutex"
-        for command in "log", "info":
-            shown = subprocess.check_output([old_client, "-s", daemon.path, command, "a"], text=True)
-            self.assertIn("exit 0", shown)
-            self.assertNotIn("lost", shown)
 
     def test_skipped_calls_and_tries_of_libraries_have_no_entry(self) -> None:
         daemon = host()

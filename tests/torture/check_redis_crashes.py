@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Records who holds each lock while a Redis without an append-only file is killed. No two holders may overlap.
 
-The holders are plain clients that never look for a loss. The same run on 1.1.0 must show overlaps. FAULTS, SEED and
-OPERATIONS are as for check_stops.py.
+The holders are plain clients that never look for a loss. The same run with `listen_for_loss = no` must show overlaps.
+FAULTS, SEED and OPERATIONS are as for check_stops.py.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-import releases
 import resp
 import world
 from connection import Connection
@@ -68,12 +67,12 @@ class Run:
         if chance.random() < 0.5:
             redis.ask("SAVE")
 
-    def record(self, program: str) -> list[Grant]:
+    def record(self, settings: str) -> list[Grant]:
         chance = random.Random(SEED)
         with ThreadPoolExecutor(N_HOSTS * len(LOCKS)) as pool, contextlib.ExitStack() as stack:
             redis = stack.enter_context(world.Redis())
-            section = f"[mutex *]\nurl = {redis.url}\nkey = {{name}}\n"
-            daemons = [stack.enter_context(world.Daemon(section, program=program)) for _ in range(N_HOSTS)]
+            section = f"[mutex *]\nurl = {redis.url}\nkey = {{name}}\n{settings}"
+            daemons = [stack.enter_context(world.Daemon(section)) for _ in range(N_HOSTS)]
             stack.callback(self.may_finish.set)
             workers = [
                 pool.submit(self.work, daemon, lock, f"{lock} on host {i}")
@@ -90,15 +89,15 @@ class Run:
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 class Crashes(unittest.TestCase):
-    def record(self, program: str, file_name: str) -> list[tuple[Grant, Grant]]:
+    def record(self, settings: str, file_name: str) -> list[tuple[Grant, Grant]]:
         print(f"SEED={SEED}", flush=True)
-        grants = Run().record(program)
+        grants = Run().record(settings)
         save_operations(grants, file_name)
         print(f"{len(grants)} grants, {N_FAULTS} crashes, {len(list(overlaps(grants)))} overlaps")
         return list(overlaps(grants))
 
     def test_holders_never_overlap(self) -> None:
-        self.assertEqual(self.record(world.DAEMON, "redis-crashes.1"), [])
+        self.assertEqual(self.record("", "redis-crashes.1"), [])
 
-    def test_holders_of_1_1_0_overlap(self) -> None:
-        self.assertNotEqual(self.record(f"{releases.prefix('1.1.0')}/sbin/redmutexd", "redis-crashes.2"), [])
+    def test_holders_overlap_if_no_daemon_listens_for_a_loss(self) -> None:
+        self.assertNotEqual(self.record("listen_for_loss = no\n", "redis-crashes.2"), [])
