@@ -26,7 +26,7 @@ enum {
 };
 
 /* Clients refuse a daemon of an earlier release. */
-#define PROTO_OLDEST_RELEASE "1.1.0"
+#define PROTO_OLDEST_RELEASE "1.2.0"
 
 constexpr int64_t PROTO_TTL_MIN_MS = 10;
 constexpr int64_t PROTO_TTL_MAX_MS = 315360000000;	/* ten years */

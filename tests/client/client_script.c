@@ -103,7 +103,7 @@ static void remove_id(char *request)
 
 static void expect(struct state *state, const char *step)
 {
-	static const char hello[] = "@hello OK redmutexd version=1.1.0 protocol=1 pid=1\n";
+	static const char hello[] = "@hello OK redmutexd version=1.2.0 protocol=1 pid=1\n";
 	char line[2048], what[256], *request;
 
 	for (;;) {

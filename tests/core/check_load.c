@@ -328,7 +328,7 @@ START_TEST(records_of_the_last_release_are_loaded)
 
 	snprintf(pattern, sizeof(pattern), "%s/tests/data/upgrade-*/*.txt", srcdir ? srcdir : ".");
 	ck_assert_int_eq(glob(pattern, 0, NULL, &found), 0);
-	ck_assert_uint_ge(found.gl_pathc, 35);
+	ck_assert_uint_ge(found.gl_pathc, 37);
 	for (size_t i = 0; i < found.gl_pathc; i++)
 		check_saved(found.gl_pathv[i]);
 	globfree(&found);

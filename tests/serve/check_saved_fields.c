@@ -45,10 +45,10 @@ END_TEST
 
 /* ------------------------------------------------------------------ the release before */
 
-/* A moment after the records of 1.1.0 were written. */
+/* A moment after the records of 1.2.0 were written. */
 static int64_t then_us(struct clock *)
 {
-	return 776400000;
+	return 694200000;
 }
 
 static void fill(struct entropy *, void *buf, size_t size)
@@ -79,7 +79,7 @@ static struct server *new_server(void)
 	return server_new(&env, server_base_new(), conf);
 }
 
-/* Descriptors are others in each process. Those that release 1.1.0 wrote are all known still. */
+/* Descriptors are others in each process. Those that release 1.2.0 wrote are all known still. */
 static void compare(const struct record *before, const struct record *after)
 {
 	for (size_t i = 0; i < before->n_fields; i++) {
@@ -113,7 +113,7 @@ START_TEST(clients_saved_by_the_last_release_are_restored)
 	struct server *server = new_server();
 	struct event_base *base = server->base;
 
-	snprintf(path, sizeof(path), "%s/tests/data/upgrade-1.1.0/server.records",
+	snprintf(path, sizeof(path), "%s/tests/data/upgrade-1.2.0/server.records",
 		 srcdir ? srcdir : ".");
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	ck_assert_msg(fd >= 0, "%s", path);

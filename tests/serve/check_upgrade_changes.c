@@ -240,25 +240,25 @@ static void expect_refusal(const char *text)
 
 START_TEST(downgrade_is_refused)
 {
-	put_script("#!/bin/sh\necho 'ready to take over: redmutexd 1.1.10'\n");
-	expect_refusal("cannot downgrade to 1.1.10 in place");
+	put_script("#!/bin/sh\necho 'ready to take over: redmutexd 1.2.10'\n");
+	expect_refusal("cannot downgrade to 1.2.10 in place");
 }
 END_TEST
 
-START_TEST(state_of_a_daemon_before_1_1_0_is_refused)
+START_TEST(state_of_a_daemon_before_1_2_0_is_refused)
 {
 	char *real = tested_program(), *script;
 
 	ck_assert_int_gt(asprintf(&script,
 				  "#!/bin/sh -e\n"
 				  "state=/proc/self/fd/$REDMUTEXD_HANDOVER_FD\n"
-				  "older=$(sed '1s/program=.*/program=1.0.8/' $state)\n"
+				  "older=$(sed '1s/program=.*/program=1.1.0/' $state)\n"
 				  "echo \"$older\" >$state\n"
 				  "exec %s \"$@\"\n",
 				  real),
 			 0);
 	put_script(script);
-	expect_refusal("redmutexd 1.0.8 is too old for an upgrade in place");
+	expect_refusal("redmutexd 1.1.0 is too old for an upgrade in place");
 	free(script);
 	free(real);
 }
@@ -455,7 +455,7 @@ int main(void)
 	tcase_add_test(tcase, trial_option_alone_does_nothing);
 	tcase_add_test(tcase, configuration_broken_at_the_last_moment_loses_nothing);
 	tcase_add_test(tcase, downgrade_is_refused);
-	tcase_add_test(tcase, state_of_a_daemon_before_1_1_0_is_refused);
+	tcase_add_test(tcase, state_of_a_daemon_before_1_2_0_is_refused);
 	tcase_add_test(tcase, additions_of_another_release_are_ignored);
 	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
 	tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, 0, 2);

@@ -51,7 +51,7 @@ static void begin(struct daemon *daemon)
 
 /*
  * Any lock may enclose the administrator. Few worlds are ever quiet, so some drains are declared
- * done whatever is left, as those of 1.1.0 are after an upgrade.
+ * done whatever is left, as a state file of 1.1.0 may do.
  */
 static void finish(struct daemon *daemon)
 {

@@ -10,8 +10,8 @@ from url_case import DAEMON, HOLDERS, WAIT_MS, Holder, UrlCase, for_clients, key
 from versions import has_node
 
 CLIENTS = [client for client in HOLDERS if client != "node" or has_node()]
-OLD = "1.0.8"
-REFUSAL = rf"redmutexd {OLD} \(pid \d+\) is too old .* 1\.1\.0 or later\W+hint: stop the programs that hold locks"
+OLD = "1.1.0"
+REFUSAL = rf"redmutexd {OLD} \(pid \d+\) is too old .* 1\.2\.0 or later\W+hint: stop the programs that hold locks"
 
 
 def setUpModule() -> None:
