@@ -32,7 +32,7 @@
 /* In front of that phrase, if the data is a string with an expiry, which force=yes would delete. */
 #define PROTO_TEXT_EXPIRING_STRING "string that may be data"
 
-/* ERR limit (1.1.0: already_locked): begins the text if a drain has held the request back. */
+/* ERR limit: begins the text if a drain has held the request back. */
 #define PROTO_TEXT_DRAINED "this host is drained"
 
 /* Begins the last part of the hint in a URL daemon's notice that its first login is not over. */

@@ -6,7 +6,7 @@
 
 /* The tags of requests that have no call. */
 #define RM_HELLO_TAG "hello"
-#define RM_OUTLAST_TAG "outlast" /* its reply is ignored, since an older daemon refuses */
+#define RM_OUTLAST_TAG "outlast" /* its reply is ignored */
 #define RM_PROOF_TAG "proof" /* of HELLO resume=yes */
 #define RM_JOB_TAG "job"     /* its replies are ignored */
 

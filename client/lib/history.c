@@ -245,12 +245,8 @@ int redmutex_log_with_refusals(redmutex_t *rm, const char *name, int all_hosts, 
 			       void *arg, int64_t *dropped_ms)
 {
 	const struct rm_ask ask = {.name = name, .all_hosts = all_hosts, .wants_refusals = true};
-	const int error = read_log(rm, ask, fn, arg, dropped_ms);
 
-	/* A daemon that does not know the option has recorded no refusals. */
-	if (error == REDMUTEX_ESYNTAX)
-		return redmutex_log_with_gaps(rm, name, all_hosts, fn, arg, dropped_ms);
-	return error;
+	return read_log(rm, ask, fn, arg, dropped_ms);
 }
 
 int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
