@@ -32,6 +32,9 @@
 /* In front of that phrase, if the data is a string with an expiry, which force=yes would delete. */
 #define PROTO_TEXT_EXPIRING_STRING "string that may be data"
 
+/* ERR already_locked, for an ACQUIRE with longest=: the whole text, if this has ended the wait. */
+#define PROTO_TEXT_OTHER_SCHEDULE "another schedule has succeeded in this period"
+
 /* ERR limit: begins the text if a drain has held the request back. */
 #define PROTO_TEXT_DRAINED "this host is drained"
 

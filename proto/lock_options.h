@@ -17,8 +17,10 @@ struct lock_options {
 	int64_t ttl_ms; /* the lease, also of EXTEND; 0: the default of the mutex */
 	/* The minimum time for which others are kept out. In the core, -1 means: as configured. */
 	int64_t hold_ms;
-	int64_t once_ms;  /* how long the work counts as done after a success; 0: not at all */
-	int64_t period;	  /* identifies a period that ends once_ms after the request; 0: none */
+	int64_t once_ms; /* how long the work counts as done after a success; 0: not at all */
+	int64_t period;	 /* identifies a period that ends once_ms after the request; 0: none */
+	/* With period: no period of the same schedule is longer, see core/once.h; 0: not known. */
+	int64_t longest_ms;
 	int64_t newest;	  /* only the waiter with the highest number keeps waiting; 0: not used */
 	int64_t priority; /* 0 to LOCK_PRIORITY_MAX: the highest is served first */
 	int64_t keep_ms;  /* how long the place in the queue is kept after a wait without a lock */

@@ -84,7 +84,7 @@ static bool is_about_slot(const struct task *task, const struct slot *slot)
 	const bool is_in_use = slot->state == MUTEX_HELD || slot->state == MUTEX_LINGERING;
 	const bool is_any_slot = !op->slots.n || !slot->claim.slot_no;
 
-	if (!is_in_use || !key_set_equal(task->key_set, slot->key_set))
+	if (!is_in_use || op->only_period || !key_set_equal(task->key_set, slot->key_set))
 		return false;
 	return is_any_slot || (op->slots.selected & claim_slot_mask(&slot->claim));
 }

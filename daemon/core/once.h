@@ -8,6 +8,15 @@
  *
  * With period=, the mark carries that number, and ends with the period. To a request with period=,
  * a mark without its number is a cooldown too. So clocks can delay work, but never skip it.
+ *
+ * A request with longest= also deals with the mark of another schedule, if one period contains the
+ * other:
+ *
+ * - If the mark's tick lies in the request's period, the request is refused at once. It is not told
+ *   that its work is done, since the success may be that of another job with the same name.
+ * - Otherwise the mark is *outdated*: it would block the request's whole period, and is removed.
+ *   But the request's own schedule can leave such a mark too, on a host with another time zone. So
+ *   only a mark that is longer than longest= is outdated.
  */
 #include "core/state.h"
 
@@ -17,6 +26,8 @@ void once_note_end(struct lock *lock, const struct lock_request *release);
 void once_refuse_waiters(struct mutex *mutex, int64_t period);
 /* The same for parked waiters. @looked_us: when the LOOK was sent that has found the mark */
 void once_refuse_parked(struct mutex *mutex, int64_t period, int64_t looked_us);
+/* Called for each attempt that the store has denied. break_done() handles the removal's answer. */
+void once_remove_outdated_mark(struct mutex *mutex, const struct store_op *denied);
 bool once_has_waiters(const struct mutex *mutex);
 
 #endif

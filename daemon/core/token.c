@@ -62,6 +62,17 @@ int64_t token_period(const char *value)
 	return *end == '.' ? period : 0;
 }
 
+bool token_period_span(int64_t period, struct period_span *span)
+{
+	const int64_t start_s = period / 10000000, length_s = period % 10000000;
+
+	/* A length of over 115 days overflows into the start, which is then no whole minute. */
+	if (start_s == 0 || start_s % 60 != 0 || length_s == 0)
+		return false;
+	*span = (struct period_span){start_s, start_s + length_s};
+	return true;
+}
+
 bool token_is_well_formed(const char *text)
 {
 	return strspn(text, alphabet) == TOKEN_LEN - 1 && strcmp(text + TOKEN_LEN - 1, "=") == 0;

@@ -24,6 +24,14 @@ void token_make_mark(struct entropy *entropy, int64_t period, char out[TOKEN_SIZ
 /* Return: the period in any value of a key, or 0 unless the value is a mark with a period. */
 int64_t token_period(const char *value);
 
+/* In Unix time. */
+struct period_span {
+	int64_t start_s, end_s;
+};
+
+/* Decodes the number that `redmutex run` gives a period. Return: false unless that is certain. */
+bool token_period_span(int64_t period, struct period_span *span);
+
 /* True if token_make() could have written this text. */
 bool token_is_well_formed(const char *text);
 

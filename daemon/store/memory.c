@@ -311,6 +311,8 @@ static void memory_break(struct memory *memory, struct store_op *op)
 		if (!memory->found[i] ||
 		    !(slots.selected & (UINT64_C(1) << i | memory->found[i]->extra_slots)))
 			continue;
+		if (op->only_period && token_period(memory->found[i]->value) != op->only_period)
+			continue;
 		strcpy(memory->broken, memory->found[i]->value);
 		op->broken = memory->broken;
 		op->status = STORE_OK;

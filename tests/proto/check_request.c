@@ -413,6 +413,7 @@ static const struct {
 	{S("ACQUIRE a once=1 hold=1"), PROTO_E_SYNTAX, "", "once cannot be used"},
 	{S("ACQUIRE a once=1 mode=shared"), PROTO_E_SYNTAX, "", "once cannot be used"},
 	{S("ACQUIRE a once=1 take=2"), PROTO_E_SYNTAX, "", "once cannot be used"},
+	{S("ACQUIRE a once=1 longest=1"), PROTO_E_SYNTAX, "", "requires period="},
 	{S("ACQUIRE a period=1"), PROTO_E_SYNTAX, "", "requires once="},
 	{S("ACQUIRE a id=1 reclaim=yes"), PROTO_E_SYNTAX, "", "reclaim=yes requires"},
 	{S("BREAK a slot="), PROTO_E_SYNTAX, "", "slot= takes"},

@@ -10,12 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from once_case import crash, upgrade
-from once_per_case import DAY, HOUR, OncePerCase
+from once_per_case import DAY, HOUR, OTHER_SUCCESS, OncePerCase
 from url_case import AS_ANY_USER, CONTAINER, PASSWORD, PORT, URL, Holder, world
 import own_machine
 from timeouts import default_timeouts
-
-OTHER_SUCCESS = "by a success that does not count for"
 
 
 def has_unread_output(pid: int) -> bool:
@@ -28,7 +26,11 @@ class Stores(OncePerCase):
     def assert_runs_once(self, hosts: list[Any]) -> None:
         self.assert_only_the_first_runs(hosts)
         for skew in (-DAY, DAY):
-            self.assert_fails(self.job(hosts[-1], "-n", skew=skew + HOUR), 1, OTHER_SUCCESS)
+            self.assert_blocked(self.job(hosts[-1], "-n", skew=skew + HOUR))
+        self.assert_fails(self.job(hosts[-1], "--once-per", "hour"), 1, "succeeded under another schedule")
+        hourly = self.job(hosts[-1], "--once-per", "hour", "-n", skew=HOUR, work=["true"])
+        self.await_exit(hourly)
+        self.assertEqual((hourly.process.returncode, hourly.errors()), (0, ""))
 
     def quorum(self) -> str:
         return " ".join(self.server(0).url for _ in range(3))
@@ -156,13 +158,11 @@ class Schedule(OncePerCase):
         job.expect("started")
         self.finish(job, 3)
 
-        self.assert_runs(self.job(daemon, "--once-per", "2h+1h"))
-        for end in ("04:00", "05:00"):  # the first hour has the same start as that mark, the second the same end
-            job = self.job(daemon)
-            self.await_message(job, OTHER_SUCCESS)
-            self.advance_to(f"2037-01-05 {end}:01")
-            self.assert_fails(job, 1, f"ends on Jan 05 {end}")
-        self.assert_runs(self.job(daemon))
+        self.assert_runs(self.job(daemon, "--once-per", "hour+10m"))
+        job = self.job(daemon)
+        self.await_message(job, OTHER_SUCCESS)
+        self.advance_to("2037-01-05 04:00:01")
+        self.assert_fails(job, 1, "ends on Jan 05 04:00")
 
     def test_a_helper_in_the_background(self) -> None:
         self.require_root()

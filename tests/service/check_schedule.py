@@ -7,6 +7,7 @@ import os
 import zoneinfo
 from typing import Any, Sequence
 
+from once_case import crash
 from once_per_case import OncePerCase
 from url_case import URL, Holder
 
@@ -90,15 +91,89 @@ class Ticks(ScheduleCase):
             self.assertEqual(self.call("--once-per", forms[1], daemon=daemon), (False, ""))
             forms.reverse()
 
-    def test_success_of_another_schedule_blocks_until_a_break(self) -> None:
+    def test_success_of_an_overlapping_period_blocks_until_a_break(self) -> None:
         daemon = self.host()
-        self.assert_runs(self.job(daemon, "--once-per", "0 3 * * mon"))
-        self.advance_to("2037-01-06 03:00")
+        self.assert_runs(self.job(daemon, "--once-per", "0 2 * * *", "--quiet"))
         nightly = self.job(daemon)
         self.await_message(nightly, "hint: each schedule needs its own lock name")
         self.at(daemon, "break", "a")
         nightly.expect("started")
         self.finish(nightly)
+
+
+class ChangedSchedule(ScheduleCase):
+    daily, weekly = "0 3 * * *", "0 3 * * mon"
+
+    def outcome(self, daemon: Any, schedule: str, *options: str) -> tuple[bool, int]:
+        """Return whether the job has run, and the exit status."""
+        job = self.job(daemon, "--once-per", schedule, *options, work=["echo", "ran"])
+        self.await_exit(job)
+        if job.process.returncode == 0:
+            self.assertEqual(job.errors(), "")
+        else:
+            self.assertRegex(
+                job.errors(), "^redmutex: skipping 'a' .*: it has succeeded under another schedule\nhint: "
+            )
+        return job.reply() == "ran", job.process.returncode
+
+    def test_a_weekly_job_becomes_daily_and_back(self) -> None:
+        old, new = self.host(), self.host()
+        self.assertEqual(self.outcome(old, self.weekly), (True, 0))
+        self.assertEqual(self.outcome(new, self.daily), (False, 1))
+        for date in ("2037-01-06 03:00", "2037-01-07 03:00"):
+            self.advance_to(date)
+            self.assertEqual(self.outcome(new, self.daily), (True, 0))
+            self.assertEqual(self.outcome(URL, self.daily), (False, 0))
+            self.assertEqual(self.outcome(old, self.weekly, "--quiet"), (False, 1))  # as after a boot
+        self.advance_to("2037-01-12 03:00")
+        self.assertEqual(self.outcome(new, self.daily), (True, 0))
+        self.assertEqual(self.outcome(old, self.weekly, "-n"), (False, 1))
+        self.advance_to("2037-01-19 03:00")
+        self.assertEqual(self.outcome(old, self.weekly), (True, 0))
+
+    def test_of_several_hosts_one_runs_the_new_schedule(self) -> None:
+        hosts = [self.host() for _ in range(3)]
+        self.assertEqual(self.outcome(hosts[0], self.weekly), (True, 0))
+        self.advance_to("2037-01-06 03:00")
+        jobs = [self.job(daemon, work=["echo", "ran"]) for daemon in hosts]
+        for job in jobs:
+            self.await_exit(job)
+            self.assertEqual((job.process.returncode, job.errors()), (0, ""))
+        self.assertEqual(sorted(job.reply() for job in jobs), ["", "", "ran"])
+
+    def test_a_removed_local_mark_stays_away_after_a_crash(self) -> None:
+        daemon = self.host("local:")
+        self.assertEqual(self.outcome(daemon, self.weekly), (True, 0))
+        self.advance_to("2037-01-06 03:00")
+        self.assertEqual(self.outcome(daemon, self.daily), (True, 0))
+        crash(daemon)
+        self.assertEqual(self.outcome(daemon, self.daily), (False, 0))
+
+    def test_another_time_zone_is_no_other_schedule(self) -> None:
+        """In each case, the second host's period lies within that of the first."""
+        self.require_tzdata()
+        daemon = self.host("local:")
+        for fields, zone, first, second in (
+            ("0 9,17 * * *", "Asia/Shanghai", "2037-01-06 09:00+00:00", "2037-01-06 09:00+00:00"),
+            ("0 9,17 * * *", "Asia/Tokyo", "2037-01-07 08:00+00:00", "2037-01-07 09:00+00:00"),
+            ("0 3 * * *", "Europe/London", "2037-10-24 02:00+00:00", "2037-10-24 03:00+00:00"),
+        ):
+            self.advance_to(first)
+            self.assertEqual(self.outcome(daemon, f"{fields} {zone}"), (True, 0))
+            if second != first:
+                self.advance_to(second)
+                self.assert_blocked(self.job(daemon, "--once-per", f"{fields} UTC", "-n"))
+            else:
+                self.assertEqual(self.outcome(daemon, f"{fields} UTC"), (False, 1))
+
+    def test_the_once_of_a_library_takes_any_success_and_loses_none(self) -> None:
+        daemon = self.host("local:")
+        self.assertEqual(self.outcome(daemon, self.weekly), (True, 0))
+        self.assertEqual(self.at(daemon, "run", "--once", "7d", "a", "echo", "ran").stdout, "")
+        self.at(daemon, "break", "a")
+        self.assertEqual(self.at(daemon, "run", "--once", "7d", "a", "echo", "ran").stdout, "ran\n")
+        self.advance_to("2037-01-06 03:00")
+        self.assert_blocked(self.job(daemon, "-n"))
 
 
 class SummerTime(ScheduleCase):

@@ -17,6 +17,7 @@ from shared_clock import BUILT_PRELOAD, PRELOAD, SECOND_NS, SharedClock
 
 ZONE = "CET-1CEST,M3.5.0,M10.5.0/3"
 HOUR, DAY = 3600, 86400
+OTHER_SUCCESS = "by a success that does not count for"
 
 
 def unix_ns(date: str) -> int:
@@ -98,6 +99,20 @@ class OncePerCase(OnceCase):
 
         world.until(repr(text), has_come)
         self.assertIn(text, job.errors())
+
+    def await_exit(self, job: Holder) -> None:
+        """The clock runs faster meanwhile."""
+
+        def has_exited() -> bool:
+            self.advance(0.1)
+            return job.process.poll() is not None
+
+        world.until("the job's end", has_exited)
+
+    def assert_blocked(self, job: Holder) -> None:
+        """The call gives up, since a success of another period stays."""
+        self.await_exit(job)
+        self.assert_fails(job, 1, OTHER_SUCCESS)
 
     def assert_runs(self, job: Holder) -> None:
         job.expect("started")

@@ -8,6 +8,7 @@
 #include "drain.h"
 #include "oracle.h"
 #include "proto/basics.h"
+#include "proto/error_texts.h"
 
 /* An entry of world->succeeded. */
 struct period_name {
@@ -22,6 +23,68 @@ static struct period_name period_name(int at_key, int64_t period)
 	return name;
 }
 
+/* ------------------------------------------------------------------ several schedules */
+static int64_t start_of(int64_t period)
+{
+	return period / 10000000;
+}
+
+static int64_t length_of(int64_t period)
+{
+	return period % 10000000;
+}
+
+static bool contains(int64_t outer, int64_t inner)
+{
+	return start_of(outer) <= start_of(inner) &&
+	       start_of(inner) + length_of(inner) <= start_of(outer) + length_of(outer);
+}
+
+/* True if the mark is of another period that has its tick within the request's. */
+static bool mark_refuses(int64_t mark, struct sim_period own)
+{
+	if (!own.has_schedule || !mark || mark == own.number)
+		return false;
+	return contains(own.number, mark) || start_of(mark) == start_of(own.number);
+}
+
+/* Only the slow schedule's marks ever are: the fast one's are the same job's, in another zone. */
+static bool mark_is_outdated(int64_t mark, struct sim_period own)
+{
+	if (!own.has_schedule || length_of(mark) != SLOW_SCHEDULE_MINUTES * 60)
+		return false;
+	return contains(mark, own.number) && start_of(mark) < start_of(own.number);
+}
+
+/* An entry of world->succeeded, which says that a request has outdated this period's mark. */
+static struct period_name outdated_name(int64_t period)
+{
+	return period_name(-1, period);
+}
+
+void oracle_once_asked(const struct sim_request *request)
+{
+	const int64_t start_s = start_of(request->period.number);
+	const int64_t slow_s = SLOW_SCHEDULE_MINUTES * 60;
+	const int64_t slow = (start_s - start_s % slow_s) * 10000000 + slow_s;
+
+	if (mark_is_outdated(slow, request->period))
+		strings_add(&request->daemon->world->succeeded, outdated_name(slow).s);
+}
+
+void oracle_removing_mark(struct sim_server *server, int at_key)
+{
+	struct world *world = server->world;
+	const struct sim_key *key = &server->keys[at_key];
+
+	if (!strings_have(&world->succeeded, outdated_name(token_period(key->value)).s))
+		world_fail(world, "the mark of k%d was removed, and was not outdated", at_key);
+	if (world->traits.faultless && world->now_us < key->since_us + 1500 * MS &&
+	    key->last_vanished_us < world->now_us - 3 * SECOND)
+		world_fail(world, "the mark of k%d was removed before all waiters saw it", at_key);
+}
+
+/* ------------------------------------------------------------------ successes */
 static void note_period_done(struct sim_request *release, const struct sim_lock *held)
 {
 	const int64_t left_us = held->period.end_us - local_now(held->daemon);
@@ -153,6 +216,11 @@ void oracle_once_answered(const struct sim_request *request)
 
 	if (outcome == OUTCOME_ALREADY_DONE)
 		check_done(request, mark);
+	if (strcmp(request->request.text, PROTO_TEXT_OTHER_SCHEDULE) == 0 &&
+	    world->traits.faultless && mark->written_us < request->arrived_us &&
+	    !mark_refuses(mark->period, request->period))
+		world_fail(world, "d%d: %s was refused for a mark outside its period",
+			   request->daemon->index, mutex_word(request->mutex));
 	/* A RELEASE that an upgrade has repeated is also answered OK if the lock was gone. */
 	if (outcome == OUTCOME_OK && request->done_until_us && !request->was)
 		mark->until_us = request->done_until_us;
@@ -174,6 +242,20 @@ void oracle_once_granted(const struct sim_lock *held)
 		world_fail(world, "d%d: k%d was granted while it is marked as done",
 			   held->daemon->index, held->at_key);
 	world->server.keys[held->at_key].mark.until_us = 0;
+}
+
+/* @waited_us: since the request has met the mark */
+static void check_other_schedule(const struct sim_request *request, int64_t waited_us)
+{
+	struct world *world = request->daemon->world;
+	const int64_t mark = world->server.keys[request->key].mark.period;
+
+	if (!world->traits.faultless || request->met_drain || !mark_lasts(world, request->key))
+		return;
+	if ((mark_refuses(mark, request->period) && waited_us > 1500 * MS) ||
+	    (mark_is_outdated(mark, request->period) && waited_us > 4500 * MS))
+		world_fail(world, "d%d: a client still waits for another schedule's mark of %s",
+			   request->daemon->index, mutex_word(request->mutex));
 }
 
 void oracle_check_once_waiters(struct daemon *daemon)
@@ -200,5 +282,6 @@ void oracle_check_once_waiters(struct daemon *daemon)
 		    world->now_us > since_us + bound_us)
 			world_fail(world, "d%d: a client still waits for %s, which is done",
 				   daemon->index, mutex_word(request->mutex));
+		check_other_schedule(request, world->now_us - since_us);
 	}
 }

@@ -540,6 +540,11 @@ static void break_key(struct sim_server *server, struct server_call *call, int i
 {
 	struct sim_key *key = &server->keys[index];
 
+	if (call->only_period) {
+		if (token_period(key->value) != call->only_period)
+			return;
+		oracle_removing_mark(server, index);
+	}
 	memcpy(call->broken, key->value, TOKEN_SIZE);
 	call->had_holder |= *key->value != '~' || key_is_shared(key);
 	key->announced_until_ms = 0;
@@ -677,10 +682,11 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 		}
 		break;
 	case STORE_BREAK:
-		if (key->stands) {
+		call->status = STORE_GONE;
+		if (key->stands)
 			break_key(server, call, call->key);
+		if (call->status == STORE_OK)
 			publish_free(server, call);
-		}
 		break;
 	case STORE_COOLDOWN:
 		rest(server, call, key, same);

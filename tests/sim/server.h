@@ -14,7 +14,7 @@ struct server_call {
 	unsigned born; /* its process */
 	int64_t submitted_us;
 	char value[TOKEN_SIZE], next[TOKEN_SIZE], announce[16];
-	int64_t ttl_ms, floor, writer_ms, released_fence;
+	int64_t ttl_ms, floor, writer_ms, released_fence, only_period;
 	bool fenced, plain, want, quiet, proposed, shared, foreign, seeks_listener, keeps_flag,
 		arms, restores, unannounced;
 	bool counts_on;		      /* the counter need not be compared with the clock */

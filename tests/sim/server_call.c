@@ -31,6 +31,7 @@ void server_call_init(struct server_call *call, const struct store_op *op)
 	call->restores = op->extend.restores;
 	call->arms = op->fence.arms;
 	call->released_fence = op->release.fence;
+	call->only_period = op->only_period;
 	call->unannounced = op->unannounced;
 	call->shared = op->shared;
 	call->writer_ms = op->writer_ms;

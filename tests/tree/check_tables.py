@@ -25,7 +25,7 @@ OTHER_NAMES = {
     "once": ("once_ms", "once_ms", "once", "once"),
 }
 # Options of ACQUIRE that clients set by themselves.
-AUTOMATIC = {"since", "id", "reclaim", "stoppable", "parent", "job", "nest", "period"}
+AUTOMATIC = {"since", "id", "reclaim", "stoppable", "parent", "job", "nest", "period", "longest"}
 # Verbs that a client needs no function for.
 SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "GOODBYE", "RESUME"}
 # What the Node.js client leaves to its request(), on purpose.

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "proto/basics.h"
+
 /* ---- local time ---- */
 
 static int64_t utc_offset_s(int64_t time_s)
@@ -111,4 +113,21 @@ bool calendar_find(const struct schedule *schedule, int64_t time_s, struct perio
 		return false;
 	*period = found;
 	return true;
+}
+
+int64_t calendar_longest_s(const struct schedule *schedule, int64_t time_s)
+{
+	/* Each zone's clocks are less than this away from UTC, also before summer time changes. */
+	const int64_t offset_max_s = 15 * HOUR_S;
+	int64_t longest_s = 0, tick_s, next_s;
+
+	if (!schedule_find_tick(schedule, time_s - offset_max_s, AT_OR_BEFORE, &tick_s))
+		return TICK_SEARCH_MAX_S;
+	for (; tick_s <= time_s + offset_max_s; tick_s = next_s) {
+		if (!schedule_find_tick(schedule, tick_s, AFTER, &next_s))
+			return TICK_SEARCH_MAX_S;
+		longest_s = max_i64(longest_s, next_s - tick_s);
+	}
+	/* Summer time adds up to an hour, but nothing to ticks that come several times an hour. */
+	return longest_s + min_i64(longest_s / 2, HOUR_S);
 }

@@ -18,4 +18,9 @@ struct period {
  */
 bool calendar_find(const struct schedule *schedule, int64_t time_s, struct period *period);
 
+/*
+ * calendar_longest_s - the greatest length that a period around @time_s can have in any time zone
+ */
+int64_t calendar_longest_s(const struct schedule *schedule, int64_t time_s);
+
 #endif

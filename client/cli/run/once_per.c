@@ -4,18 +4,22 @@
 #include "client/cli/run/once_per.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "client/cli/message.h"
 #include "client/cli/time_zone.h"
 #include "proto/basics.h"
+#include "proto/error_texts.h"
 
 /* The hosts' clocks may differ by less than this, and a scheduler may fire this much too early. */
 enum { SLACK_MS = 5000 };
 /* Schedulers start a job within this time of its tick, including a pod's start or a random delay.
  */
 enum { ON_TIME_S = 5 * MINUTE_S };
+/* The daemon removes an outdated mark within this time. */
+enum { REMOVAL_MS = 5000 };
 /* A request that the daemon reads later than this is repeated. */
 enum { UNREAD_MAX_MS = 1000 };
 
@@ -168,6 +172,7 @@ void once_per_init(struct run *run, const struct invocation *inv)
 
 	choose_period(run, inv);
 	acquire->period = number_of(run->period);
+	acquire->longest_ms = calendar_longest_s(&run->schedule, run->period.start_s) * 1000;
 	acquire->once_ms = min_i64(ms_until(run->period.end_s), TIME_MAX_MS);
 	options->period_end_us = after_ms(acquire->once_ms);
 	if (options->deadline_us > options->period_end_us) {
@@ -182,7 +187,7 @@ void once_per_init(struct run *run, const struct invocation *inv)
 
 /* ---- the lock ---- */
 
-void once_per_check_mark(struct run *run, const struct redmutex_info *info)
+static void warn_of_mark(struct run *run, const struct redmutex_info *info)
 {
 	if (!info->done || run->mark_reported || run->options.quiet)
 		return;
@@ -190,11 +195,6 @@ void once_per_check_mark(struct run *run, const struct redmutex_info *info)
 		return;
 	if (left_ms(run) <= 2 * SLACK_MS) /* the next period's */
 		return;
-	/* This may be the call's own success. If so, the wait ends before the next check. */
-	if (!run->mark_seen && llabs(info->resting_ms - left_ms(run)) <= SLACK_MS) {
-		run->mark_seen = true;
-		return;
-	}
 	print_notice("warning: '%s' is blocked for %s by a success that does not count for %s" HINT
 		     "each schedule needs its own lock name, and one time zone on all hosts; "
 		     "to run now: %s",
@@ -203,9 +203,26 @@ void once_per_check_mark(struct run *run, const struct redmutex_info *info)
 	run->mark_reported = true;
 }
 
+void once_per_check_mark(struct run *run, const struct redmutex_info *info)
+{
+	if (!info->done)
+		run->mark_seen_us = 0;
+	else if (run->mark_seen_us == 0)
+		run->mark_seen_us = redmutex_now_us();
+	/* If the mark is outdated, or the call's own success, the wait ends before that time. */
+	else if (redmutex_now_us() - run->mark_seen_us >= REMOVAL_MS * INT64_C(1000))
+		warn_of_mark(run, info);
+}
+
 static bool has_failed_with(const struct lock_wait *wait, int error)
 {
 	return wait->exchange.error == error && wait->exchange.signo == 0;
+}
+
+static bool has_met_other_schedule(const struct lock_wait *wait)
+{
+	return has_failed_with(wait, REDMUTEX_EALREADY_LOCKED) &&
+	       strstr(wait->exchange.text, PROTO_TEXT_OTHER_SCHEDULE) != NULL;
 }
 
 static struct redmutex_info info_of(const struct lock_wait *wait)
@@ -224,16 +241,18 @@ static bool has_holder(const struct redmutex_info *info)
 
 /*
  * A host with a slower clock leaves a mark that reaches into this period. Even -n has to wait for
- * its end, or every host might skip the period. Return: as lock_wait_run().
+ * its end, or every host might skip the period. The same holds for an outdated mark.
+ * Return: as lock_wait_run().
  */
 static bool await_previous_mark(struct run *run, struct lock_wait *wait)
 {
 	const struct wait_options given = run->options;
 	const struct redmutex_info info = info_of(wait);
-	const int64_t wait_ms = min_i64(ms_until(run->period.start_s), SLACK_MS) + SLACK_MS;
+	int64_t wait_ms = min_i64(ms_until(run->period.start_s), SLACK_MS) + SLACK_MS;
 	bool is_held;
 
-	once_per_check_mark(run, &info);
+	if (info.done && info.resting_ms >= left_ms(run) - SLACK_MS)
+		wait_ms = max_i64(wait_ms, REMOVAL_MS);
 	if (wait_ms <= 0 || has_holder(&info))
 		return false;
 	run->options.acquire.wait_ms = wait_ms;
@@ -288,6 +307,12 @@ bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal
 	redmutex_set_job_schedule(run->conn->rm, wait->name, run->period.start_s * 1000,
 				  run->period.end_s * 1000, run->next_period.end_s * 1000);
 	is_held = await_timely_grant(run, wait, signals);
+	if (!is_held && strstr(wait->exchange.text, PROTO_TEXT_UNKNOWN_OPTION) != NULL) {
+		run->options.acquire.longest_ms = 0; /* the daemon of 1.2.0 waits out all marks */
+		is_held = await_timely_grant(run, wait, signals);
+	}
+	if (has_met_other_schedule(wait))
+		return false;
 	if (has_failed_with(wait, REDMUTEX_EALREADY_LOCKED) && !is_too_late(run))
 		is_held = await_previous_mark(run, wait);
 	if (!is_held || !is_too_late(run))
@@ -309,10 +334,27 @@ static int report_too_late(const struct run *run, const struct lock_wait *wait)
 	return (int)run->options.busy_status;
 }
 
-int once_per_report(const struct run *run, const struct lock_wait *wait)
+static int report_other_schedule(const struct run *run, const struct lock_wait *wait)
 {
-	if (has_failed_with(wait, REDMUTEX_EALREADY_LOCKED) && is_too_late(run))
-		return report_too_late(run, wait);
+	print_error("skipping '%s' for %s: it has succeeded under another schedule" HINT
+		    "that is expected if the schedule has just changed; otherwise give each job "
+		    "its own lock name, and one time zone on all hosts",
+		    wait->name, run->period_text.s);
+	return (int)run->options.busy_status;
+}
+
+int once_per_report(struct run *run, const struct lock_wait *wait)
+{
+	if (has_met_other_schedule(wait))
+		return report_other_schedule(run, wait);
+	if (has_failed_with(wait, REDMUTEX_EALREADY_LOCKED)) {
+		struct redmutex_info info;
+
+		if (is_too_late(run))
+			return report_too_late(run, wait);
+		info = info_of(wait);
+		warn_of_mark(run, &info);
+	}
 	if (!has_failed_with(wait, REDMUTEX_EALREADY_DONE))
 		return lock_wait_report(wait);
 	if (!wait->line.quiet)

@@ -19,9 +19,9 @@ static inline bool once_per_is_used(const struct run *run)
 bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals);
 
 /* once_per_report - print why once_per_await() has failed. Return: the exit status. */
-int once_per_report(const struct run *run, const struct lock_wait *wait);
+int once_per_report(struct run *run, const struct lock_wait *wait);
 
-/* once_per_check_mark - warn once if @info shows the success of another schedule */
+/* once_per_check_mark - warn once if @info shows a success that keeps blocking the call */
 void once_per_check_mark(struct run *run, const struct redmutex_info *info);
 
 /* once_per_is_over - true if the call has a period, and that has ended */

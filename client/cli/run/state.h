@@ -63,8 +63,9 @@ struct run {
 	/* No option names a background policy, so BACKGROUND_IGNORE applies only after a success.
 	 */
 	bool holds_after_failure;
-	bool mark_seen, mark_reported; /* see once_per_check_mark() */
-	int64_t pong_us;	       /* when the daemon has last answered a PING */
+	bool mark_reported;
+	int64_t mark_seen_us; /* see once_per_check_mark() */
+	int64_t pong_us;      /* when the daemon has last answered a PING */
 
 	/* The processes. */
 	bool program_checked; /* argv[0] was searched for, to warn early */

@@ -245,6 +245,8 @@ void op_source_next(struct op_source *source, int daemon, struct store_op *op)
 	case STORE_BREAK:
 		choose_slots(source, op);
 		op->want = op_source_chance(source, 30);
+		if (op->verb == STORE_BREAK && op_source_chance(source, 40))
+			op->only_period = op_source_chance(source, 70) ? 1234567 : 123456;
 		break;
 	case STORE_RAISE:
 		op->fence.floor = choose_floor(source);

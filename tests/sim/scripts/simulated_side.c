@@ -71,6 +71,10 @@ void oracle_acquired(struct daemon *daemon, int key)
 {
 }
 
+void oracle_removing_mark(struct sim_server *server, int at_key)
+{
+}
+
 void oracle_breaking(struct world *world, int index)
 {
 }

@@ -7,6 +7,7 @@
 -- Arguments:
 --   n_slots, mask     the slots to free
 --   force             '1': also remove data, if it is a string that expires
+--   only_period       remove only a mark of this period; '0': any lock
 --   marker
 --   counter_key       flagged if a holder listens, or else disarmed. Not a declared key, since it
 --                     may be missing
@@ -14,9 +15,10 @@
 --   channel, message  optional: published if a lock was removed
 -- Replies:
 --   {SCRIPT_DONE, first_removed}             '': it was data, or not a string
---   {SCRIPT_GONE}                            the slots were free
+--   {SCRIPT_GONE}                            the slots were free, or had no such mark
 --   {SCRIPT_OTHER, data_kind, PTTL_MISSING}  the taken slots have only data
-local n_slots, mask, force, marker, counter_key, loss_channel, channel, message = unpack(ARGV)
+local n_slots, mask, force, only_period, marker, counter_key, loss_channel, channel, message =
+  unpack(ARGV)
 n_slots = tonumber(n_slots)
 
 --include disarm_counter
@@ -29,7 +31,8 @@ if unreadable then return unreadable end
 
 local first_removed, refusal, had_holder
 for i = 1, n_slots do
-  local is_chosen = values[i] and string.byte(mask, i) == SCRIPT_SELECTED
+  local is_chosen = values[i] and string.byte(mask, i) == SCRIPT_SELECTED and
+    (only_period == '0' or string.match(tostring(values[i]), '^~done%.(%d+)%.') == only_period)
   local data_kind = is_chosen and find_data(KEYS[i], values[i])
   if data_kind and not (force == '1' and data_kind == SCRIPT_EXPIRING_STRING) then
     refusal = {SCRIPT_OTHER, data_kind, PTTL_MISSING}
