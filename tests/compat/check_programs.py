@@ -179,6 +179,8 @@ def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) ->
         test.skipTest("this needs openssl(1), and a daemon with TLS")
     if program.stem.endswith("_zones") and not Path("/usr/share/zoneinfo/Asia").exists():
         test.skipTest("tzdata is not installed")
+    if program.stem.endswith("_promtool") and not shutil.which("promtool", path=ENVIRONMENT["PATH"]):
+        test.skipTest("promtool is not installed")
     new = stage_new()
     own = new if setup == SETUPS["both_new"] else stage_old(releases.prefix(version))
     if setup.bundled:
