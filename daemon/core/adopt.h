@@ -30,7 +30,7 @@ struct mutex *table_recall(struct table *table, const char *name, size_t len,
  * table_remove_claim - remove a claim from the store
  * @after_us: when to begin; 0: now
  *
- * The removal is repeated until the store has confirmed it.
+ * The removal may wait for others (removal_queue.h), and is repeated until the store confirms it.
  */
 void table_remove_claim(struct table *table, struct mutex *mutex, const struct claim *claim,
 			int64_t after_us);

@@ -34,6 +34,7 @@ core_sources = \
 	daemon/core/queue.c \
 	daemon/core/release_again.c \
 	daemon/core/released.c \
+	daemon/core/removal_queue.c \
 	daemon/core/renew.c \
 	daemon/core/resume.c \
 	daemon/core/section.c \

@@ -23,6 +23,9 @@ enum task_kind {
 	TASK_SERVE, /* serves the queue of hosts, or leaves it */
 };
 
+/* See removal_queue.h. */
+enum removal_state { REMOVAL_NONE, REMOVAL_QUEUED, REMOVAL_SENT };
+
 struct task {
 	enum task_kind kind;
 	struct mutex *mutex;
@@ -51,6 +54,8 @@ struct task {
 	char *announce;	       /* SERVE, RENEW: op.announce; owned */
 	bool is_hashed;	       /* it is in pending->tokens */
 	UT_hash_handle hh;
+	enum removal_state removal;
+	TAILQ_ENTRY(task) removal_entry; /* with REMOVAL_QUEUED */
 	TAILQ_ENTRY(task) entry;
 };
 

@@ -12,7 +12,7 @@
 #include "core_world.h"
 #include "tests/support/suite.h"
 
-enum { MANY = 5 * TABLE_BATCH };
+enum { MANY = 5 * TABLE_BATCH, OPEN_REMOVALS = TABLE_BATCH / 2 + 1 };
 
 static struct call *calls; /* [MANY] */
 
@@ -283,6 +283,16 @@ static void recover_many(uint32_t n_urgent)
 	table_remove_later(table, &removals, &urgent, grace_end_us);
 }
 
+/* Answers the removals, including those that are sent as a result. Return: their number. */
+static unsigned answer_removals(void)
+{
+	unsigned n = 0;
+
+	for (; world_n_open() > 0; world_pass_ms(0))
+		n += answer_releases();
+	return n;
+}
+
 START_TEST(removals_after_a_crash_are_spread)
 {
 	recover_many(0);
@@ -292,7 +302,7 @@ START_TEST(removals_after_a_crash_are_spread)
 	for (int n = 0; n < MANY; n += TABLE_BATCH) {
 		ck_assert_int_eq(table_recovered_us(table),
 				 n + TABLE_BATCH < MANY ? CLOCK_NEVER : 0);
-		ck_assert_uint_eq(answer_releases(), TABLE_BATCH);
+		ck_assert_uint_eq(answer_removals(), TABLE_BATCH);
 		world_pass_ms(2);
 	}
 	ck_assert_ptr_null(removals_memory);
@@ -319,7 +329,7 @@ START_TEST(removal_for_a_requested_mutex_comes_first_but_not_early)
 	world_pass_ms(999);
 	ck_assert_uint_eq(world_n_open(), 0);
 	world_pass_ms(1);
-	ck_assert_uint_eq(answer_releases(), TABLE_BATCH + 1);
+	ck_assert_uint_eq(answer_removals(), TABLE_BATCH + 1);
 	member(MANY - 2);
 	ck_assert_int_eq(atoi(world_expect(STORE_RELEASE)->value), MANY - 2);
 	end();
@@ -327,13 +337,87 @@ START_TEST(removal_for_a_requested_mutex_comes_first_but_not_early)
 }
 END_TEST
 
-START_TEST(removals_slow_down_while_the_store_is_behind)
+START_TEST(slow_store_gets_no_more_removals_than_it_answers)
 {
-	recover_many(0);
-	world_pass_ms(1020);
-	ck_assert_uint_eq(world_n_open(), 2 * TABLE_BATCH);
-	world_pass_ms(2);
-	ck_assert_uint_eq(world_n_open(), 3 * TABLE_BATCH);
+	recover_many(MANY);
+	world_pass_ms(1000);
+	for (int n_left = MANY; n_left > 0; n_left--) {
+		ck_assert_int_eq(world_n_open(), n_left < OPEN_REMOVALS ? n_left : OPEN_REMOVALS);
+		world_reply(STORE_RELEASE, STORE_OK);
+		world_pass_ms(19);
+	}
+	ck_assert_uint_eq(world_n_open(), 0);
+	end();
+}
+END_TEST
+
+/* In a cluster, the unanswered ones may all be for one master. */
+START_TEST(unanswered_removals_hold_up_others_for_20_ms)
+{
+	recover_many(MANY);
+	world_pass_ms(1019);
+	ck_assert_uint_eq(world_n_open(), OPEN_REMOVALS);
+	world_pass_ms(1);
+	ck_assert_uint_eq(world_n_open(), 2 * OPEN_REMOVALS);
+	for (int i = 0; i < OPEN_REMOVALS; i++)
+		world_reply(STORE_RELEASE, STORE_OK);
+	world_pass_ms(1);
+	ck_assert_uint_eq(world_n_open(), OPEN_REMOVALS);
+	ck_assert_uint_eq(answer_removals(), MANY - OPEN_REMOVALS);
+	end();
+}
+END_TEST
+
+START_TEST(hung_store_holds_up_no_removal_at_another)
+{
+	struct claim claim = {.ttl_ms = 10000,
+			      .value = "0000000000000000000000000000000000000000000="};
+	struct section *sections[2];
+	struct store other;
+
+	recover_many(MANY);
+	other = world_store;
+	sections[0] = family();
+	sections[1] = world_section("other", "other", &world_settings);
+	sections[1]->store = &other;
+	table_configure(table, sections, ARRAY_SIZE(sections));
+	world_pass_ms(1000);
+	table_remove_claim(table, table_find(table, "other", strlen("other")), &claim, 0);
+	ck_assert_uint_eq(world_n_open(), OPEN_REMOVALS + 1);
+	ck_assert_uint_eq(answer_removals(), MANY + 1);
+	end();
+}
+END_TEST
+
+START_TEST(request_sends_the_queued_removal_of_its_mutex)
+{
+	recover_many(MANY);
+	world_pass_ms(1000);
+	world_acquire_in(member(MANY / 2), &acquire_a, &a, (struct lock_request){0});
+	for (int i = 0; i < OPEN_REMOVALS; i++)
+		world_reply(STORE_RELEASE, STORE_OK);
+	ck_assert_int_eq(atoi(world_expect(STORE_RELEASE)->value), MANY / 2);
+	world_reply(STORE_RELEASE, STORE_OK);
+	world_answer_ok(STORE_ACQUIRE, 1);
+	OUTCOME(acquire_a, OUTCOME_OK);
+	world_pass_ms(0);
+	ck_assert_uint_eq(answer_removals(), MANY - OPEN_REMOVALS - 1);
+	end();
+}
+END_TEST
+
+START_TEST(removal_that_a_client_waits_for_is_not_queued)
+{
+	recover_many(MANY);
+	world_pass_ms(990);
+	world_acquire_in(member(MANY / 2), &acquire_a, &a,
+			 (struct lock_request){.wait_us = 60 * SECOND_US});
+	world_expect(STORE_ACQUIRE)->pttl_ms = 10000;
+	world_reply(STORE_ACQUIRE, STORE_HELD);
+	world_pass_ms(10);
+	ck_assert_uint_eq(world_n_open(), OPEN_REMOVALS + 1);
+	request_cancel(&acquire_a.request);
+	ck_assert_uint_eq(answer_removals(), MANY);
 	end();
 }
 END_TEST
@@ -343,7 +427,7 @@ START_TEST(the_table_has_not_stopped_while_removals_are_left)
 	recover_many(0);
 	table_stop(table);
 	ck_assert(!table_stopped(table));
-	for (world_pass_ms(1000); answer_releases() > 0;)
+	for (world_pass_ms(1000); answer_removals() > 0;)
 		world_pass_ms(2);
 	ck_assert(table_stopped(table));
 	end();
@@ -368,7 +452,11 @@ static Suite *suite(void)
 	tcase_add_test(tc, removals_after_a_crash_are_spread);
 	tcase_add_test(tc, urgent_entries_do_not_wait_for_the_grace);
 	tcase_add_test(tc, removal_for_a_requested_mutex_comes_first_but_not_early);
-	tcase_add_test(tc, removals_slow_down_while_the_store_is_behind);
+	tcase_add_test(tc, slow_store_gets_no_more_removals_than_it_answers);
+	tcase_add_test(tc, unanswered_removals_hold_up_others_for_20_ms);
+	tcase_add_test(tc, hung_store_holds_up_no_removal_at_another);
+	tcase_add_test(tc, request_sends_the_queued_removal_of_its_mutex);
+	tcase_add_test(tc, removal_that_a_client_waits_for_is_not_queued);
 	tcase_add_test(tc, the_table_has_not_stopped_while_removals_are_left);
 	return suite;
 }
