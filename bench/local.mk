@@ -57,6 +57,7 @@ EXTRA_DIST += \
 	bench/replicas \
 	bench/run \
 	bench/scaling \
+	bench/stalls \
 	bench/throughput \
 	bench/upgrade-pauses \
 	bench/url-memory
