@@ -37,6 +37,7 @@ enum {
 
 #define LAST_PREFIX "LAST "
 #define REFUSAL_PREFIX "REFUSED "
+#define WRONG_PREFIX "WRONG "
 #define JOB_MARK "job=yes"
 
 TAILQ_HEAD(history_entries, history_entry);
@@ -58,6 +59,7 @@ struct history {
 	struct history_user *users;	/* those that have entries */
 	struct history_entry *begun;	/* those that have a lock_id */
 	struct history_entry *refusals; /* those that have a refusal_id */
+	struct history_entry *finished; /* those that have a finished_id */
 	size_t n_bytes, max_bytes;
 	uint64_t last_id;
 	struct history *successes; /* has the LAST lines; NULL in that history itself */
@@ -196,6 +198,14 @@ static struct history_entry *refusal_find(const struct history *history, uint64_
 	return entry;
 }
 
+static struct history_entry *finished_find(const struct history *history, uint64_t finished_id)
+{
+	struct history_entry *entry;
+
+	HASH_FIND(hh, history->finished, &finished_id, sizeof(finished_id), entry);
+	return entry;
+}
+
 static struct history_user *user_find(const struct history *history, uid_t uid)
 {
 	struct history_user *user;
@@ -228,6 +238,8 @@ static void remove_entry(struct history *history, struct history_entry *entry)
 		HASH_DEL(history->begun, entry);
 	if (entry->refusal_id)
 		HASH_DEL(history->refusals, entry);
+	if (entry->finished_id)
+		HASH_DEL(history->finished, entry);
 	share = entry->is_job ? &user->jobs : &user->others;
 	TAILQ_REMOVE(&share->entries, entry, user_entry);
 	TAILQ_REMOVE(&history->entries, entry, entry);
@@ -356,6 +368,16 @@ static void insert(struct history *history, struct history_entry *entry)
 	link_entry(history, entry);
 }
 
+/* Like insert(). If the entry is that of a finished lock, finished_find() finds it by @id. */
+static void insert_with_id(struct history *history, struct history_entry *entry, uint64_t id)
+{
+	insert(history, entry);
+	if (!id || entry->lock_id || entry->n_tries > 0)
+		return;
+	entry->finished_id = id;
+	HASH_ADD(hh, history->finished, finished_id, sizeof(id), entry);
+}
+
 static struct history *entries_new(size_t max_bytes)
 {
 	struct history *history = xcalloc(1, sizeof(*history));
@@ -451,7 +473,10 @@ static bool load(struct history *history)
 		struct job_state job;
 
 		if (entry)
-			insert(history, entry);
+			insert_with_id(history, entry, keyed_hash(line.at, line.len));
+		else if (take_prefix(&line, WRONG_PREFIX))
+			remove_entry(history,
+				     finished_find(history, keyed_hash(line.at, line.len)));
 		else if (job_state_parse(line, &job))
 			job_states_put(&history->jobs, &job);
 		else
@@ -711,9 +736,8 @@ void history_add(struct history *history, const struct history_record *record)
 	entry = entry_parse((struct span){lines + at, len - 1});
 	if (!entry)
 		return;
-	entry->added_id = record->lock_id;
 	remove_entry(history, begun);
-	insert(history, entry);
+	insert_with_id(history, entry, record->lock_id);
 	append(history, lines, at + len);
 }
 
@@ -750,23 +774,22 @@ void history_add_refusal(struct history *history, const struct history_record *r
 
 void history_correct(struct history *history, const struct history_record *record)
 {
-	struct history_entry *old, *entry;
-	char line[HISTORY_LINE_MAX];
+	struct history_entry *old = finished_find(history, record->lock_id), *entry;
+	char lines[sizeof(WRONG_PREFIX) + 2 * (size_t)HISTORY_LINE_MAX], *item;
+	size_t len;
 
-	TAILQ_FOREACH_REVERSE (old, &history->entries, history_entries, entry)
-		if (old->added_id == record->lock_id)
-			break;
 	if (!old) {
 		history_add(history, record);
 		return;
 	}
-	entry = entry_parse((struct span){line, write_item(line, sizeof(line), record, old) - 1});
+	item = mempcpy(stpcpy(lines, WRONG_PREFIX), old->line.at, old->line.len);
+	len = write_item(item, HISTORY_LINE_MAX, record, old);
+	entry = entry_parse((struct span){item, len - 1});
 	if (!entry)
 		return;
 	remove_entry(history, old);
 	insert(history, entry);
-	if (history->file)
-		compact(history);
+	append(history, lines, (size_t)(item - lines) + len);
 }
 
 const struct job_states *history_jobs(const struct history *history)

@@ -13,6 +13,7 @@
  *	END id			discard that entry; an ITEM follows, unless the lock was never used
  *	LAST ITEM name ...	the time of a user's last success among the evicted entries
  *	REFUSED ITEM name ...	a job did not run; with tries=, this replaces its earlier tries
+ *	WRONG ITEM name ...	discard the entry that has this ITEM line; its correction follows
  *	JOB name ...		see job_states.h
  *
  * The entry of a job has status=, or else its line ends in job=yes, which LOG does not send. Each
@@ -77,7 +78,11 @@ struct history_entry {
 	enum history_state state;
 	uint64_t lock_id;  /* BEGIN: the id. LAST: a hash of name and user. Otherwise 0 */
 	UT_hash_handle hh; /* by lock_id, unless that is 0 */
-	uint64_t added_id; /* the lock_id of an entry that this process has finished; otherwise 0 */
+	/*
+	 * A finished lock, for hh: its lock_id if this process has added the entry, and a hash of
+	 * its line if that was read from the file. Otherwise 0.
+	 */
+	uint64_t finished_id;
 	uid_t uid;
 	struct span name; /* decoded */
 	/* The line without ITEM and its LF, and the part of it that other users may see. */

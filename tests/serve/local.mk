@@ -59,6 +59,7 @@ TESTS += $(serve_tests) tests/serve/check_nested.py tests/serve/check_churn.py t
 fleet_tests = tests/client/check_all_hosts.py tests/serve/check_fleet.py tests/serve/check_reboot.py
 TESTS += $(fleet_tests)
 TESTS += tests/client/check_list_cost.py
+TESTS += tests/serve/check_large_jobs.py
 TESTS += tests/serve/check_alerts.py
 TESTS += tests/serve/check_reconnects.py
 TESTS += tests/serve/check_tls.py
