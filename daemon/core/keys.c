@@ -44,12 +44,17 @@ char *store_key_expand(const char *template, const char *name)
 
 char *store_key_name(const char *template, const char *key)
 {
-	const size_t n = count_marks(template), len = strlen(key);
-	const size_t fixed = strlen(template) - n * NAME_MARK_LEN;
 	const char *mark = strstr(template, name_mark);
+	size_t n, len, fixed;
 	char *name, *again;
 	bool is_it;
 
+	/* A key may be tried with thousands of templates, and most differ at their beginning. */
+	if (!mark || strncmp(key, template, (size_t)(mark - template)) != 0)
+		return NULL;
+	n = count_marks(mark);
+	len = strlen(key);
+	fixed = strlen(template) - n * NAME_MARK_LEN;
 	if (n == 0 || len <= fixed || (len - fixed) % n != 0)
 		return NULL;
 	name = xstrndup(key + (mark - template), (len - fixed) / n);

@@ -107,6 +107,7 @@ void task_free(struct task *task)
 	mutex_journal_drop(mutex, &task->journal_cell);
 	key_set_unref(task->key_set);
 	free(task->announce);
+	free(task->pattern);
 	free(task);
 }
 

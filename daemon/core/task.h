@@ -52,6 +52,7 @@ struct task {
 	unsigned n_turns;      /* SERVE: number of turns that the turn watch has given in a row */
 	int64_t turns_over_us; /* SERVE: when all turns that it watches are over */
 	char *announce;	       /* SERVE, RENEW: op.announce; owned */
+	char *pattern;	       /* INSPECT: op.scan.pattern; owned */
 	bool is_hashed;	       /* it is in pending->tokens */
 	UT_hash_handle hh;
 	enum removal_state removal;

@@ -307,6 +307,7 @@ START_TEST(a_scan_advances_only_if_the_store_answers)
 {
 	world_begin();
 	info.request.scans = true;
+	info.request.scan_pattern = "*";
 	info.request.scan.cursor = 7;
 	world_request(&info, REQUEST_INFO);
 	ck_assert_uint_eq(world_expect(STORE_SCAN)->scan.position.cursor, 7);

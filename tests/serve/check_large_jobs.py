@@ -8,6 +8,9 @@ from pathlib import Path
 import world
 from connection import Connection
 
+N_OTHER_KEYS = 20_000
+SCAN_COUNT_MIN = 1000
+
 
 class Case(unittest.TestCase):
     def setUp(self) -> None:
@@ -70,3 +73,45 @@ class Corrections(Case):
             self.assertEqual(self.service.stop(), 0)
             self.service.start()
             self.assertEqual(self.log(), before)
+
+
+class Scans(Case):
+    def names_on_all_hosts(self, sections: str, names: list[str]) -> list[str]:
+        """One daemon takes the locks, and another lists them."""
+        holder, observer = self.connect(self.daemon(sections)), self.connect(self.daemon(sections))
+        for name in names:
+            holder.ok(f"ACQUIRE {name} ttl=600000")
+        self.redis.ask("EVAL", f"for i = 1, {N_OTHER_KEYS} do redis.call('SET', 'session:' .. i, '') end", 0)
+        self.redis.ask("CONFIG", "RESETSTAT")
+        observer.ok("LIST * hosts=all")
+        return [item.split()[0] for item in observer.items if not re.search(" (family|slot)=", item)]
+
+    def assert_one_scan_finds(self, sections: str, names: list[str]) -> None:
+        self.assertCountEqual(self.names_on_all_hosts(sections, names), names)
+        info = self.redis.ask("INFO", "all").decode()
+        self.assertLess(int(re.findall(r"cmdstat_scan:calls=(\d+)", info)[0]), 1.2 * N_OTHER_KEYS / SCAN_COUNT_MIN)
+        # The application's keys stay in Redis.
+        self.assertLess(int(re.findall(r"total_net_output_bytes:(\d+)", info)[0]), N_OTHER_KEYS)
+
+    def test_families_share_a_scan(self) -> None:
+        self.assert_one_scan_finds("".join(f"[mutex f{i}-*]\n" for i in range(10)), [f"f{i}-x" for i in range(10)])
+
+    def test_family_of_all_names_shares_the_scan(self) -> None:
+        self.assert_one_scan_finds("[mutex a-*]\n[mutex *]\n[mutex gpu-*]\nslots = 2\n", ["a-x", "other", "gpu-x"])
+
+    def test_families_with_different_keys_share_a_scan(self) -> None:
+        keys = ["app:{name}", "ops:jobs:{name}:lock", "{tag}:{name}", "café:{name}", "x{name}:{name}"]
+        sections = "".join(f"[mutex f{i}-*]\nkey = {key}\n" for i, key in enumerate(keys))
+        self.assert_one_scan_finds(sections, [f"f{i}-x" for i in range(len(keys))])
+
+    def test_keys_may_have_the_special_characters_of_patterns(self) -> None:
+        sections = "".join(f"[mutex f{i}-*]\nkey = k?[{byte}{byte}:{{name}}\n" for i, byte in enumerate("^-]\\[?az"))
+        self.assert_one_scan_finds(sections, [f"f{i}-x" for i in range(8)])
+
+    def test_each_store_is_scanned(self) -> None:
+        other = world.Redis()
+        sections = f"[mutex a-*]\n[mutex b-*]\nurl = {other.url}\n[mutex c-*]\n[mutex d-*]\nurl = {other.url}\n"
+        self.assert_one_scan_finds(sections, ["a-x", "b-x", "c-x", "d-x"])
+
+    def test_family_is_scanned_although_another_has_the_key_of_its_pattern(self) -> None:
+        self.assert_one_scan_finds("[mutex a*]\nkey = lock:x{name}\n[mutex xa*]\n[mutex b*]\n", ["b1"])

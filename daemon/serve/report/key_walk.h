@@ -2,8 +2,9 @@
 #ifndef REDMUTEXD_SERVE_REPORT_KEY_WALK_H
 #define REDMUTEXD_SERVE_REPORT_KEY_WALK_H
 /*
- * For LIST: finds the names of the mutexes that have keys in Redis, one family after the
- * other, and one batch of SCAN at a time. The caller sends the requests.
+ * For LIST: finds the names of the mutexes that have keys in Redis, one store after the other, and
+ * one batch of SCAN at a time. One scan serves all families of a store. The caller sends the
+ * requests.
  */
 #include "core/table.h"
 
@@ -24,11 +25,12 @@ enum name_state { NAME_NEW, NAME_COUNTED, NAME_LISTED };
 void key_walk_free(struct key_walk *walk);
 /* Advances a name to this state, unless it is further already. Return: its state before. */
 enum name_state key_walk_note(struct key_walk *walk, const char *name, enum name_state state);
-/*
- * The name for the next key of the batch.
- * Return: the name, to be freed, or NULL if the batch is used up.
+/* True until the batch is used up. */
+bool key_walk_has_keys(const struct key_walk *walk);
+/* Takes the next key of the batch. Return: the name of its mutex, to be freed; NULL: it has none.
  */
-[[nodiscard]] char *key_walk_next(struct key_walk *walk, enum key_kind *kind);
+[[nodiscard]] char *key_walk_next(struct key_walk *walk, const struct table *table,
+				  enum key_kind *kind);
 /*
  * key_walk_prepare - fill in the request for the next batch
  *

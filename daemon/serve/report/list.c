@@ -241,13 +241,15 @@ static void list_elsewhere(struct list *list, const char *name, enum key_kind ki
 static void list_scan(struct list *list)
 {
 	struct session *session = list->call->session;
-	enum key_kind kind;
-	char *name = key_walk_next(list->walk, &kind);
 	struct mutex *mutex;
 	struct look *look;
 
-	if (name) {
-		list_elsewhere(list, name, kind);
+	if (key_walk_has_keys(list->walk)) {
+		enum key_kind kind;
+		char *name = key_walk_next(list->walk, session->server->table, &kind);
+
+		if (name)
+			list_elsewhere(list, name, kind);
 		free(name);
 		return;
 	}
