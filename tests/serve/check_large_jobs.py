@@ -115,3 +115,28 @@ class Scans(Case):
 
     def test_family_is_scanned_although_another_has_the_key_of_its_pattern(self) -> None:
         self.assert_one_scan_finds("[mutex a*]\nkey = lock:x{name}\n[mutex xa*]\n[mutex b*]\n", ["b1"])
+
+
+class Histories(Case):
+    def test_many_histories_are_read_a_few_at_a_time(self) -> None:
+        n_histories = 500
+        section = "[mutex f{0}-*]\nkey = team{1}:{{name}}\nshared_history = yes\n"
+        daemon = self.daemon("".join(section.format(i, i // 2) for i in range(2 * n_histories)))
+        client, observer = self.connect(daemon), self.connect(daemon)
+        names = [f"f{i}-x" for i in range(0, 2 * n_histories, 99)]
+        for name in names:
+            client.ok(f"RELEASE {name} " + client.ok(f"ACQUIRE {name} job=yes").split()[1])
+        client.ok("LOG * hosts=all")  # writes what is left of the entries
+
+        def n_commands() -> int:
+            observer.ok("STATS")
+            return int(re.findall(r"redmutexd_store_commands_total\S* (\d+)", " ".join(observer.items))[0])
+
+        before = n_commands()
+        with world.paused(self.redis.process.pid):
+            client.say("LOG * hosts=all")
+            world.until("the first reads", lambda: n_commands() > before)
+            self.assertLess(n_commands() - before, 100)
+        self.assertEqual(client.reply(), f"OK {len(names)}")
+        self.assertCountEqual([item.split()[0] for item in client.items], names)
+        self.assertAlmostEqual(n_commands() - before, 2 * n_histories, delta=20)

@@ -14,7 +14,11 @@
 #include "serve/session_output.h"
 #include "util/alloc.h"
 
-enum { LOG_QUERIES_MAX = 16 }; /* of one user */
+enum {
+	LOG_QUERIES_MAX = 16, /* of one user */
+	/* A query has about this many reads open, since the commands of locks wait behind them. */
+	LOG_READS_MAX = 64,
+};
 
 /* Freed when the stores have answered all its commands. */
 struct log_query {
@@ -24,7 +28,9 @@ struct log_query {
 	char *name;	/* encoded; NULL: all names */
 	int64_t before; /* once the page is chosen: of the next one, or 0 */
 	struct shared_entries entries;
-	bool wants_gaps, has_page;
+	bool wants_success, wants_gaps, has_page;
+	struct section **histories; /* owned, with references: one section for each history */
+	size_t n_histories, n_read;
 	const struct shared_entry *page[LOG_ITEMS_MAX]; /* NULL: unused, or omitted */
 	unsigned n_commands;
 };
@@ -157,6 +163,20 @@ static void read_history(struct log_query *query, const struct section *section,
 	store_submit(section->store, &command->op);
 }
 
+static void read_next_histories(struct log_query *query)
+{
+	while (query->n_read < query->n_histories && query->n_commands < LOG_READS_MAX) {
+		const struct section *section = query->histories[query->n_read++];
+
+		if (query->wants_success) {
+			read_history(query, section, SHARED_HISTORY_SUCCESSES);
+		} else {
+			read_history(query, section, SHARED_HISTORY_JOBS);
+			read_history(query, section, SHARED_HISTORY_LOCKS);
+		}
+	}
+}
+
 static void take_history(const struct query_command *command)
 {
 	const struct store_history *history = &command->history;
@@ -219,6 +239,17 @@ static void choose_page(struct log_query *query)
 	query->before = n == LOG_ITEMS_MAX ? query->page[n - 1]->order : 0;
 }
 
+static void query_free(struct log_query *query)
+{
+	LIST_REMOVE(query, entry);
+	for (size_t i = 0; i < query->n_histories; i++)
+		section_unref(query->histories[i]);
+	free(query->histories);
+	shared_entries_deinit(&query->entries);
+	free(query->name);
+	free(query);
+}
+
 static void command_done(struct store_op *op)
 {
 	struct query_command *command = container_of(op, struct query_command, op);
@@ -235,41 +266,46 @@ static void command_done(struct store_op *op)
 	key_set_unref(command->key);
 	free(command);
 
-	if (--query->n_commands == 0 && query->call && !query->has_page)
+	query->n_commands--;
+	if (query->call)
+		read_next_histories(query);
+	if (query->n_commands == 0 && query->call && !query->has_page)
 		choose_page(query);
 	if (query->n_commands > 0)
 		return;
 	if (query->call)
 		write_page(query);
-	LIST_REMOVE(query, entry);
-	shared_entries_deinit(&query->entries);
-	free(query->name);
-	free(query);
+	query_free(query);
 }
 
 /* ------------------------------------------------------------------ the request */
+
+static int compare_histories(const void *a, const void *b)
+{
+	return shared_history_compare(*(struct section *const *)a, *(struct section *const *)b);
+}
 
 /*
  * Finds one section for each history that may have entries of the name. @name: empty for all
  * @found: out; has room for all sections.
  * Return: their number.
  */
-static size_t find_histories(struct session *session, struct span name,
-			     const struct section **found)
+static size_t find_histories(struct session *session, struct span name, struct section **found)
 {
 	const struct table *table = session->server->table;
-	const struct section *named = name.len > 0 ? table_covers(table, name.at, name.len) : NULL;
-	size_t n = 0;
+	size_t n_readable = 0, n = 0;
 
-	for (size_t i = 0; i < table_n_sections(table); i++) {
-		const struct section *section = table_section_at(table, i);
-		bool is_new = (name.len == 0 || section == named) && is_readable(section, session);
-
-		for (size_t k = 0; k < n && is_new; k++)
-			is_new = !shared_history_is_same(found[k], section);
-		if (is_new)
-			found[n++] = section;
+	if (name.len > 0) {
+		*found = table_covers(table, name.at, name.len);
+		return is_readable(*found, session) ? 1 : 0;
 	}
+	for (size_t i = 0; i < table_n_sections(table); i++)
+		if (is_readable(table_section_at(table, i), session))
+			found[n_readable++] = (struct section *)table_section_at(table, i);
+	qsort(found, n_readable, sizeof(struct section *), compare_histories);
+	for (size_t i = 0; i < n_readable; i++)
+		if (n == 0 || shared_history_compare(found[n - 1], found[i]) != 0)
+			found[n++] = found[i];
 	return n;
 }
 
@@ -292,6 +328,7 @@ static struct log_query *query_new(struct session *session, const struct request
 	query->call->query = query;
 	query->uid = session->peer.uid;
 	query->before = request->before;
+	query->wants_success = request->last_success;
 	query->wants_gaps = request->wants_gaps;
 	query->name = name.len > 0 ? shared_entry_encode_name(name) : NULL;
 	LIST_INSERT_HEAD(&session->server->report.queries, query, entry);
@@ -311,7 +348,7 @@ void log_query_start(struct session *session, const struct request *request)
 	const struct span name = span_equals(request->name, "*") && !request->last_success
 					 ? span_of("")
 					 : request->name;
-	const struct section **sections =
+	struct section **sections =
 		xcalloc(table_n_sections(server->table) + 1, sizeof(struct section *));
 	const size_t n_sections = find_histories(session, name, sections);
 
@@ -324,15 +361,13 @@ void log_query_start(struct session *session, const struct request *request)
 	} else {
 		struct log_query *query = query_new(session, request, name);
 
+		for (size_t i = 0; i < n_sections; i++)
+			section_ref(sections[i]);
+		query->histories = sections;
+		query->n_histories = n_sections;
 		shared_history_flush(server->report.shared_history);
-		for (size_t i = 0; i < n_sections; i++) {
-			if (request->last_success) {
-				read_history(query, sections[i], SHARED_HISTORY_SUCCESSES);
-			} else {
-				read_history(query, sections[i], SHARED_HISTORY_JOBS);
-				read_history(query, sections[i], SHARED_HISTORY_LOCKS);
-			}
-		}
+		read_next_histories(query);
+		return;
 	}
 	free(sections);
 }

@@ -52,9 +52,11 @@ static const char *stem_of(const struct section *section)
 	return ((const struct section_access *)section->access)->history_stem;
 }
 
-bool shared_history_is_same(const struct section *a, const struct section *b)
+int shared_history_compare(const struct section *a, const struct section *b)
 {
-	return a->store == b->store && strcmp(stem_of(a), stem_of(b)) == 0;
+	if (a->store != b->store)
+		return (uintptr_t)a->store < (uintptr_t)b->store ? -1 : 1;
+	return strcmp(stem_of(a), stem_of(b));
 }
 
 struct key_set *shared_history_key(const struct section *section, enum shared_history_part part)
@@ -86,7 +88,8 @@ static struct batch *find_queued(const struct shared_history *log, const struct 
 	struct batch *batch;
 
 	LIST_FOREACH (batch, &log->queued, entry)
-		if (batch->part == part && shared_history_is_same(batch->key->section, section))
+		if (batch->part == part &&
+		    shared_history_compare(batch->key->section, section) == 0)
 			break;
 	return batch;
 }

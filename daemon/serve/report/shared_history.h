@@ -21,8 +21,8 @@ static inline bool shared_history_covers(const struct section *section)
 	return ((const struct section_access *)section->access)->history_stem != NULL;
 }
 
-/* True if two sections that have a shared history have the same one. */
-bool shared_history_is_same(const struct section *a, const struct section *b);
+/* Orders sections that have a shared history, as for qsort(3). Return: 0 if it is the same one. */
+int shared_history_compare(const struct section *a, const struct section *b);
 /* The key of a part of the section's history. Return: for key_set_unref(). */
 struct key_set *shared_history_key(const struct section *section, enum shared_history_part part);
 /* Notes why the section's history cannot be written. @text: NULL: it can */
