@@ -219,6 +219,8 @@ struct character character_at(const char *at)
 {
 	struct character c = {0};
 
+	if (*at >= ' ' && *at <= '~')
+		return (struct character){.len = 1, .number = *at};
 	c.len = utf8_read(at, &c.number);
 	if (c.len == 0)
 		return (struct character){

@@ -176,6 +176,13 @@ static const char *key_to_blame(const struct conf_load *load, const struct conf_
 	return conf_given_find(section, "url")->text ? "url" : NULL;
 }
 
+/* Thousands of sections may have the same store, and parsing its url would take most of a load. */
+static bool has_checked_store(const struct conf_load *load, const struct conf_section *section)
+{
+	return load->n_errors == 0 && load->valid_store &&
+	       store_settings_equal(&load->valid_store->store, &section->mutex.store);
+}
+
 /*
  * Reports an error if the section's keys don't describe a valid store. An error in inherited keys
  * is reported only once: for [defaults], which is checked last. [defaults] may lack a required key
@@ -192,11 +199,15 @@ static void check_store(struct conf_load *load, const struct conf_section *secti
 			  "url: invalid character in a host, so that server is unavailable; "
 			  "separate urls with spaces, and note that variables in a host are not "
 			  "expanded");
+	if (has_checked_store(load, section))
+		return;
+	load->valid_store = &section->mutex;
 	for (enum aspect aspect = 0; aspect < N_ASPECTS; aspect++) {
 		const char *key;
 
 		if (aspect_check(load, section, aspect, why, sizeof(why)))
 			continue;
+		load->valid_store = NULL;
 		key = key_to_blame(load, section, aspect);
 		if (!key)
 			load->defaults_to_blame[aspect] = true;
@@ -268,8 +279,10 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 	check_key(load, section);
 	check_hold(load, section);
 	if (mutex->store.url) {
+		mutex->keyspace = has_checked_store(load, section)
+					  ? xstrdup(load->valid_store->keyspace)
+					  : urls_keyspace(mutex->store.url);
 		check_store(load, section);
-		mutex->keyspace = urls_keyspace(mutex->store.url);
 		/* An invalid url or key is left out of the search for collisions. */
 		if (!mutex->family && !is_bad(load, section, "url") &&
 		    !is_bad(load, section, "key"))

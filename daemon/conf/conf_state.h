@@ -96,6 +96,7 @@ struct conf_load {
 	bool key_left_out;		   /* a commented-out key has followed the line of `row` */
 	bool url_inherited;		   /* a mutex has its url from [defaults] */
 	bool defaults_to_blame[N_ASPECTS]; /* for each aspect: keys of [defaults] have an error */
+	const struct conf_mutex *valid_store; /* the last mutex whose store has passed all checks */
 	struct conf_note *notes;
 	size_t n_notes, n_errors;
 	bool has_stopped; /* there are more than CONF_ERRORS_MAX errors: read and check no more */

@@ -4,6 +4,7 @@
 
 #include "conf/conf_table.h"
 
+#include <ctype.h>
 #include <strings.h>
 
 #include "proto/proto.h"
@@ -114,8 +115,12 @@ const size_t conf_n_rows = ARRAY_SIZE(conf_rows);
 
 const struct conf_row *conf_row_find(enum conf_kind kind, const char *key)
 {
+	const int first = tolower((unsigned char)*key);
+
 	for (size_t i = 0; i < conf_n_rows; i++) {
-		if (conf_rows[i].kind == kind && strcasecmp(conf_rows[i].key, key) == 0)
+		/* The checks of each section look up many keys, so most rows must fail quickly. */
+		if (*conf_rows[i].key == first && conf_rows[i].kind == kind &&
+		    strcasecmp(conf_rows[i].key, key) == 0)
 			return &conf_rows[i];
 	}
 	return NULL;

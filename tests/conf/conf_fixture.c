@@ -13,9 +13,12 @@
 #include "tests/support/directory.h"
 #include "tests/support/failure.h"
 
+unsigned n_store_checks;
+
 /* Replaces the function in store/open.c, see conf_fixture.h. */
 bool store_settings_check(const struct store_settings *settings, char *why, size_t size)
 {
+	n_store_checks++;
 	ck_assert_ptr_nonnull(settings->url);
 	ck_assert_uint_ge(settings->pool_size, 1);
 	ck_assert_int_ge(settings->connect_timeout_ms, 1);

@@ -14,6 +14,7 @@
 enum { DOMAIN_USERS = 70000 };
 
 extern unsigned n_group_lookups; /* calls of getgrnam(3) */
+extern unsigned n_store_checks;	 /* calls of store_settings_check() */
 extern char dir[];
 extern char main_path[64]; /* the file r.ini in `dir` */
 extern char faults[65536]; /* of the last load; each line is FILE:LINE: TEXT */
