@@ -3,7 +3,7 @@
 #define REDMUTEXD_STORE_REDIS_SCRIPT_H
 /*
  * The commands and Lua scripts that carry out the verbs of a store, and functions that turn their
- * replies into answers. script.c begins with a list of all commands, keys and channels.
+ * replies into answers.
  */
 #include <hiredis/hiredis.h>
 
