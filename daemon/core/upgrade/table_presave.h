@@ -11,7 +11,7 @@
 
 /*
  * table_presave_begin - begin to write ahead
- * @ahead, @namer: borrowed until table_presave_end(). The numbers of holders and sections have to
+ * @presave, @namer: borrowed until table_presave_end(). The numbers of holders and sections have to
  * stay the same: see table_presave_rename()
  */
 void table_presave_begin(struct table *table, struct presave *presave, struct table_namer *namer);

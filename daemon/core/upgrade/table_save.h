@@ -93,8 +93,8 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 
 /*
  * table_load_indexed - load the last records now, and the records written ahead later
- * @ahead: its memory has to stay valid until finder->release(), which must not be NULL
- * @reader: covers only the part of ahead->text that table_presave_finish() wrote
+ * @presave: its memory has to stay valid until finder->release(), which must not be NULL
+ * @reader: covers only the part of presave->text that table_presave_finish() wrote
  *
  * table_can_index() must be true. The other parameters and the result are as for table_load().
  */
