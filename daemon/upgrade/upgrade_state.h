@@ -26,7 +26,7 @@ void records_unmap(char *data, size_t len); /* accepts NULL */
  * The state has these parts. Its last record but one, `parts`, has their offsets.
  *
  *	presave	quiet mutexes and in-process keys, written before the pause; with an index
- *	head	the records `upgrade`, `conf` and `journal`; then the stores
+ *	head	the records `handover`, `conf` and `journal`; then the stores
  *	table	the other mutexes
  *	rest	sections, counters, sockets and clients
  */
