@@ -15,7 +15,7 @@
 
 #include "proto/span.h"
 
-/* Raise it if older readers would misread records. Version 2 added a file for unread replies. */
+/* Raise it if older readers would misread records. */
 enum { RECORD_VERSION = 2 };
 
 enum { RECORD_FIELDS_MAX = 96, RECORD_SIZE_MAX = 1 << 30 };
