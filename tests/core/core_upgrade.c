@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/backlog.h"
 #include "util/alloc.h"
 
 /* The clients and requests of one process. An upgrade copies them for the next. */
@@ -207,13 +208,17 @@ bool upgrade_load_indexed(const struct table_presave *presave, size_t rest_at)
 
 void upgrade_load_later(const char *data, size_t len)
 {
+	enum { N_ENTRIES = 64 };
+	static uint64_t index[1024];
+	const struct table_presave presave = {{data, len}, index, backlog_bytes(N_ENTRIES), NULL};
 	struct record_reader reader;
-	char why[160] = "";
+	struct backlog empty;
 
-	upgrade_n_released = upgrade_n_pauses = 0;
-	*upgrade_fault = '\0';
+	ck_assert_uint_le(presave.index_size, sizeof(index));
+	backlog_init(&empty, memset(index, 0, sizeof(index)), N_ENTRIES);
 	ck_assert(record_reader_init(&reader, data, len));
-	ck_assert_msg(table_load(table, reader, &patient, why, sizeof(why)), "%s", why);
+	ck_assert_msg(upgrade_load_indexed(&presave, (size_t)(reader.at - data)), "%s",
+		      upgrade_fault);
 }
 
 void upgrade_to(const char *key)

@@ -44,7 +44,7 @@ bool upgrade_load(const char *data, size_t len, char *why, size_t size);
  * stay valid until upgrade_n_released is 1.
  */
 void upgrade_load_later(const char *data, size_t len);
-/* The same with an index. @rest_at: from upgrade_save_rest() */
+/* The same with the index of a presave. @rest_at: from upgrade_save_rest() */
 bool upgrade_load_indexed(const struct table_presave *presave, size_t rest_at);
 /* How often the core called release() and pause() of struct table_finder. */
 extern unsigned upgrade_n_released;

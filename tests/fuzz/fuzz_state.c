@@ -6,6 +6,7 @@
  */
 #include "config.h"
 
+#include "core/backlog.h"
 #include "fuzz.h"
 #include "fuzz_world.h"
 
@@ -148,11 +149,24 @@ static void refuse(struct table_finder *, const char *why)
 	longjmp(refused, 1);
 }
 
+/* Loads the records with an empty index, to which quiet mutexes are added. */
+static bool load_later(const char *text, struct record_reader reader, struct table_finder *finder,
+		       char *why, size_t size)
+{
+	enum { N_ENTRIES = 64 };
+	static uint64_t index[1024];
+	const struct table_presave presave = {span_of(text), index, backlog_bytes(N_ENTRIES), NULL};
+	struct backlog empty;
+
+	CHECK(presave.index_size <= sizeof(index));
+	backlog_init(&empty, memset(index, 0, sizeof(index)), N_ENTRIES);
+	return table_load_indexed(table, &presave, reader, finder, why, size);
+}
+
 static void try_table(const char *data, size_t len)
 {
-	/* For half of the inputs, mutexes may be put off. */
-	struct table_finder finder = {
-		find_holder, find_request, find_section, len % 2 ? release : NULL, refuse, NULL};
+	struct table_finder finder = {find_holder, find_request, find_section,
+				      release,	   refuse,	 NULL};
 	struct table_namer namer = {name_holder, name_request, name_section};
 	struct record_writer w = {0};
 	struct record_reader reader;
@@ -169,7 +183,8 @@ static void try_table(const char *data, size_t len)
 			 (int)n + 1);
 	world_begin(seed, NULL);
 	if (setjmp(refused) == 0 && record_reader_init(&reader, text, strlen(text))) {
-		if (table_load(table, reader, &finder, why, sizeof(why))) {
+		if (len % 2 ? load_later(text, reader, &finder, why, sizeof(why))
+			    : table_load(table, reader, &finder, why, sizeof(why))) {
 			world_deliver();
 			if (!table_take_over(table, len % 3)) {
 				world_deliver();

@@ -186,8 +186,10 @@ static bool load_table(struct daemon *daemon, struct upgrade *upgrade, char *why
 
 	if (!record_reader_init(&reader, w->data, w->len))
 		return false;
-	if (!table_can_index(&presave) || chance(daemon->world, 2000))
+	if (!table_can_index(&presave) || chance(daemon->world, 2000)) {
+		upgrade->names.released = true; /* table_load() does not keep the finder */
 		return table_load(daemon->table, reader, finder, why, size);
+	}
 	reader.at = w->data + upgrade->rest_at;
 	return table_load_indexed(daemon->table, &presave, reader, finder, why, size);
 }

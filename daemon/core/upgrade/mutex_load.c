@@ -294,7 +294,7 @@ bool mutex_load_begin(struct table_loader *load)
 		return loader_refuse(load, "duplicate record");
 	load->mutex->leaving = !covers;
 	/* A LIST that is under way needs all mutexes at once, in the order of their records. */
-	if (!load->finder->release) {
+	if (!table->backlog) {
 		TAILQ_REMOVE(&table->mutexes, load->mutex, entry);
 		TAILQ_INSERT_TAIL(&table->mutexes, load->mutex, entry);
 	}

@@ -75,15 +75,11 @@ static bool load_record(struct table_loader *load)
 
 /* ------------------------------------------------------------------ mutexes loaded later */
 
-/* The records of a mutex that can be loaded later have at least this many bytes. */
-enum { QUIET_SIZE_MIN = 256 };
-
 struct saved_backlog {
 	struct backlog backlog;
 	struct table *table;
 	struct table_finder *finder;
 	struct span text;    /* the records, to which the backlog's ranges refer */
-	void *memory;	     /* owned memory of the index; NULL: the index is inherited */
 	struct store *store; /* in-process store that loads the keys; NULL: none */
 	unsigned n_held;
 };
@@ -214,24 +210,7 @@ static void saved_backlog_free(struct backlog *backlog)
 	if (later->store)
 		later->store->backlog = NULL;
 	later->finder->release(later->finder);
-	free(later->memory);
 	free(later);
-}
-
-/* Gives the table a backlog, whose index the caller sets. */
-static struct saved_backlog *saved_backlog_new(struct table *table, struct span text,
-					       struct table_finder *finder)
-{
-	struct saved_backlog *later = xcalloc(1, sizeof(*later));
-
-	*later = (struct saved_backlog){
-		.backlog = {.take_over = take_over, .free = saved_backlog_free},
-		.table = table,
-		.finder = finder,
-		.text = text,
-	};
-	table->backlog = &later->backlog;
-	return later;
 }
 
 /* ------------------------------------------------------------------ the whole table */
@@ -239,17 +218,9 @@ static struct saved_backlog *saved_backlog_new(struct table *table, struct span 
 bool table_load(struct table *table, struct record_reader reader, struct table_finder *finder,
 		char *why, size_t size)
 {
-	const struct span text = {reader.at, (size_t)(reader.end - reader.at)};
-	const uint32_t n = 2 * (uint32_t)(text.len / QUIET_SIZE_MIN);
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
-	struct saved_backlog *later;
 
-	if (!finder->release)
-		return load_records(&load, &reader, NULL);
-	later = saved_backlog_new(table, text, finder);
-	later->memory = xcalloc(1, backlog_bytes(n));
-	backlog_init(&later->backlog, later->memory, n);
-	return load_records(&load, &reader, later);
+	return load_records(&load, &reader, NULL);
 }
 
 bool table_can_index(const struct table_presave *presave)
@@ -264,10 +235,17 @@ bool table_load_indexed(struct table *table, const struct table_presave *presave
 			size_t size)
 {
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
-	struct saved_backlog *later = saved_backlog_new(table, presave->text, finder);
+	struct saved_backlog *later = xcalloc(1, sizeof(*later));
 
+	*later = (struct saved_backlog){
+		.backlog = {.take_over = take_over, .free = saved_backlog_free},
+		.table = table,
+		.finder = finder,
+		.text = presave->text,
+		.store = presave->store,
+	};
 	backlog_open(&later->backlog, presave->index, presave->index_size);
-	later->store = presave->store;
+	table->backlog = &later->backlog;
 	if (later->store)
 		later->store->backlog = &later->backlog;
 	load.n_indexed = backlog_n_added(&later->backlog);

@@ -29,9 +29,8 @@ struct table_finder {
 	struct lock_request *(*request)(struct table_finder *finder, uint64_t name);
 	struct section *(*section)(struct table_finder *finder, uint64_t name);
 	/*
-	 * The finder, its holders and the text of the records have to stay valid until this call.
-	 * It can come long after table_load(), which loads some mutexes later: see backlog.h. NULL:
-	 * load all mutexes at once
+	 * Only for table_load_indexed(), which loads some mutexes later: see backlog.h. The finder,
+	 * its holders and the text of the records have to stay valid until this call.
 	 */
 	void (*release)(struct table_finder *finder);
 	/* Called if a mutex that is loaded later has invalid records: the table is incomplete. */
@@ -80,7 +79,7 @@ void table_save_mutex(struct table_saver *save, const struct mutex *mutex);
 bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event);
 
 /*
- * table_load - load all records
+ * table_load - load all records at once
  * @table: new, but configured; the configuration may differ from that of the old process
  * @reader: records of other types are skipped
  * @why: out, the reason for a failure
