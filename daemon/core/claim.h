@@ -43,7 +43,7 @@ struct claim {
 	int64_t fence;	      /* from the store; clients see another number, see FENCE_STEP */
 	/* The send time of the last command that confirmed that the store has the value. */
 	int64_t confirmed_us;
-	/* Since when renewals try to restore the value, see forgotten.h; 0: they don't. */
+	/* Since when the store could restore the value, see forgotten.h; 0: it is not missing. */
 	int64_t missing_us;
 	/* When an earlier, longer lease expires, on a member of a quorum that still has it. */
 	int64_t longer_gone_us;

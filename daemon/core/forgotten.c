@@ -29,16 +29,17 @@ static bool has_lasting_holder(const struct lock *lock)
 }
 
 /* Can a restart or failover explain why the key is gone? */
-static bool may_be_forgotten(const struct slot *slot)
+static bool may_be_forgotten(const struct slot *slot, const struct store_op *op)
 {
-	return slot->key_set->store->changed_us > slot->claim.confirmed_us &&
-	       !listen_heard_removal(slot);
+	const int64_t changed_us = max_i64(slot->key_set->store->changed_us, op->started_us);
+
+	return changed_us > slot->claim.confirmed_us && !listen_heard_removal(slot);
 }
 
-static bool may_restore(const struct slot *slot)
+static bool may_restore(const struct slot *slot, const struct store_op *op)
 {
 	return grace_owns_counter(slot) && slot->claim.fence && !slot->claim.is_guess &&
-	       has_lasting_holder(TAILQ_FIRST(&slot->locks)) && may_be_forgotten(slot);
+	       has_lasting_holder(TAILQ_FIRST(&slot->locks)) && may_be_forgotten(slot, op);
 }
 
 /* Plans the next attempt to restore the key. Return: false if there is none. */
@@ -69,7 +70,7 @@ static void report_loss(struct lock *lock)
 
 bool forgotten_keep(struct slot *slot, const struct store_op *op)
 {
-	if (!may_restore(slot))
+	if (!may_restore(slot, op))
 		return false;
 	if (slot->claim.missing_us)
 		return retry(slot, op);

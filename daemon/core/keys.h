@@ -30,6 +30,7 @@ enum store_auxiliary {
 
 /* The key of STORE_OFFER. It is named after the queue of hosts, since no lock has such a name. */
 #define STORE_OFFER_SUFFIX ":host-queue:offer"
+#define STORE_SHARED_OFFERS_SUFFIX ":host-queue:offers"
 
 /* How far a walk over the keys of a store has come. All members are 0 at its start. */
 struct scan_position {

@@ -7,11 +7,13 @@ import contextlib
 import json
 import os
 import re
+import signal
+import time
 from pathlib import Path
-from typing import Any
+from typing import Any, Callable
 
 from once_case import OnceCase, crash, host, section, upgrade
-from url_case import OTHER_HOST, PORT, PYTHON, Holder, environment, for_clients, key_of, not_with, world
+from url_case import OTHER_HOST, PORT, PYTHON, URL, Holder, environment, for_clients, key_of, not_with, world
 from connection import Connection
 from table_daemons import Service
 from versions import need_channel_rules
@@ -135,6 +137,15 @@ class ForgottenCase(OnceCase):
         self.holders[-1].expect("held")
         self.token = self.redis.ask("GET", KEY).decode()
         return self.holders[-1]
+
+    def start_cluster(self) -> str:
+        """Return the URL of one node. The other node becomes self.redis, and has the lock."""
+        other, self.redis = (self.server(port, "--cluster-enabled", "yes") for port in (7002, 7003))
+        other.ask("CLUSTER", "ADDSLOTS", 0)
+        self.redis.ask("CLUSTER", "ADDSLOTS", *range(1, 16384))
+        other.ask("CLUSTER", "MEET", "127.0.0.1", 7003)
+        world.until("the cluster", lambda: all(b"state:ok" in n.ask("CLUSTER", "INFO") for n in (other, self.redis)))
+        return "redis://127.0.0.1:7002"
 
     def await_armed(self) -> None:
         world.until("the armed counter", lambda: (self.redis.ask("GET", COUNTER) or b"").startswith(b"00"))
@@ -345,12 +356,8 @@ class Crashes(ForgottenCase):
         self.assert_kept_until_released(holder, rival)
 
     def test_cluster(self) -> None:
-        other, self.redis = (self.server(port, "--cluster-enabled", "yes") for port in (7002, 7003))
-        other.ask("CLUSTER", "ADDSLOTS", 0)
-        self.redis.ask("CLUSTER", "ADDSLOTS", *range(1, 16384))
-        other.ask("CLUSTER", "MEET", "127.0.0.1", 7003)
-        world.until("the cluster", lambda: all(b"state:ok" in n.ask("CLUSTER", "INFO") for n in (other, self.redis)))
-        holder, rival = self.take(host("redis://127.0.0.1:7002")), self.connect(host("redis://127.0.0.1:7002"))
+        url = self.start_cluster()
+        holder, rival = self.take(host(url)), self.connect(host(url))
         self.lose()
         self.assert_kept_until_released(holder, rival)
 
@@ -360,6 +367,40 @@ class Crashes(ForgottenCase):
         holder, rival = self.take(host(url)), self.connect(host(url))
         self.lose()
         self.assert_kept_until_released(holder, rival)
+
+
+class NewDaemons(ForgottenCase):
+    """The holder's daemon is replaced, and the new one has never met the server that had the lock."""
+
+    def assert_kept(self, kind: str, replace: Callable[[Any], None], url: str = URL) -> None:
+        daemon, rival = host(url), self.connect(host(url))
+        holder = self.start(kind, environment(None, REDMUTEX_SOCKET=daemon.path))
+        self.redis.kill()
+        replace(daemon)
+        time.sleep(2.1)  # the server's uptime shows its start up to two seconds too early
+        self.redis.start()
+        self.await_restored()
+        self.assertRegex(rival.ask("ACQUIRE a"), BUSY)
+        self.assertEqual(holder.ask(""), "lost")
+        rival.ok("ACQUIRE a wait=forever")
+
+    def test_upgrade_while_the_server_is_down(self) -> None:
+        self.assert_kept("job", upgrade)
+
+    def test_restart_while_the_server_is_down(self) -> None:
+        self.assert_kept("python", crash)
+
+    def test_upgrade_while_the_node_of_a_cluster_is_down(self) -> None:
+        self.assert_kept("script", upgrade, self.start_cluster())
+
+    def test_restart_does_not_undo_the_flush_of_a_young_server(self) -> None:
+        daemon = host()
+        self.crash_redis()
+        self.start("script", environment(None, REDMUTEX_SOCKET=daemon.path))
+        daemon.stop()
+        self.redis.ask("FLUSHALL")
+        daemon.start()
+        self.assert_not_kept(daemon)
 
 
 class Ends(ForgottenCase):

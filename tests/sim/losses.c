@@ -72,6 +72,16 @@ static void delay_a_daemon(struct world *world)
 		daemon_freeze(daemon, random_of(world, 0, 6 * SECOND));
 }
 
+/* The new process never meets the old server. */
+static void upgrade_a_daemon(struct world *world)
+{
+	struct daemon *daemon =
+		&world->daemons[random_below(&world->random, world->traits.n_daemons)];
+
+	if (daemon->up && !daemon->stopping && !daemon->frozen)
+		daemon_upgrade(daemon);
+}
+
 static void crash(struct world *world, struct event *event);
 
 static void plan_crash(struct world *world, int64_t in_us)
@@ -94,15 +104,27 @@ static void come_back(struct world *world, struct event *)
 
 static void crash(struct world *world, struct event *event)
 {
+	const bool has_upgrade = chance(world, 2500);
+
 	if (world->calm)
 		return;
 	if (world->server.state != SERVER_UP) {
 		plan_crash(world, SECOND);
 		return;
 	}
+	/* The new process must not take a flush for a crash. */
+	if (has_upgrade && world->traits.flushes && chance(world, 5000)) {
+		server_flush(&world->server);
+		upgrade_a_daemon(world);
+		plan_crash(world, 20 * SECOND);
+		return;
+	}
 	server_down(&world->server);
+	if (has_upgrade)
+		upgrade_a_daemon(world);
 	event->run = come_back;
-	event_set(world, event, world->now_us + random_of(world, 0, 500 * MS));
+	event_set(world, event,
+		  world->now_us + random_of(world, 0, has_upgrade ? 2500 * MS : 500 * MS));
 }
 
 /* Another program deletes the key and takes it, while the offer of its former value stands. */

@@ -16,6 +16,8 @@
 
 /* By this time after a restart, a daemon without faults has reached the server. */
 constexpr int64_t REACHED_US = 1300 * MS;
+/* A server's uptime shows its start up to this much too early. */
+constexpr int64_t UPTIME_ERROR_US = 2100 * MS;
 /* An ended connection may first wait for the answers to its requests. */
 constexpr int64_t ENDED_US = 8 * SECOND;
 
@@ -208,6 +210,16 @@ static bool may_seem_removed(const struct sim_work *work)
 	return lock && heard_us > lock_claim(lock)->confirmed_us;
 }
 
+/* A new process has only the uptime to tell that the server has started after the lock's grant. */
+static bool may_seem_flushed(const struct sim_work *work)
+{
+	struct daemon *daemon = work->daemon;
+	const struct lock *lock = daemon->up ? lock_of(work) : NULL;
+
+	return lock && daemon->upgraded_us >= daemon->world->server.down_us &&
+	       lock_claim(lock)->confirmed_us > local_now(daemon) - UPTIME_ERROR_US;
+}
+
 void oracle_work_crashing(struct world *world)
 {
 	struct sim_work *work;
@@ -219,7 +231,7 @@ void oracle_work_crashing(struct world *world)
 		/* A library that holds a lock for another process may drop it after the loss. */
 		if (work->kind == HOLDER_PID && !work->was_restored && (!held || held->client))
 			work->is_protected = false;
-		if (may_seem_removed(work))
+		if (may_seem_removed(work) || may_seem_flushed(work))
 			work->is_protected = false;
 		if (!work->missing_us)
 			work->missing_us = world->server.down_us;
@@ -271,9 +283,14 @@ void oracle_work_heard(struct daemon *daemon, int key, enum store_message messag
 			work->heard_us = daemon->world->now_us;
 }
 
+/* An upgrade does not count if the server was down meanwhile. */
 static int64_t awake_since_us(const struct daemon *daemon)
 {
-	return max_i64(daemon->resumed_us, daemon->upgraded_us);
+	const struct world *world = daemon->world;
+	const bool was_in_outage = daemon->upgraded_us >= world->server.down_us &&
+				   daemon->upgraded_us <= world->losses.up_us;
+
+	return max_i64(daemon->resumed_us, was_in_outage ? 0 : daemon->upgraded_us);
 }
 
 /* oracle_removed() notices if a restored value replaces one that a daemon has granted. */

@@ -58,6 +58,9 @@ void restart_note_connection(struct restart *restart, const struct restart_facts
 {
 	const int64_t seconds = doubt_s(restart, facts);
 
+	/* The uptime is rounded, so take the earliest start: a later one could undo a flush. */
+	if (!facts->last && has_info(facts))
+		restart->started_us = facts->attempt_us - (facts->shake->uptime_s + 1) * SECOND_US;
 	restart->is_in_outage = false;
 	if (seconds <= 0)
 		return;
@@ -70,6 +73,7 @@ void restart_note_answer(const struct restart *restart, struct store_op *op)
 	/* A log that has the counter has the lock, too. A snapshot can have only the counter. */
 	const bool is_known = restart->has_log && !op->fence.is_new;
 
+	op->started_us = restart->started_us;
 	if (op->verb == STORE_ACQUIRE && op->status == STORE_OK && !is_known)
 		op->acquire.doubt_until_us = restart->doubt_until_us;
 }

@@ -9,6 +9,7 @@
 #include "store/redis/handshake.h"
 
 struct restart {
+	int64_t started_us;	/* see store_op.started_us */
 	int64_t doubt_until_us; /* until then, such holders may be at work; 0: there are none */
 	bool has_log;		/* the server has kept its recent writes, unless it is empty */
 	bool is_in_outage;	/* see restart_note_outage() */
@@ -21,7 +22,7 @@ struct restart_facts {
 	bool has_failed;	      /* an attempt to connect has failed before this one */
 	bool is_remote;		      /* see conn_is_remote() */
 	bool may_lack_writes; /* locks are granted even if the replicas have not confirmed them */
-	int64_t established_us;
+	int64_t attempt_us, established_us; /* when the handshake began and ended */
 };
 
 /*
@@ -30,7 +31,7 @@ struct restart_facts {
  */
 void restart_note_outage(struct restart *restart);
 void restart_note_connection(struct restart *restart, const struct restart_facts *facts);
-/* Sets acquire.doubt_until_us in the answer to an ACQUIRE. */
+/* Sets started_us in the answer, and acquire.doubt_until_us in that to an ACQUIRE. */
 void restart_note_answer(const struct restart *restart, struct store_op *op);
 
 #endif
