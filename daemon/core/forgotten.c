@@ -82,6 +82,13 @@ bool forgotten_keep(struct slot *slot, const struct store_op *op)
 	return true;
 }
 
+void forgotten_note_failure(struct slot *slot)
+{
+	/* No grace period can begin while the store fails, so that time does not count. */
+	if (slot->claim.missing_us)
+		slot->claim.missing_us = mutex_now_us(slot->mutex);
+}
+
 void forgotten_fill_renewal(struct slot *slot, struct task *task)
 {
 	/* An attempt whose answer was lost may have restored the key that was then removed. */

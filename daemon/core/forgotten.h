@@ -24,6 +24,8 @@
  * Return: false if the lock has to end instead.
  */
 bool forgotten_keep(struct slot *slot, const struct store_op *op);
+/* Called when the store has refused a command about a held claim, or has not answered it. */
+void forgotten_note_failure(struct slot *slot);
 /* Makes the EXTEND of a claim with missing_us restore the key, unless its removal was heard. */
 void forgotten_fill_renewal(struct slot *slot, struct task *task);
 

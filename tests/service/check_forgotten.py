@@ -304,6 +304,24 @@ class Crashes(ForgottenCase):
         holder.close()
         self.assertRegex(waiter.hear(), "^OK")
 
+    def test_master_that_refuses_writes_until_its_replica_has_synced(self) -> None:
+        replica = self.server(7002, "--replicaof", "127.0.0.1", str(PORT))
+        self.redis.arguments += ("--min-replicas-to-write", "1", "--repl-diskless-sync-delay", "0")
+        daemon, waiter = host(), self.connect(host())
+        holder = self.take(daemon)
+        with world.paused(replica.process.pid):
+            self.crash_redis()
+            self.assertRegex(holder.read_line(), "^EVENT CAUSE a .*restart")
+            time.sleep(3.1)  # longer than the grace period of a restart
+            daemon.signal(signal.SIGSTOP)
+        waiter.say("ACQUIRE a wait=forever")
+        world.until("the waiter's value", lambda: self.is_held("a"))
+        daemon.signal(signal.SIGCONT)
+        self.await_restored()
+        self.await_waiting_hosts(1)  # its grace period is over
+        holder.close()
+        self.assertRegex(waiter.hear(), "^OK")
+
     def test_granted_key_is_not_overwritten(self) -> None:
         for settings in ("", "fence = no"):
             daemon, waiter, rival = host(), self.connect(host()), self.connect(host(settings=settings))

@@ -90,11 +90,24 @@ static void plan_crash(struct world *world, int64_t in_us)
 	event_set(world, &world->losses.crash, world->now_us + in_us);
 }
 
+/* As with min-replicas-to-write. */
+static void await_replicas(struct world *world)
+{
+	struct sim_server *server = &world->server;
+	const int64_t us = random_of(world, 0, 6 * SECOND);
+
+	TRACE(world, "server: refuses writes for %d us", us);
+	server->refuse_until_us = server->synced_us = world->now_us + us;
+	server->refuse_lasting = false;
+}
+
 static void come_back(struct world *world, struct event *)
 {
 	if (world->calm)
 		return;
 	server_up(&world->server, true);
+	if (world->server.needs_replicas)
+		await_replicas(world);
 	if (chance(world, 4000))
 		load_snapshot(world);
 	if (world->traits.freezes && chance(world, 5000))
@@ -174,6 +187,7 @@ void losses_begin(struct world *world)
 				daemon->known_slots[mutex] = daemon->settings[mutex].n_slots;
 		}
 	}
+	world->server.needs_replicas = chance(world, 2500);
 	plan_crash(world, random_of(world, 0, 10 * SECOND));
 }
 

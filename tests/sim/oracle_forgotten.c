@@ -387,10 +387,13 @@ void oracle_work_note_command(struct world *world, const struct server_call *cal
 static bool was_undisturbed(const struct sim_work *work)
 {
 	struct world *world = work->daemon->world;
-	const int64_t reached_us = world->losses.up_us + REACHED_US;
+	const struct sim_server *server = &world->server;
+	const int64_t reached_us = max_i64(world->losses.up_us, server->synced_us) + REACHED_US;
+	const bool has_refused = server->refuse_until_us > work->missing_us &&
+				 server->refuse_until_us != server->synced_us;
 
 	if (world->traits.cut || world->traits.slow || world->traits.foreign ||
-	    world->traits.reloads || world->server.refuse_until_us > work->missing_us)
+	    world->traits.reloads || has_refused)
 		return false;
 	for (int i = 0; i < world->traits.n_daemons; i++) {
 		struct daemon *daemon = &world->daemons[i];

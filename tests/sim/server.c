@@ -948,6 +948,8 @@ static bool refuses(const struct sim_server *server, const struct server_call *c
 {
 	if (server->world->now_us >= server->refuse_until_us)
 		return false;
+	if (server->world->now_us < server->synced_us)
+		return call->verb != STORE_CHECK && call->verb != STORE_LOOK;
 	if (!server->refuse_writes_only)
 		return true;
 	/* Only commands that may need memory. */

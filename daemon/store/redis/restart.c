@@ -66,13 +66,21 @@ void restart_note_connection(struct restart *restart, const struct restart_facts
 		return;
 	restart->doubt_until_us = facts->established_us + seconds * SECOND_US;
 	restart->has_log = has_info(facts) && has_whole_log(facts);
+	restart->awaits_write = facts->shake->needs_replicas;
 }
 
-void restart_note_answer(const struct restart *restart, struct store_op *op)
+void restart_note_answer(struct restart *restart, struct store_op *op, int64_t now_us)
 {
 	/* A log that has the counter has the lock, too. A snapshot can have only the counter. */
 	const bool is_known = restart->has_log && !op->fence.is_new;
+	const bool has_written =
+		op->status == STORE_OK && (op->verb == STORE_ACQUIRE || op->verb == STORE_EXTEND);
 
+	/* The replicas may have synced only a moment ago, however long the server has been up. */
+	if (restart->awaits_write && has_written) {
+		restart->awaits_write = false;
+		restart->doubt_until_us = now_us + DOUBT_S * SECOND_US;
+	}
 	op->started_us = restart->started_us;
 	if (op->verb == STORE_ACQUIRE && op->status == STORE_OK && !is_known)
 		op->acquire.doubt_until_us = restart->doubt_until_us;

@@ -12,6 +12,7 @@ struct restart {
 	int64_t started_us;	/* see store_op.started_us */
 	int64_t doubt_until_us; /* until then, such holders may be at work; 0: there are none */
 	bool has_log;		/* the server has kept its recent writes, unless it is empty */
+	bool awaits_write;	/* it may still refuse writes, so no holder has got its key back */
 	bool is_in_outage;	/* see restart_note_outage() */
 };
 
@@ -32,6 +33,6 @@ struct restart_facts {
 void restart_note_outage(struct restart *restart);
 void restart_note_connection(struct restart *restart, const struct restart_facts *facts);
 /* Sets started_us in the answer, and acquire.doubt_until_us in that to an ACQUIRE. */
-void restart_note_answer(const struct restart *restart, struct store_op *op);
+void restart_note_answer(struct restart *restart, struct store_op *op, int64_t now_us);
 
 #endif
