@@ -31,13 +31,19 @@ static inline bool grace_uses_counter(const struct slot *slot)
 }
 
 /*
- * Does the counter tell about this claim alone? Slots and shared locks have several holders. At a
- * quorum, a counter from an old grant could be too low, and would look valid.
+ * Does the counter tell about this key alone? Slots have several keys. At a quorum, a counter from
+ * an old grant could be too low, and would look valid.
  */
+static inline bool grace_has_key_counter(const struct slot *slot)
+{
+	return grace_uses_counter(slot) && slot->key_set->n_keys == 1 &&
+	       !store_is_quorum(slot->key_set->store);
+}
+
+/* Does the counter tell about this claim alone? A shared lock has several holders. */
 static inline bool grace_owns_counter(const struct slot *slot)
 {
-	return grace_uses_counter(slot) && !slot->claim.shared && slot->key_set->n_keys == 1 &&
-	       !store_is_quorum(slot->key_set->store);
+	return grace_has_key_counter(slot) && !slot->claim.shared;
 }
 
 /* Has the open attempt got the key, so that only a grace period has kept it from a grant? */

@@ -108,7 +108,8 @@ static bool is_detail_suffix(const char *suffix)
 	return is_hex_suffix(suffix, suffixes[STORE_SHARED], DIGEST_LEN) ||
 	       is_hex_suffix(suffix, suffixes[STORE_HOST_QUEUE], DAEMON_ID_LEN) ||
 	       strcmp(suffix, ":host-queue:local") == 0 ||
-	       strcmp(suffix, ":host-queue:turn") == 0 || strcmp(suffix, STORE_OFFER_SUFFIX) == 0;
+	       strcmp(suffix, ":host-queue:turn") == 0 || strcmp(suffix, STORE_OFFER_SUFFIX) == 0 ||
+	       strcmp(suffix, STORE_SHARED_OFFERS_SUFFIX) == 0;
 }
 
 /* The suffix of an auxiliary key, such as `:fence`; NULL: this is no auxiliary key. */

@@ -28,7 +28,7 @@ enum store_auxiliary {
 	STORE_HOST_QUEUE, /* the daemons that wait for the mutex */
 };
 
-/* The key of STORE_OFFER. It is named after the queue of hosts, since no lock has such a name. */
+/* The keys of STORE_OFFER. They are named after the queue of hosts, as no lock has such a name. */
 #define STORE_OFFER_SUFFIX ":host-queue:offer"
 #define STORE_SHARED_OFFERS_SUFFIX ":host-queue:offers"
 

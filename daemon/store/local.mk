@@ -116,6 +116,7 @@ lua_functions = \
 	daemon/store/redis/lua/functions/renew_announcement.lua \
 	daemon/store/redis/lua/functions/rival_slots.lua \
 	daemon/store/redis/lua/functions/set_turn.lua \
+	daemon/store/redis/lua/functions/shared_offers.lua \
 	daemon/store/redis/lua/functions/stamp.lua \
 	daemon/store/redis/lua/functions/start_grace.lua \
 	daemon/store/redis/lua/functions/with_notes.lua

@@ -39,6 +39,7 @@ static const struct {
 	{"{t}:a:host-queue:0123456789abcdef0123456789abcdef", {"{t}:a"}},
 	{"{t}:a:host-queue:local", {"{t}:a"}},
 	{"{t}:a:host-queue:turn", {"{t}:a"}},
+	{"{t}:a:host-queue:offers", {"{t}:a"}},
 	{"{t}:a:shared:01", {NULL}},
 	{"{t}:a:shares:0123456789abcdef0123456789abcdef01234567", {NULL}},
 	{"{t}:a:host-queue:0123456789abcdef0123456789abcdeg", {NULL}},

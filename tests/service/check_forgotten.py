@@ -24,6 +24,8 @@ import resp
 KEY = key_of("a")
 COUNTER = f"{{{KEY}}}:fence"
 OFFER = f"{{{KEY}}}:host-queue:offer"
+OFFERS = f"{{{KEY}}}:host-queue:offers"
+MEMBERS = f"{{{KEY}}}:shared"
 BUSY = "^ERR already_locked"
 
 # Each holder prints `held`, and works until it reads a line. If that is `again`, it asks for the lock once more.
@@ -321,6 +323,37 @@ class Crashes(ForgottenCase):
         self.await_waiting_hosts(1)  # its grace period is over
         holder.close()
         self.assertRegex(waiter.hear(), "^OK")
+
+    def test_readers_that_reach_the_server_together_give_the_key_back(self) -> None:
+        daemon, others = host(), [host() for _ in range(3)]
+        holder, readers = self.take(daemon), [self.connect(other) for other in others]
+        with world.paused(daemon.process.pid):
+            self.crash_redis()
+            for reader in readers:
+                world.until("the connection", lambda: reader.ask("EXISTS other").startswith("OK"))
+            with world.paused(self.redis.process.pid):  # all ACQUIREs then come before the first offer
+                for reader in readers:
+                    reader.say("@t ACQUIRE a mode=shared wait=forever")
+                    reader.ask("@p PING")
+            world.until("the readers", lambda: self.redis.ask("ZCARD", MEMBERS) == len(readers))
+        self.await_restored()
+        self.await_waiting_hosts(len(readers))  # their grace periods are over
+        holder.close()
+        for reader in readers:
+            self.assertRegex(reader.hear(), "^@t OK")
+
+    def test_granted_reader_keeps_the_key_although_another_reader_offers_it(self) -> None:
+        daemon, late, first = host(), host(), self.connect(host())
+        second = self.connect(late)
+        self.take(daemon)
+        with world.paused(daemon.process.pid):
+            with world.paused(late.process.pid):
+                self.crash_redis()
+                token = first.ok("ACQUIRE a mode=shared wait=forever").split()[1]
+            second.say("ACQUIRE a mode=shared wait=forever")
+            world.until("the second offer", lambda: self.redis.ask("ZCARD", OFFERS) == 2)
+        self.assert_not_kept(daemon)
+        first.ok(f"RELEASE a {token}")
 
     def test_granted_key_is_not_overwritten(self) -> None:
         for settings in ("", "fence = no"):

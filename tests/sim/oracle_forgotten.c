@@ -355,11 +355,10 @@ static bool makes_no_offer(struct world *world, const struct server_call *call)
 	const struct sim_key *key = &world->server.keys[call->key];
 
 	if (call->verb == STORE_RELEASE)
-		return key->offer.fence != key->fence; /* the waiter has left at once */
+		return !key->stands && key->offer.fence != key->fence; /* it has left at once */
 	if (call->verb != STORE_ACQUIRE)
 		return false;
-	return !call->fenced || call->shared || call->n_slots > 1 ||
-	       world->traits.outsiders & 1u << call->daemon;
+	return !call->fenced || call->n_slots > 1 || world->traits.outsiders & 1u << call->daemon;
 }
 
 void oracle_work_note_command(struct world *world, const struct server_call *call)

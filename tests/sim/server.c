@@ -592,11 +592,51 @@ static void see_slot(struct sim_server *server, struct server_call *call, unsign
 	call->cooling |= store_kind_is_cooldown(call->found[i].kind) ? bit : 0;
 }
 
-enum { OFFER_TTL_MS = 5000 };
+enum { OFFER_TTL_MS = 5000, OFFERS_TTL_MS = 120000 };
+
+/* @stands: true for an OFFER, false for a repeated ACQUIRE */
+static void note_shared_offer(const struct sim_server *server, struct sim_key *key,
+			      const char *value, int64_t fence, bool stands)
+{
+	struct sim_shared_offer *entry = &key->shared_offers[0];
+
+	if (server_ms(server) >= key->shared_offers_until_ms)
+		memset(key->shared_offers, 0, sizeof(key->shared_offers));
+	/* A new member takes the oldest entry. */
+	for (int i = 1; i < MAX_SHARED_OFFERS && strcmp(entry->value, value) != 0; i++)
+		if (!strcmp(key->shared_offers[i].value, value) ||
+		    key->shared_offers[i].fence < entry->fence)
+			entry = &key->shared_offers[i];
+	if (stands && !strcmp(entry->value, value) && fence < entry->fence)
+		return;
+	*entry = (struct sim_shared_offer){.fence = fence, .stands = stands};
+	memcpy(entry->value, value, TOKEN_SIZE);
+	key->shared_offers_until_ms = server_ms(server) + OFFERS_TTL_MS;
+}
+
+static bool has_offered(const struct sim_key *key, const struct sim_member *member)
+{
+	for (int i = 0; i < MAX_SHARED_OFFERS; i++)
+		if (!strcmp(key->shared_offers[i].value, member->value))
+			return key->shared_offers[i].stands;
+	return false;
+}
+
+static bool have_all_members_offered(const struct sim_server *server, const struct sim_key *key)
+{
+	const struct sim_member *member;
+
+	LIST_FOREACH (member, &key->members, entry)
+		if (!has_offered(key, member))
+			return false;
+	return server_ms(server) < key->shared_offers_until_ms;
+}
 
 static void offer(struct sim_server *server, struct server_call *call, struct sim_key *key)
 {
 	call->status = STORE_OK;
+	if (call->shared)
+		note_shared_offer(server, key, call->value, call->floor, true);
 	if (key->fence != call->floor)
 		return;
 	memcpy(key->offer.value, call->value, TOKEN_SIZE);
@@ -613,6 +653,8 @@ static bool may_restore(const struct sim_server *server, const struct server_cal
 
 	if (!key->stands)
 		return key->fence < call->floor || key->prefix == PREFIX_ARMED || has_offer;
+	if (key_is_shared(key))
+		return have_all_members_offered(server, key);
 	return !strcmp(key->value, call->value) ||
 	       (has_offer && !strcmp(key->value, key->offer.value));
 }
@@ -881,6 +923,8 @@ static void acquire_shared(struct sim_server *server, struct server_call *call, 
 	member->expire_ms = server_ms(server) + call->ttl_ms;
 	take(server, call, call->key);
 	set_shared_expiry(key);
+	if (call->repeated && call->fenced && !call->proposed)
+		note_shared_offer(server, key, call->value, call->fence, false);
 	hosts_leave(server, call, STORE_MESSAGE_TURN, has_turn);
 }
 
@@ -979,7 +1023,7 @@ void server_execute(struct sim_server *server, struct server_call *call)
 	count(server, call);
 	if (call->queuing.advice)
 		hosts_advise(server, call);
-	else if (call->shared)
+	else if (call->shared && call->verb != STORE_OFFER)
 		execute_shared(server, call);
 	else if (is_of_slots(call))
 		execute_slots(server, call);

@@ -16,7 +16,7 @@ struct server_call {
 	char value[TOKEN_SIZE], next[TOKEN_SIZE], announce[16];
 	int64_t ttl_ms, floor, writer_ms, released_fence, only_period;
 	bool fenced, plain, want, quiet, proposed, shared, foreign, seeks_listener, keeps_flag,
-		arms, restores, unannounced;
+		arms, restores, unannounced, repeated;
 	bool counts_on;		      /* the counter need not be compared with the clock */
 	unsigned n_slots, slot_limit; /* as in struct store_op; 0: there are no slots */
 	uint64_t slots;

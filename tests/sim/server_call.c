@@ -34,6 +34,7 @@ void server_call_init(struct server_call *call, const struct store_op *op)
 	call->only_period = op->only_period;
 	call->unannounced = op->unannounced;
 	call->shared = op->shared;
+	call->repeated = op->repeated;
 	call->writer_ms = op->writer_ms;
 	call->n_slots = op->slots.n;
 	call->slot_limit = op->slots.limit;

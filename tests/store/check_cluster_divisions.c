@@ -41,6 +41,7 @@ enum option {
 	FOREIGN = 1 << 8,
 	SUCCESSES = 1 << 9,
 	RESTORES = 1 << 10,
+	REPEATED = 1 << 11,
 	USUAL = FENCED | ANNOUNCED,
 };
 
@@ -82,6 +83,7 @@ static void lock_prepare(struct lock *lock, const struct command *command)
 	answer_init(&lock->answer, verb, lock->keys, command->value);
 	op->ttl_ms = TTL_MS;
 	op->shared = options & SHARED;
+	op->repeated = options & REPEATED;
 	op->writer_ms = options & WRITER ? TTL_MS : 0;
 	op->unannounced = !(options & ANNOUNCED);
 	op->acquire.plain = options & PLAIN;
@@ -134,6 +136,11 @@ static const struct command held[] = {
 static const struct command offered[] = {
 	{STORE_ACQUIRE, 'a', USUAL},
 	{STORE_OFFER, 'a', 0},
+	{0},
+};
+static const struct command share_offered[] = {
+	{STORE_ACQUIRE, 'a', FENCED | SHARED},
+	{STORE_OFFER, 'a', SHARED},
 	{0},
 };
 static const struct command contended[] = {
@@ -224,6 +231,12 @@ static const struct row {
 	{"extend of a share", shared_with_writer, {STORE_EXTEND, 'a', SHARED | WRITER}, STORE_OK},
 	{"release of a share", shared, {STORE_RELEASE, 'a', SHARED | QUEUED}, STORE_OK},
 	{"last release", shared_with_writer, {STORE_RELEASE, 'a', SHARED | QUEUED}, STORE_OK},
+	{"offer of a share", shared, {STORE_OFFER, 'a', SHARED}, STORE_OK},
+	{"end of an offer",
+	 share_offered,
+	 {STORE_ACQUIRE, 'a', FENCED | SHARED | REPEATED},
+	 STORE_OK},
+	{"restore over a share", share_offered, {STORE_EXTEND, 'x', RESTORES}, STORE_OK},
 	{"break of shares", shared, {STORE_BREAK, 'x', 0}, STORE_OK},
 
 	{"free slot", second_slot_held, {STORE_ACQUIRE, 'x', USUAL | SLOTS}, STORE_OK},

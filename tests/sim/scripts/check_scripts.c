@@ -50,6 +50,7 @@ static void print_command(FILE *out, int daemon, const struct store_op *op)
 	PRINT(ttl_ms);
 	PRINT(margin_ms);
 	PRINT(shared);
+	PRINT(repeated);
 	PRINT(want);
 	PRINT(writer_ms);
 	PRINT(slots.n);

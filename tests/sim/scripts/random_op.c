@@ -107,6 +107,7 @@ static void make_acquire(struct op_source *source, int daemon, struct store_op *
 		op->queuing.freed = op_source_chance(source, 20);
 	}
 	op->acquire.seeks_listener = op->fence.wanted && op_source_chance(source, 60);
+	op->repeated = op->shared && op_source_chance(source, 40);
 	if (op->shared)
 		return;
 	if (op->queuing.on || op_source_chance(source, 50))
@@ -148,7 +149,7 @@ static void make_offer_or_restore(struct op_source *source, struct store_op *op)
 {
 	op->fence.floor = choose_floor(source);
 	if (op->verb == STORE_OFFER) {
-		choose_holder(source, op, false);
+		choose_holder(source, op, true);
 		op->fence.floor = op_source_chance(source, 70) ? source->fence : op->fence.floor;
 	} else {
 		choose_value(source, false, op->value);

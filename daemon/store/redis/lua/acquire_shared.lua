@@ -3,6 +3,7 @@
 --
 -- Keys:
 --   lock_key, members_key, wish_key, counter_key
+--   offers_key                   only if the member may have made an offer
 -- Arguments:
 --   value, ttl_ms                the member
 --   marker
@@ -15,7 +16,7 @@
 --   fence                        joined; negative: the counter is new; 0: no fence is wanted
 --   {SCRIPT_HELD, left_ms, n_receivers, prefix, fence, is_counter_new, writer_waits}
 --   {SCRIPT_OTHER, data_kind, left_ms}
-local lock_key, members_key, wish_key, counter_key = unpack(KEYS)
+local lock_key, members_key, wish_key, counter_key, offers_key = unpack(KEYS)
 local value, ttl_ms, marker, fence_floor, counter_ttl_ms, announcement, loss_channel, channel,
   message, queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
 
@@ -68,6 +69,10 @@ redis.call('ZADD', members_key, string.format('%.0f', now_ms + ttl_ms), value)
 if is_shared then remove_expired(members_key, now_ms) end
 expire_shared_lock(lock_key, members_key, last_expiry(members_key) - now_ms)
 save_fence(fence, counter_key, counter_ttl_ms)
+if offers_key then
+  --include shared_offers
+  note_shared_offer(offers_key, value, -fence.value)
+end
 
 -- The clients of the host come and go, so only the host is announced.
 local host = string.match(announcement, '^host=%S+')

@@ -1,18 +1,19 @@
 -- Renews a lock that the server has forgotten: see store_extend.restores.
 --
 -- Keys:
---   lock_key, counter_key, offer_key
+--   lock_key, counter_key, offer_key, offers_key, members_key
 --   holder_key             only with an announcement
 -- Arguments:
 --   value, ttl_ms          the lock
+--   marker
 --   channel                its subscribers are counted
 --   fence, counter_ttl_ms  the lock's fence
 --   announcement           '': none
 -- Replies:
 --   n_subscribers          restored, or renewed
 --   {SCRIPT_HELD}, {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
-local lock_key, counter_key, offer_key, holder_key = unpack(KEYS)
-local value, ttl_ms, channel, fence, counter_ttl_ms, announcement = unpack(ARGV)
+local lock_key, counter_key, offer_key, offers_key, members_key, holder_key = unpack(KEYS)
+local value, ttl_ms, marker, channel, fence, counter_ttl_ms, announcement = unpack(ARGV)
 fence = tonumber(fence)
 
 --include read_lock
@@ -23,15 +24,28 @@ local count = tonumber(counter) or 0
 local offered, offer_fence = string.match(redis.call('GET', offer_key) or '', '^(%S+) (%d+)$')
 local has_offer = tonumber(offer_fence) == count
 local is_armed = string.sub(counter, 1, #ARMED_PREFIX) == ARMED_PREFIX
+local time = redis.call('TIME')
+
+local function have_all_members_offered()
+  local now_ms = time[1] * 1000 + math.floor(time[2] / 1000)
+  local members = redis.call('ZREVRANGE', members_key, 0, -1, 'WITHSCORES')
+  for i = 1, #members, 2 do
+    local has_offered = tonumber(redis.call('ZSCORE', offers_key, members[i]) or 0) > 0
+    if tonumber(members[i + 1]) > now_ms and not has_offered then return false end
+  end
+  return #members > 0
+end
 
 if not current then
   if count >= fence and not is_armed and not has_offer then return {SCRIPT_GONE} end
+elseif current == marker then
+  if not have_all_members_offered() then return {SCRIPT_HELD} end
+  redis.call('DEL', members_key)
 elseif current ~= value and not (has_offer and current == offered) then
   return {SCRIPT_HELD}
 end
 
 -- The counter that was lost may have given higher fences than this lock's.
-local time = redis.call('TIME')
 count = math.max(count, fence, time[1] * 1000000 + time[2])
 -- A full server refuses a SET only as the first write of a script, so another write comes first.
 redis.call('DEL', offer_key)
