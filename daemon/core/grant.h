@@ -15,7 +15,7 @@ enum fair_choice slot_next_choice(const struct slot *slot);
  * Return: when it opens again, or CLOCK_NEVER if it is not closed, or no client waits to join it.
  */
 int64_t slot_reopens_us(const struct slot *slot);
-/* May a lost command still give the shared claim a shorter lease than the request asks for? */
+/* May a lost command still give the shared claim a shorter lease than the request needs? */
 bool slot_cannot_promise(const struct slot *slot, const struct lock_request *request);
 /* Would the request's lease end later than the store has promised to keep the shared claim? */
 bool slot_lacks_time(const struct slot *slot, const struct lock_request *request);

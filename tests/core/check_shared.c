@@ -173,6 +173,38 @@ START_TEST(lost_renewal_keeps_no_reader_out)
 }
 END_TEST
 
+/* 0: the lost renewal had the lease of the host timeout; 1: it had a shorter one */
+START_TEST(renewed_reader_joins_with_the_host_timeout_after_a_lost_renewal)
+{
+	world_settings.renew = true;
+	world_settings.host_timeout_ms = _i ? 61000 : 60000;
+	world_begin();
+	join(&acquire_a, &a, 60000);
+	world_jump_ms(21000);
+	world_reply(STORE_EXTEND, STORE_UNKNOWN);
+	world_pass_ms(100);
+	confirm_unsettled();
+	world_share(&acquire_b, &b, 5000, 3600000);
+	ck_assert_int_eq(acquire_b.done, _i == 0);
+	if (acquire_b.done)
+		ck_assert_int_le(lock_left_us(acquire_b.request.lock), 60000 * MS_US);
+	for (int ms = 0; ms < 45000; ms += 100) {
+		world_pass_ms(100);
+		while (world_n_open()) {
+			world_first()->settled = true;
+			world_answer(world_first(), STORE_OK);
+		}
+	}
+	OUTCOME(acquire_b, OUTCOME_OK);
+	ck_assert_int_ge(lock_left_us(acquire_b.request.lock), 3500000 * MS_US);
+	let_go_beside_others(acquire_b.token);
+	while (world_n_open())
+		world_answer(world_first(), STORE_OK);
+	leave(acquire_a.token);
+	world_end();
+}
+END_TEST
+
 /* The store says yes to all that is asked meanwhile. */
 static void pass_answered_ms(int ms)
 {
@@ -1239,6 +1271,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, try_after_the_last_release_finds_a_hung_store_unavailable);
 	tcase_add_test(tc, a_lost_shorter_extension_causes_no_busy_loop);
 	tcase_add_loop_test(tc, lost_renewal_keeps_no_reader_out, 0, 2);
+	tcase_add_loop_test(tc, renewed_reader_joins_with_the_host_timeout_after_a_lost_renewal, 0,
+			    2);
 	tcase_add_test(tc, late_extension_does_not_shorten_a_newer_shared_lease);
 	tcase_add_test(tc, marker_of_a_broken_shared_lock_spares_the_next_one);
 	return suite;
