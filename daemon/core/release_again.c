@@ -117,16 +117,21 @@ static void plan_release_again(struct table *table)
 {
 	if (!table->again_timer.fire)
 		timer_init(&table->again_timer, release_again);
-	table->release_again = table->released.n;
 	timer_set(&table->timers, &table->again_timer,
 		  clock_now_us(table->env.clock) + AGAIN_AFTER_US);
 }
 
 void table_store_event(struct table *table, struct store *store, enum store_event event)
 {
-	if (event == STORE_EVENT_CHANGED)
+	if (event == STORE_EVENT_CHANGED) {
 		store->changed_us = clock_now_us(table->env.clock);
-	if (event == STORE_EVENT_CHANGED && table->released.n > 0)
+		table->release_again = table->released.n;
+	}
+	/*
+	 * After an upgrade, the first outage may have hidden a change from this process. So it also
+	 * repeats the removals of the previous one when a store is back.
+	 */
+	if (table->release_again > 0)
 		plan_release_again(table);
 	table_report_store_event(table, store, event);
 }

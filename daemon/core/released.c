@@ -9,11 +9,24 @@
 
 #include "util/alloc.h"
 
-void released_note(struct released_list *list, const char *mutex, const struct claim *claim,
-		   int64_t now_us)
+struct released *released_add(struct released_list *list, const char *mutex)
 {
 	const size_t size = strlen(mutex) + 1;
 	struct released *released = xcalloc(1, sizeof(*released) + size), **at;
+
+	memcpy(released->mutex, mutex, size);
+	if (!list->ring)
+		list->ring = xcalloc(RELEASED_MAX, sizeof(*list->ring));
+	at = &list->ring[list->n++ % RELEASED_MAX];
+	free(*at);
+	*at = released;
+	return released;
+}
+
+void released_note(struct released_list *list, const char *mutex, const struct claim *claim,
+		   int64_t now_us)
+{
+	struct released *released = released_add(list, mutex);
 
 	released->removed_us = now_us;
 	released->gone_us = claim_gone_us(claim);
@@ -23,12 +36,6 @@ void released_note(struct released_list *list, const char *mutex, const struct c
 	released->is_done = claim->is_done;
 	released->period = claim->period;
 	strcpy(released->value, claim->value);
-	memcpy(released->mutex, mutex, size);
-	if (!list->ring)
-		list->ring = xcalloc(RELEASED_MAX, sizeof(*list->ring));
-	at = &list->ring[list->n++ % RELEASED_MAX];
-	free(*at);
-	*at = released;
 }
 
 const struct released *released_at(const struct released_list *list, uint64_t i)

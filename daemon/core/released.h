@@ -34,6 +34,8 @@ struct released_list {
 				   number */
 };
 
+/* Return: a new entry, for the caller to fill. It replaces the oldest one if the ring is full. */
+struct released *released_add(struct released_list *list, const char *mutex);
 /* Notes that a store has removed the value of this claim. */
 void released_note(struct released_list *list, const char *mutex, const struct claim *claim,
 		   int64_t now_us);

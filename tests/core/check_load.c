@@ -339,10 +339,15 @@ static const struct {
 	const struct record_row *rows;
 	size_t size;
 } kept[] = {
-	{claim_rows, sizeof(struct claim)},	{lock_rows, sizeof(struct lock)},
-	{slot_rows, sizeof(struct slot)},	{task_rows, sizeof(struct task)},
-	{mutex_rows, sizeof(struct mutex)},	{waiter_rows, sizeof(struct lock_request)},
-	{pending_rows, sizeof(struct pending)}, {table_stats_rows, sizeof(struct table_stats)},
+	{claim_rows, sizeof(struct claim)},
+	{lock_rows, sizeof(struct lock)},
+	{slot_rows, sizeof(struct slot)},
+	{task_rows, sizeof(struct task)},
+	{mutex_rows, sizeof(struct mutex)},
+	{waiter_rows, sizeof(struct lock_request)},
+	{released_rows, sizeof(struct released)},
+	{pending_rows, sizeof(struct pending)},
+	{table_stats_rows, sizeof(struct table_stats)},
 };
 
 START_TEST(each_row_is_restored)

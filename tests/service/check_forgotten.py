@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 from typing import Any, Callable
 
-from once_case import OnceCase, crash, host, section, upgrade
+from once_case import WORK, OnceCase, crash, host, section, upgrade
 from url_case import OTHER_HOST, PORT, PYTHON, URL, Holder, environment, for_clients, key_of, not_with, world
 from connection import Connection
 from table_daemons import Service
@@ -154,6 +154,9 @@ class ForgottenCase(OnceCase):
 
     def crash_redis(self) -> None:
         self.redis.kill()
+        self.start_redis()
+
+    def start_redis(self) -> None:
         with contextlib.suppress(resp.ServerError):  # it is loading its data
             self.redis.start()
 
@@ -452,6 +455,44 @@ class NewDaemons(ForgottenCase):
         self.redis.ask("FLUSHALL")
         daemon.start()
         self.assert_not_kept(daemon)
+
+
+class RevivedLocks(ForgottenCase):
+    """A snapshot has a lock that its daemon has released before an upgrade."""
+
+    def release_after_snapshot(self) -> Any:
+        holder = self.take(daemon := host())
+        self.redis.ask("SAVE")
+        holder.ok(f"RELEASE a {self.token}")
+        return daemon
+
+    def test_upgrade_before_the_crash(self) -> None:
+        upgrade(daemon := self.release_after_snapshot())
+        self.connect(daemon)
+        self.crash_redis()
+        self.connect(host()).ok("ACQUIRE a wait=forever")
+
+    def test_upgrade_while_the_server_is_down(self) -> None:
+        daemon = self.release_after_snapshot()
+        self.redis.kill()
+        upgrade(daemon)
+        world.until("a failed attempt to connect", lambda: "refused" in self.at(daemon, "status").stdout)
+        self.start_redis()
+        self.connect(host()).ok("ACQUIRE a wait=forever")
+
+
+class LostRenewals(ForgottenCase):
+    def test_script_joins_a_shared_lock_after_a_restart_during_an_outage(self) -> None:
+        daemon = host(settings="host_timeout_seconds = 60")
+        job = ["redmutex", "-s", daemon.path, "run", "--shared", "a", "--", *WORK]
+        self.holders.append(Holder(job, environment(None), start_new_session=True))
+        self.holders[-1].expect("started")
+        reader = self.connect(daemon)
+        with world.paused(self.redis.process.pid):
+            reader.say("@t ACQUIRE a mode=shared ttl=90000")  # this takes a renewal
+            reader.ask("@p PING")
+            crash(daemon)
+        self.at(daemon, "acquire", "-n", "--shared", "--pid", str(os.getpid()), "a")
 
 
 class Ends(ForgottenCase):

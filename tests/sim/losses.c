@@ -72,16 +72,6 @@ static void delay_a_daemon(struct world *world)
 		daemon_freeze(daemon, random_of(world, 0, 6 * SECOND));
 }
 
-/* The new process never meets the old server. */
-static void upgrade_a_daemon(struct world *world)
-{
-	struct daemon *daemon =
-		&world->daemons[random_below(&world->random, world->traits.n_daemons)];
-
-	if (daemon->up && !daemon->stopping && !daemon->frozen)
-		daemon_upgrade(daemon);
-}
-
 static void crash(struct world *world, struct event *event);
 
 static void plan_crash(struct world *world, int64_t in_us)

@@ -372,3 +372,12 @@ void daemon_upgrade(struct daemon *daemon)
 		oracle_cause(daemon, i);
 	daemon_turn(daemon);
 }
+
+void upgrade_a_daemon(struct world *world)
+{
+	struct daemon *daemon =
+		&world->daemons[random_below(&world->random, world->traits.n_daemons)];
+
+	if (daemon->up && !daemon->stopping && !daemon->frozen)
+		daemon_upgrade(daemon);
+}

@@ -78,6 +78,8 @@ static void server_suffers(struct world *world)
 		break;
 	case 1:
 		server_down(server);
+		if (traits->failovers && traits->upgrades)
+			upgrade_a_daemon(world);
 		server->loses = server->node >= 0 && traits->data_loss && chance(world, 5000);
 		/* Stay down until all leases are over. EXTEND doubles a lease at most. */
 		if (server->loses && !traits->prompt_loss)
@@ -310,9 +312,9 @@ static void choose_traits(struct world *world)
 		t->reloads = !t->crashes && !t->stops && chance(world, 3000);
 		t->rude = t->foreign && chance(world, 4000);
 		t->upgrades = chance(world, 3000);
-		/* Only the process that released a value can release it again, at the same key. */
+		/* A value is released again only at the same key, and not after a restart. */
 		t->failovers = t->server_faults && !t->crashes && !t->stops && !t->reloads &&
-			       !t->upgrades && chance(world, 5000);
+			       chance(world, 5000);
 	}
 	if (chance(world, 3000))
 		t->outsiders = (unsigned)random_below(&world->random, 1 << MAX_DAEMONS);

@@ -21,5 +21,6 @@ extern const struct record_row pending_rows[]; /* only of mutexes that have pend
 extern const struct record_row mutex_rows[];
 extern const struct record_row table_stats_rows[];
 extern const struct record_row absent_rows[];
+extern const struct record_row released_rows[];
 
 #endif

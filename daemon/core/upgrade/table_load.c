@@ -11,6 +11,7 @@
 #include "core/upgrade/mutex_load.h"
 #include "core/upgrade/saved_fields.h"
 #include "core/upgrade/table_save.h"
+#include "proto/name.h"
 #include "util/alloc.h"
 
 static void load_table(struct table_loader *load)
@@ -31,6 +32,22 @@ static void load_fence_seen(struct table_loader *load)
 		if (strcmp(load->table->sections->all[i]->name, name) == 0)
 			section_note_fence(load->table->sections->all[i], fence);
 	free(name);
+}
+
+static bool load_released(struct table_loader *load)
+{
+	struct table *table = load->table;
+	char name[PROTO_NAME_MAX + 1];
+	struct released *released;
+
+	if (!record_copy_text(load->record, "name", name, sizeof(name)) || !*name)
+		return loader_refuse(load, "missing name in record of a released lock");
+	released = released_add(&table->released, name);
+	if (record_get_rows(load->record, released_rows, released) ||
+	    strlen(released->value) != TOKEN_LEN)
+		return loader_refuse(load, "invalid token in record of a released lock");
+	table->release_again = table->released.n; /* see table_store_event() */
+	return true;
 }
 
 /* Gives a holder its links in the index. */
@@ -64,6 +81,8 @@ static bool load_record(struct table_loader *load)
 		return mutex_load_finish(load) && mutex_load_begin(load);
 	if (record_is(load->record, "indexed") && load->n_indexed > 0)
 		return load_indexed(load);
+	if (record_is(load->record, "released"))
+		return load_released(load);
 	if (record_is(load->record, "charged") && load->n_indexed > 0)
 		load_charged(load);
 	else if (record_is(load->record, "table"))

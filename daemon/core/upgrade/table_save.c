@@ -419,6 +419,25 @@ static void save_requests(struct table_saver *save, const struct request_list *r
 	}
 }
 
+/* Clients wait while the released values are saved and loaded, so only the newest are passed on. */
+enum { RELEASED_SAVED_MAX = 2048 };
+
+static void save_released(struct record_writer *w, const struct released_list *list, int64_t now_us)
+{
+	const uint64_t first = list->n > RELEASED_SAVED_MAX ? list->n - RELEASED_SAVED_MAX : 0;
+
+	for (uint64_t i = first; i < list->n; i++) {
+		const struct released *released = released_at(list, i);
+
+		if (released->gone_us <= now_us)
+			continue;
+		record_begin(w, "released");
+		record_put_text(w, "name", released->mutex);
+		record_put_rows(w, released_rows, released);
+		record_end(w);
+	}
+}
+
 void table_save_head(struct table_saver *save)
 {
 	struct record_writer *w = save->w;
@@ -436,6 +455,7 @@ void table_save_head(struct table_saver *save)
 	record_put_number(w, "drain_quiet_us", table->drain.quiet_us);
 	record_put_rows(w, table_stats_rows, &table->stats);
 	record_end(w);
+	save_released(w, &table->released, now_us);
 	for (size_t i = 0; i < table->sections->n; i++) {
 		if (table->sections->all[i]->fence_seen == 0)
 			continue;
