@@ -13,7 +13,7 @@
 #include "tests/support/suite.h"
 
 enum { NONE, A, B }; /* masters, by their ports */
-enum { OPINIONS_MAX = 6 };
+enum { OPINIONS_MAX = 7 };
 
 constexpr int64_t START_US = 1000 * SECOND_US;
 
@@ -383,6 +383,13 @@ static const struct {
 		  {FAR_AMONG(4, 4)}, {FAR_AMONG(4, 4)}),
 	 0},
 	{"most lost the master", OPINIONS({FOR(1, 3)}, {CUT_OFF(2, 3)}, {CUT_OFF(3, 3)}), TOO_FEW},
+	{"no channel", OPINIONS({CUT_OFF(1, 3), .hears_master = true}), 0},
+	{"no channel and no news", OPINIONS({CUT_OFF(1, 3), .hears_master = true, .silence_ms = 1}),
+	 TOO_FEW},
+	{"no channel, and a living replica",
+	 OPINIONS({CUT_OFF(1, 3), .hears_master = true, .view.n_replicas_lost = 1},
+		  {CUT_OFF(2, 3), .hears_master = true, .view.n_replicas_lost = 1}),
+	 1},
 	{"a failover", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3), .leads_failover = true}),
 	 OPEN},
 	{"one is still to be asked", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {NAMES(A)}), OPEN},
@@ -493,6 +500,12 @@ static const struct {
 	 0},
 	{"two addresses each, and all are down",
 	 OPINIONS({GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}), 0},
+	{"two addresses each, and two were never heard",
+	 OPINIONS({UNVIEWED(3)}, {UNVIEWED(3)}, {MISSING}, {MISSING}, {MISSING}, {MISSING}), 0},
+	{"three emptied ones of seven",
+	 OPINIONS({AMONG(3, 1)}, {AMONG(3, 2)}, {AMONG(3, 3)}, {MISSING}, {MISSING}, {MISSING},
+		  {MISSING}),
+	 1},
 	{"an emptied one on each side", OPINIONS({FORGETFUL}, {MISSING}, {FAR_FORGETFUL}), 1},
 	{"three new ones", OPINIONS({FORGETFUL}, {FORGETFUL}, {FORGETFUL}), 0},
 	{"two emptied ones of five",

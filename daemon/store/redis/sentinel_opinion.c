@@ -32,18 +32,23 @@ static bool has_flag(const redisReply *server, const char *flag)
 }
 
 /* Has the server answered the sentinel within the last @silence_ms? */
-static bool is_reached(const redisReply *server, unsigned silence_ms)
+static bool has_answered(const redisReply *server, unsigned silence_ms)
 {
 	const unsigned ping_ms = read_number(server, "last-ping-sent");
 	const unsigned reply_ms = read_number(server, "last-ok-ping-reply");
 
 	if (!*topology_read_field(server, "flags") || has_flag(server, "s_down") ||
-	    has_flag(server, "o_down") || has_flag(server, "disconnected"))
+	    has_flag(server, "o_down"))
 		return false;
 	/* A sentinel starts as if each server had just replied, but with an open PING as old. */
 	if (ping_ms > 0 && ping_ms + SAME_AGE_MS >= reply_ms)
 		return false;
 	return reply_ms <= silence_ms;
+}
+
+static bool is_reached(const redisReply *server, unsigned silence_ms)
+{
+	return has_answered(server, silence_ms) && !has_flag(server, "disconnected");
 }
 
 /* The reply lists all sentinels but its sender, so their ids identify the sender. */
@@ -205,6 +210,7 @@ void opinion_read_master(struct opinion *opinion, const redisReply *reply)
 	opinion->is_alone = opinion->n_sentinels < opinion->quorum;
 	opinion->reaches_master =
 		has_promoted ? opinion->view.reaches_promoted : is_reached(reply, SILENCE_MS);
+	opinion->hears_master = !is_leader && has_answered(reply, SILENCE_MS);
 	opinion->leads_failover = is_leader && !has_promoted;
 	opinion->silence_ms = read_number(reply, "last-ok-ping-reply");
 	snprintf(opinion->run_id, sizeof(opinion->run_id), "%s",

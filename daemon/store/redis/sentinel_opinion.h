@@ -44,6 +44,11 @@ struct opinion {
 	unsigned n_replicas;	     /* all that it knows, dead or alive */
 	bool is_alone; /* it knows too few sentinels for its quorum, as after losing its state */
 	bool reaches_master;
+	/*
+	 * The master has answered it lately, even if one of their two connections is broken. If the
+	 * sentinel may not subscribe to __sentinel__:hello there, that state is permanent.
+	 */
+	bool hears_master;
 	bool leads_failover; /* it is about to replace `master` */
 	int64_t silence_ms;  /* since the master last answered it */
 	int64_t lost_us;     /* when the daemon lost this opinion; 0: it has not */

@@ -73,11 +73,14 @@ static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
 	return turnout;
 }
 
-/* Does the sentinel know most others? With a quorum of 1, it may never have had any. */
+/* Does the sentinel know half of all? With a quorum of 1, it may never have had any. */
 static bool opinion_is_informed(const struct opinion *opinion, unsigned n_all)
 {
 	if (opinion->n_sentinels == 0 || opinion->is_alone)
 		return false;
+	/* Half will do, since the URL may have two addresses for each sentinel. */
+	if (opinion->n_sentinels >= SENTINELS_MIN && 2 * opinion->n_sentinels == n_all)
+		return true;
 	return opinion->quorum <= 1 || 2 * opinion->n_sentinels > n_all;
 }
 
@@ -110,10 +113,12 @@ static bool opinion_supports(const struct opinion *opinion, const struct named_s
 {
 	const int64_t reached_us = opinion->view.asked_us - opinion->silence_ms * MS_US;
 
-	/* Without a view, only a later answer of the master shows that it is not cut off. */
-	if (opinion->view.is_refused && reached_us < since_us)
+	if (!named_server_equals(&opinion->master, master))
 		return false;
-	return opinion->reaches_master && named_server_equals(&opinion->master, master);
+	if (opinion->reaches_master && !opinion->view.is_refused)
+		return true;
+	/* Otherwise, only an answer after the question shows that the master is not cut off. */
+	return (opinion->reaches_master || opinion->hears_master) && reached_us >= since_us;
 }
 
 /* A sentinel that has only just lost the master may be the first to notice a split. */
@@ -190,11 +195,13 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		/* Without views, the silent sentinels may be the ones beyond a split. */
 		if (opinion->view.is_refused)
 			n_compared = turnout.n_addressed;
+		suspects_split |= opinion_suggests_split(opinion, master);
 		if (!opinion_supports(opinion, master, since_us)) {
 			n_against += !find_twin(opinions, i) || opinion_is_anonymous(opinion);
-			suspects_split |= opinion_suggests_split(opinion, master);
 			continue;
 		}
+		/* A sentinel without the channel shows each living replica as just lost. */
+		sees_others |= !opinion->reaches_master;
 		if (find_twin(opinions, i))
 			continue;
 		verdict.n_for++;
