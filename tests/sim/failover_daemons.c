@@ -106,7 +106,8 @@ static unsigned daemon_n_known(const struct daemon *daemon, const struct replica
 {
 	if (daemon->n_peers == 0)
 		return daemon->cluster.n_known;
-	return opinions_count_replicas(daemon->opinions, daemon->n_peers, counts->n_listed);
+	return opinions_count_replicas(daemon->opinions, daemon->n_peers, &daemon->choice.master,
+				       counts->n_listed);
 }
 
 /* If the rule wants a verdict, asks the judges. Return: whether they have vouched. */

@@ -332,6 +332,7 @@ END_TEST
 #define ONE_OF_TWO(id) .view.n_replicas_alive = 1, .view.alive_hash = (id), .view.n_replicas_lost = 1
 #define FORGETFUL EMPTIED(A), VIEW(1, 1), .reaches_master = true
 #define FAR_FORGETFUL EMPTIED(A), VIEW(1, 1)
+#define DEAF FAR_FORGETFUL, .hears_master = true /* it has no channel, so it meets no other */
 #define GONE_FORGETFUL MISSING, .quorum = 2, .is_alone = true, .n_sentinels = 1
 #define UNVIEWED(n) SAYS(A, 0), .n_sentinels = (n)
 #define GONE(n) MISSING, .quorum = 2, .n_sentinels = (n)
@@ -390,6 +391,9 @@ static const struct {
 	 OPINIONS({CUT_OFF(1, 3), .hears_master = true, .view.n_replicas_lost = 1},
 		  {CUT_OFF(2, 3), .hears_master = true, .view.n_replicas_lost = 1}),
 	 1},
+	{"no channel, and one seems connected", OPINIONS({DEAF}, {FORGETFUL}, {DEAF}), 0},
+	{"two emptied ones beyond a new split",
+	 OPINIONS({AMONG(2, 2)}, {DEAF, .silence_ms = 1}, {DEAF, .silence_ms = 1}), TOO_FEW},
 	{"a failover", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {FOR(3, 3), .leads_failover = true}),
 	 OPEN},
 	{"one is still to be asked", OPINIONS({FOR(1, 3)}, {FOR(2, 3)}, {NAMES(A)}), OPEN},
@@ -502,6 +506,7 @@ static const struct {
 	 OPINIONS({GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}, {GONE(3)}), 0},
 	{"two addresses each, and two were never heard",
 	 OPINIONS({UNVIEWED(3)}, {UNVIEWED(3)}, {MISSING}, {MISSING}, {MISSING}, {MISSING}), 0},
+	{"no channel, and one seems connected", OPINIONS({DEAF}, {FORGETFUL}, {DEAF}), 0},
 	{"three emptied ones of seven",
 	 OPINIONS({AMONG(3, 1)}, {AMONG(3, 2)}, {AMONG(3, 3)}, {MISSING}, {MISSING}, {MISSING},
 		  {MISSING}),
@@ -514,7 +519,9 @@ static const struct {
 
 START_TEST(replicas_count_if_any_sentinel_may_know_them)
 {
-	ck_assert_msg(opinions_count_replicas(counts[_i].opinions, counts[_i].n, 0) ==
+	const struct named_server master = {.port = A};
+
+	ck_assert_msg(opinions_count_replicas(counts[_i].opinions, counts[_i].n, &master, 0) ==
 			      counts[_i].n_replicas,
 		      "%s", counts[_i].name);
 }
@@ -522,11 +529,12 @@ END_TEST
 
 START_TEST(emptied_sentinel_may_lack_replicas_on_both_sides_of_a_split)
 {
+	const struct named_server master = {.port = A};
 	const struct opinion emptied[] = {{FORGETFUL}, {MISSING}, {MISSING}};
 	const struct opinion informed[] = {{FOR(1, 3)}, {MISSING}, {MISSING}};
 
-	ck_assert_uint_eq(opinions_count_replicas(emptied, ARRAY_SIZE(emptied), 1), 2);
-	ck_assert_uint_eq(opinions_count_replicas(informed, ARRAY_SIZE(informed), 1), 1);
+	ck_assert_uint_eq(opinions_count_replicas(emptied, ARRAY_SIZE(emptied), &master, 1), 2);
+	ck_assert_uint_eq(opinions_count_replicas(informed, ARRAY_SIZE(informed), &master, 1), 1);
 }
 END_TEST
 

@@ -196,7 +196,8 @@ static void sentinel_search(struct sentinel_peer *peer)
 
 unsigned sentinel_n_replicas(const struct sentinel *sentinel, unsigned n_listed)
 {
-	return opinions_count_replicas(sentinel->opinions, sentinel->n_peers, n_listed);
+	return opinions_count_replicas(sentinel->opinions, sentinel->n_peers,
+				       &sentinel->choice.master, n_listed);
 }
 
 /* Keeps the warning for sentinel_warnings(), and logs it once it has lasted for a while. */

@@ -30,16 +30,29 @@ static const struct opinion *find_twin(const struct opinion *opinions, unsigned 
 	return NULL;
 }
 
-/* Two sentinels that have lost their files can have the same list, and so pass for one. */
-static bool opinion_is_anonymous(const struct opinion *opinion)
+static bool opinion_supports(const struct opinion *opinion, const struct named_server *master,
+			     int64_t since_us)
 {
-	return opinion->is_alone || opinion->n_sentinels < SENTINELS_MIN;
+	const int64_t reached_us = opinion->view.asked_us - opinion->silence_ms * MS_US;
+
+	if (!named_server_equals(&opinion->master, master))
+		return false;
+	if (opinion->reaches_master && !opinion->view.is_refused)
+		return true;
+	/* Otherwise, only an answer after the question shows that the master is not cut off. */
+	return (opinion->reaches_master || opinion->hears_master) && reached_us >= since_us;
 }
 
-/* If such twins disagree, they are probably two sentinels on the two sides of a split. */
-static bool are_false_twins(const struct opinion *a, const struct opinion *b)
+/*
+ * Two sentinels that have lost their files can have the same list, and so pass for one. Unless both
+ * support the master, one of them may be beyond a split, so they count as two.
+ */
+static bool are_false_twins(const struct opinion *a, const struct opinion *b,
+			    const struct named_server *master, int64_t since_us)
 {
-	return opinion_is_anonymous(a) && a->reaches_master != b->reaches_master;
+	if (!a->is_alone && a->n_sentinels >= SENTINELS_MIN)
+		return false;
+	return !opinion_supports(a, master, since_us) || !opinion_supports(b, master, since_us);
 }
 
 /*
@@ -52,7 +65,8 @@ static bool opinion_knows_all(const struct opinion *opinion, unsigned n_addresse
 	       opinion->n_sentinels >= max_i64(n_addressed, SENTINELS_MIN);
 }
 
-static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
+static struct turnout count_turnout(const struct opinion *opinions, unsigned n,
+				    const struct named_server *master, int64_t since_us)
 {
 	struct turnout turnout = {0};
 
@@ -60,7 +74,7 @@ static struct turnout count_turnout(const struct opinion *opinions, unsigned n)
 		const struct opinion *twin = find_twin(opinions, i);
 
 		if (opinions[i].state == OPINION_SPARE ||
-		    (twin && !are_false_twins(twin, &opinions[i])))
+		    (twin && !are_false_twins(twin, &opinions[i], master, since_us)))
 			continue;
 		turnout.n_addressed++;
 		turnout.n_heard += opinions[i].state == OPINION_GIVEN && !twin;
@@ -84,9 +98,10 @@ static bool opinion_is_informed(const struct opinion *opinion, unsigned n_all)
 	return opinion->quorum <= 1 || 2 * opinion->n_sentinels > n_all;
 }
 
-unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n, unsigned n_listed)
+unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n,
+				 const struct named_server *master, unsigned n_listed)
 {
-	const struct turnout turnout = count_turnout(opinions, n);
+	const struct turnout turnout = count_turnout(opinions, n, master, 0);
 	unsigned n_replicas = 0, n_answered = 0;
 	bool is_informed = false;
 
@@ -108,19 +123,6 @@ unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n, uns
 	return n_replicas;
 }
 
-static bool opinion_supports(const struct opinion *opinion, const struct named_server *master,
-			     int64_t since_us)
-{
-	const int64_t reached_us = opinion->view.asked_us - opinion->silence_ms * MS_US;
-
-	if (!named_server_equals(&opinion->master, master))
-		return false;
-	if (opinion->reaches_master && !opinion->view.is_refused)
-		return true;
-	/* Otherwise, only an answer after the question shows that the master is not cut off. */
-	return (opinion->reaches_master || opinion->hears_master) && reached_us >= since_us;
-}
-
 /* A sentinel that has only just lost the master may be the first to notice a split. */
 static bool opinion_suggests_split(const struct opinion *opinion, const struct named_server *master)
 {
@@ -139,7 +141,7 @@ static bool opinion_is_in_touch(const struct opinion *opinion, unsigned n_all)
 bool opinions_want_another(const struct opinion *opinions, unsigned n,
 			   const struct opinion *opinion)
 {
-	const struct turnout turnout = count_turnout(opinions, n);
+	const struct turnout turnout = count_turnout(opinions, n, &opinion->master, 0);
 
 	return turnout.n_addressed == 1 && opinion->state == OPINION_GIVEN &&
 	       opinion->view.n_sentinels_alive > 1 && !opinion_is_in_touch(opinion, turnout.n_all);
@@ -176,9 +178,9 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 				       const struct named_server *master, int64_t since_us,
 				       const struct replica_counts *counts)
 {
-	const struct turnout turnout = count_turnout(opinions, n);
+	const struct turnout turnout = count_turnout(opinions, n, master, since_us);
 	struct sentinel_verdict verdict = {.kind = VERDICT_TOO_FEW, .n_all = turnout.n_all};
-	unsigned n_against = 0, n_in_touch = 0, n_lately_alive = 0, n_lately_listed = 0;
+	unsigned n_in_touch = 0, n_lately_alive = 0, n_lately_listed = 0;
 	unsigned n_compared = turnout.n_heard;
 	bool sees_others = false; /* a sentinel reaches other replicas than the master does */
 	bool suspects_split = false;
@@ -196,10 +198,8 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		if (opinion->view.is_refused)
 			n_compared = turnout.n_addressed;
 		suspects_split |= opinion_suggests_split(opinion, master);
-		if (!opinion_supports(opinion, master, since_us)) {
-			n_against += !find_twin(opinions, i) || opinion_is_anonymous(opinion);
+		if (!opinion_supports(opinion, master, since_us))
 			continue;
-		}
 		/* A sentinel without the channel shows each living replica as just lost. */
 		sees_others |= !opinion->reaches_master;
 		if (find_twin(opinions, i))
@@ -216,8 +216,6 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		n_in_touch += opinion_is_in_touch(opinion, turnout.n_all) &&
 			      !view_is_early(&opinion->view, opinions, n);
 	}
-	/* The turnout may have taken two objecting sentinels for one. */
-	verdict.n_all = (unsigned)max_i64(verdict.n_all, verdict.n_for + n_against);
 	/*
 	 * A sentinel notices its broken connections one by one. So a replica that it has only just
 	 * lost may be the first sign of a split, unless half of the sentinels see just

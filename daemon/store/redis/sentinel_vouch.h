@@ -27,7 +27,8 @@ struct sentinel_verdict {
 };
 
 /* Return: how many replicas the master may have, dead or alive. @n_listed: by the master */
-unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n, unsigned n_listed);
+unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n,
+				 const struct named_server *master, unsigned n_listed);
 
 /*
  * opinions_vouch - do the sentinels vouch for this master?
