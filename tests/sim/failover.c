@@ -338,6 +338,25 @@ static void split_before_restart(struct world *world, struct replica *successor)
 	replica_start(world, successor, true);
 }
 
+/* Another replica returns while the successor's link stalls, and then the master dies. */
+static void stall_beside_return(struct world *world, struct replica *successor)
+{
+	struct replica *other =
+		&world->replicas[(successor - world->replicas + 1) % world->n_replicas];
+
+	if (other != successor)
+		replica_stop(world, other, one_in(world, 2) && !world->shows_no_state);
+	run_for(world, up_to(world, SETTLED_US));
+	trace(world, "replica %td stalls", successor - world->replicas);
+	successor->lag_us = CLOCK_NEVER;
+	run_for(world, up_to(world, SETTLED_US));
+	if (other != successor)
+		restart_replica(world, other, true);
+	run_faults(world, BURST_MAX_US - SETTLED_US, successor);
+	trace(world, "the master dies");
+	world->master.is_alive = false;
+}
+
 /* Return: whether the replica was promoted. */
 static bool run_failover(struct world *world, struct replica *successor)
 {
@@ -345,7 +364,7 @@ static bool run_failover(struct world *world, struct replica *successor)
 
 	world->calm_since_us = CLOCK_NEVER;
 	world->successor = successor;
-	switch (up_to(world, 7)) {
+	switch (up_to(world, 8)) {
 	case 0:
 		split_after_copy(world, successor);
 		break;
@@ -355,6 +374,9 @@ static bool run_failover(struct world *world, struct replica *successor)
 		break;
 	case 3:
 		split_before_restart(world, successor);
+		break;
+	case 4:
+		stall_beside_return(world, successor);
 		break;
 	default:
 		end_master(world, successor);

@@ -84,7 +84,8 @@ struct peer {
 struct cluster_view {
 	bool is_wanted, vouches;
 	int64_t asked_us;
-	unsigned n_known, n_alive;
+	unsigned n_known;
+	struct replica_set reached;
 };
 
 struct daemon {

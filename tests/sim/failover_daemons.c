@@ -120,7 +120,8 @@ static bool daemon_ask_judges(struct world *world, struct daemon *daemon, unsign
 		return false;
 	if (daemon->n_peers > 0)
 		return sentinels_vouch(world, daemon, since_us, n_alive);
-	*n_alive = view->n_alive;
+	*n_alive = (unsigned)max_i64(view->reached.n,
+				     replica_counts_cover(&daemon->rule.counts, &view->reached));
 	view->is_wanted = view->asked_us < since_us || !view->vouches;
 	return !view->is_wanted;
 }

@@ -200,6 +200,9 @@ void cluster_answer(struct world *world, struct cluster_view *view)
 		.vouches = !world->promoted && world->now_us <= world->vouched_until_us,
 		.n_known = cluster_n_known(world),
 	};
-	EACH_REPLICA (replica, world)
-		view->n_alive += replica->is_known && world->now_us <= replica->judged_until_us;
+	EACH_REPLICA (replica, world) {
+		if (replica->is_known && world->now_us <= replica->judged_until_us)
+			replica_set_add(&view->reached,
+					census_hash_address("h", 1, replica->host.port));
+	}
 }

@@ -181,11 +181,37 @@ static const struct {
 
 START_TEST(view_vouches_only_for_a_master_that_answers_and_has_slots)
 {
+	const struct replica_counts listed = {.n_listed = N_LISTED};
 	unsigned n_alive;
 
-	ck_assert_int_eq(cluster_view_vouches(views[_i].view, "m", N_LISTED, &n_alive),
+	ck_assert_int_eq(cluster_view_vouches(views[_i].view, "m", &listed, &n_alive),
 			 views[_i].vouches);
 	ck_assert_uint_eq(n_alive, views[_i].n_alive);
+}
+END_TEST
+
+/* The judge reaches one of two replicas. The master calls the late one fd00::3, with the port 3. */
+static const struct {
+	const char *address;
+	unsigned n_alive;
+} reached[] = {
+	{"fd00::3:3@4,name", 2},
+	{"10.0.0.1:1@2", 1},
+	{"192.0.2.1:7000@17000", 1}, /* behind a NAT */
+	{"none", 1},
+};
+
+START_TEST(late_replica_counts_if_a_judge_reaches_its_address)
+{
+	char view[256];
+	struct census census;
+	unsigned n_alive;
+
+	census_read(&census, "connected_slaves:2\r\n" A WELL
+			     "\nslave1:ip=fd00::3,port=3,state=online,offset=1,lag=9");
+	snprintf(view, sizeof(view), "r %s slave m 0 7 1 connected\n", reached[_i].address);
+	cluster_view_vouches(view, "m", &census.counts, &n_alive);
+	ck_assert_uint_eq(n_alive, reached[_i].n_alive);
 }
 END_TEST
 
@@ -471,6 +497,8 @@ int main(void)
 	tcase_add_test(tcase, unreported_replica_is_asked_once_and_not_required);
 	tcase_add_loop_test(tcase, view_vouches_only_for_a_master_that_answers_and_has_slots, 0,
 			    ARRAY_SIZE(views));
+	tcase_add_loop_test(tcase, late_replica_counts_if_a_judge_reaches_its_address, 0,
+			    ARRAY_SIZE(reached));
 	tcase_add_test(tcase, replica_of_a_cluster_needs_a_link_within_25_s);
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);
 	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);

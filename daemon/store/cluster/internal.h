@@ -198,11 +198,11 @@ void node_name_replica(struct node *node, unsigned i, const struct named_server 
 bool cluster_info_shows_no_link(const char *info);
 /*
  * Does a reply to CLUSTER NODES show the node as a master that answers, and that has hash slots?
- * @n_listed: the master's own count, for nodes that don't watch each other
- * @n_alive: out; the number of its replicas that answer
+ * @listed: the master's own counts
+ * @n_alive: out; the number of its replicas that answer, or more; see replica_counts_cover()
  */
-bool cluster_view_vouches(const char *view, const char *master_id, unsigned n_listed,
-			  unsigned *n_alive);
+bool cluster_view_vouches(const char *view, const char *master_id,
+			  const struct replica_counts *listed, unsigned *n_alive);
 /* Return: one number for the n_alive of @n judges, of whom a verdict needs @n_needed. Sorts them.
  */
 unsigned cluster_settle_count(unsigned *counts, unsigned n, unsigned n_needed);

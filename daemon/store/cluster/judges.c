@@ -49,6 +49,7 @@ struct node_replica {
 /* A line of CLUSTER NODES: "id address flags master ping-sent pong-received epoch link slots..." */
 struct view_line {
 	char id[SERVER_ID_SIZE], flags[64], master_id[SERVER_ID_SIZE];
+	char address[1024]; /* as "10.0.0.2:6379@16379,name" */
 	int64_t ping_ms,
 		pong_ms; /* by the judge's clock; ping_ms is 0 unless a ping is unanswered */
 	bool is_connected, has_slots;
@@ -63,8 +64,9 @@ static bool view_next_line(const char **at, struct view_line *line)
 
 		snprintf(text, sizeof(text), "%.*s", (int)min_i64(len, sizeof(text)), *at);
 		*at += len;
-		if (sscanf(text, "%40s %*s %63s %40s %18s %18s %*s %15s %1s", line->id, line->flags,
-			   line->master_id, ping, pong, link, slots) < 6)
+		if (sscanf(text, "%40s %1023s %63s %40s %18s %18s %*s %15s %1s", line->id,
+			   line->address, line->flags, line->master_id, ping, pong, link,
+			   slots) < 7)
 			continue;
 		line->ping_ms = strtoll(ping, NULL, 10);
 		line->pong_ms = strtoll(pong, NULL, 10);
@@ -73,6 +75,16 @@ static bool view_next_line(const char **at, struct view_line *line)
 		return true;
 	}
 	return false;
+}
+
+/* Return: the hash that the census has for the same host and port; 0: there is no port. */
+static uint64_t view_hash_address(const char *address)
+{
+	const char *colon = memrchr(address, ':', strcspn(address, "@"));
+
+	if (!colon)
+		return 0;
+	return census_hash_address(address, colon - address, strtoll(colon + 1, NULL, 10));
 }
 
 /* Return: the latest time in a view. It is close to the present, since a node pings every second.
@@ -102,12 +114,13 @@ static bool view_lacks_gossip(const char *view)
  * A silent or loading node is "connected" too, but has an unanswered ping. While a ping may only be
  * on its way, the safe guess is that the master is silent, and that the replica is alive.
  */
-bool cluster_view_vouches(const char *view, const char *master_id, unsigned n_listed,
-			  unsigned *n_alive)
+bool cluster_view_vouches(const char *view, const char *master_id,
+			  const struct replica_counts *listed, unsigned *n_alive)
 {
 	const bool lacks_gossip = view_lacks_gossip(view);
 	const int64_t overdue_ms = view_latest_ms(view) - PING_OVERDUE_MS;
 	struct view_line line;
+	struct replica_set reached = {0};
 	bool is_well = false;
 
 	*n_alive = 0;
@@ -118,11 +131,15 @@ bool cluster_view_vouches(const char *view, const char *master_id, unsigned n_li
 		if (strcmp(line.id, master_id) == 0)
 			is_well = (line.ping_ms == 0 || lacks_gossip) && line.has_slots &&
 				  strstr(line.flags, "master") && !strstr(line.flags, ",fail");
-		if (strcmp(line.master_id, master_id) == 0)
-			*n_alive += line.ping_ms == 0 || line.ping_ms > overdue_ms;
+		if (strcmp(line.master_id, master_id) == 0 &&
+		    (line.ping_ms == 0 || line.ping_ms > overdue_ms)) {
+			++*n_alive;
+			replica_set_add(&reached, view_hash_address(line.address));
+		}
 	}
+	*n_alive = (unsigned)max_i64(*n_alive, replica_counts_cover(listed, &reached));
 	if (lacks_gossip)
-		*n_alive = n_listed;
+		*n_alive = listed->n_listed;
 	return is_well;
 }
 
@@ -306,12 +323,12 @@ static bool node_can_judge(const struct node *other, const struct node *node)
 
 /* @judge: may be NULL. @n_alive: out; the node's replicas that the judge reaches */
 static bool judge_vouches(const struct judge *judge, const struct node *node, int64_t since_us,
-			  unsigned n_listed, unsigned *n_alive)
+			  const struct replica_counts *listed, unsigned *n_alive)
 {
 	if (!judge || !judge->viewed_us || judge->viewed_us < since_us)
 		return false;
 	if (judge->view)
-		return cluster_view_vouches(judge->view, node->id, n_listed, n_alive);
+		return cluster_view_vouches(judge->view, node->id, listed, n_alive);
 	/* The refusal still shows that the daemon is not cut off from that master. */
 	*n_alive = node->n_replicas;
 	return true;
@@ -326,13 +343,14 @@ static bool node_is_worth_asking(const struct node *other, const struct node *no
 				 int64_t since_us)
 {
 	const struct judge *judge = other->judge;
+	const struct replica_counts none = {0};
 	unsigned n_alive;
 
 	if (store_is_down(other->store))
 		return false;
 	if (!judge)
 		return true;
-	if (judge->is_asked || judge_vouches(judge, node, since_us, 0, &n_alive))
+	if (judge->is_asked || judge_vouches(judge, node, since_us, &none, &n_alive))
 		return false;
 	return judge->asked_us < since_us ||
 	       cluster_now_us(node->cluster) - judge->asked_us >= JUDGE_PAUSE_MS * MS_US;
@@ -397,7 +415,7 @@ static bool cluster_vouch(void *arg, int64_t since_us, const struct replica_coun
 		if (!node_can_judge(other, node))
 			continue;
 		n_others++;
-		if (judge_vouches(other->judge, node, since_us, n_listed, &counts[n_for]))
+		if (judge_vouches(other->judge, node, since_us, listed, &counts[n_for]))
 			n_for++;
 		else
 			n_awaited += judge_is_awaited(other->judge, now_us);
@@ -416,8 +434,10 @@ static bool cluster_vouch(void *arg, int64_t since_us, const struct replica_coun
 	if (n_awaited > 0 && n_for < n_needed + n_outliers(n_needed))
 		return false;
 	*n_alive = cluster_settle_count(counts, n_for, n_needed);
+	/* The master may list a replica that the map still lacks. */
 	if (n_unlinked > 0)
-		*n_alive = (unsigned)min_i64(*n_alive, node->n_replicas - n_unlinked);
+		*n_alive = (unsigned)min_i64(*n_alive,
+					     max_i64(node->n_replicas - n_unlinked, n_listed));
 	if (node->cluster->refuses_views)
 		*n_alive = (unsigned)max_i64(*n_alive, n_listed);
 	return true;

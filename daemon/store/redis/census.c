@@ -125,6 +125,12 @@ void census_read(struct census *census, const char *info)
 		if (strstr(line, ",lag="))
 			census_add(census, line);
 	}
+	for (unsigned i = 0; i < census->n_named; i++) {
+		const struct census_replica *replica = &census->named[i];
+
+		if (!replica_is_in_step(replica) && !replica_is_excused(replica))
+			replica_set_add(&census->counts.late, replica->hash);
+	}
 }
 
 static bool census_names(const struct census *census, const char *address)

@@ -25,7 +25,7 @@ struct census {
 	struct replica_counts counts;
 	int64_t offset; /* of the master */
 	unsigned n_named;
-	struct census_replica named[CENSUS_NAMED_MAX]; /* the first replicas, for messages */
+	struct census_replica named[CENSUS_NAMED_MAX]; /* the first replicas */
 };
 
 void census_read(struct census *census, const char *info);

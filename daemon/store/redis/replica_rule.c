@@ -38,6 +38,30 @@ static unsigned n_unexcused(const struct replica_counts *counts)
 	return counts->n_listed - counts->n_excused;
 }
 
+static bool set_contains(const struct replica_set *set, uint64_t hash)
+{
+	for (unsigned i = 0; i < set->n; i++)
+		if (set->hashes[i] == hash)
+			return true;
+	return false;
+}
+
+void replica_set_add(struct replica_set *set, uint64_t hash)
+{
+	if (set->n < REPLICA_SET_MAX && !set_contains(set, hash))
+		set->hashes[set->n++] = hash;
+}
+
+unsigned replica_counts_cover(const struct replica_counts *counts,
+			      const struct replica_set *reached)
+{
+	unsigned n_late = 0;
+
+	for (unsigned i = 0; i < counts->late.n; i++)
+		n_late += set_contains(reached, counts->late.hashes[i]);
+	return n_late > 0 ? counts->n_in_step + n_late : 0;
+}
+
 /* Return: the number of replicas that locks wait for without a verdict. */
 static unsigned n_all(const struct replica_rule *rule)
 {

@@ -15,8 +15,9 @@
  * 2. A verdict is renewed while locks are taken. It ends early if a replica comes, goes, falls
  *    behind or catches up, and N always covers the replicas that are in step.
  * 3. After a verdict, N covers the replicas that are in step, and those that the judges reach and
- *    that are not excused. If locks have lacked confirmations for REPLICA_PATIENCE_S, N is the
- *    number that does confirm, and one more replica is tried from time to time.
+ *    that are not excused. A late one is recognized by its address, if both use the same. If locks
+ *    have lacked confirmations for REPLICA_PATIENCE_S, N is the number that does confirm, and one
+ *    more replica is tried from time to time.
  *
  * Until its first report, a replica that has the data looks like one that is still loading it. A
  * WAIT makes the former report at once. So one WAIT includes it, even though N does not.
@@ -32,6 +33,13 @@ enum {
 	REPLICA_LAG_S = 3,
 	/* This exceeds a cluster's usual node timeout, and leaves time to renew a usual lease. */
 	REPLICA_PATIENCE_S = 25,
+	REPLICA_SET_MAX = 8,
+};
+
+/* The hashes of some replicas' addresses. Further ones are left out. */
+struct replica_set {
+	unsigned n;
+	uint64_t hashes[REPLICA_SET_MAX];
 };
 
 /* The last time that a replica left its master while in step, or may have done so unseen. */
@@ -40,7 +48,7 @@ struct replica_departure {
 	int64_t seen_us;   /* when the daemon last saw that many */
 };
 
-/* The replicas that a master lists. One that is late, but not for long, is only in n_listed. */
+/* The replicas that a master lists. */
 struct replica_counts {
 	unsigned n_listed;
 	unsigned n_in_step;	 /* have the data, and have reported in the last REPLICA_LAG_S */
@@ -48,6 +56,7 @@ struct replica_counts {
 	unsigned n_excused;	 /* are still copying the data, or silent for REPLICA_PATIENCE_S */
 	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
 	unsigned n_unreported;	 /* of the excused: were sent the data, and have yet to report */
+	struct replica_set late; /* neither in step nor excused */
 	bool are_hidden;	 /* there may be replicas, but the master does not list them */
 	struct replica_departure departure; /* set by the rule, in its own copy */
 };
@@ -80,6 +89,20 @@ struct replica_rule {
 	int64_t last_short_us; /* when that was */
 	int64_t short_us;      /* how long recent shortfalls have lasted, in sum */
 };
+
+/* Does nothing if the set has that address already, or is full. */
+void replica_set_add(struct replica_set *set, uint64_t hash);
+
+/*
+ * replica_counts_cover - how many confirmations include the late replicas that a judge reaches?
+ *
+ * The judge's own number can be too low, since it may have yet to notice a replica that is in step.
+ * But only that number helps if the judge and the master know a replica by different addresses.
+ *
+ * Return: 0 if @reached has none of the late replicas.
+ */
+unsigned replica_counts_cover(const struct replica_counts *counts,
+			      const struct replica_set *reached);
 
 void replica_rule_init_fixed(struct replica_rule *rule, unsigned n_needed);
 /* Starts the rule for a master that the daemon has just connected to. */

@@ -149,12 +149,17 @@ static bool follows_former_master(const redisReply *replicas, const redisReply *
 	return false;
 }
 
-static void view_add_alive(struct sentinel_view *view, const redisReply *replica)
+static uint64_t replica_hash(const redisReply *replica)
 {
 	const char *host = topology_read_field(replica, "ip");
 
+	return census_hash_address(host, strlen(host), read_number(replica, "port"));
+}
+
+static void view_add_alive(struct sentinel_view *view, const redisReply *replica)
+{
 	view->n_replicas_alive++;
-	view->alive_hash += census_hash_address(host, strlen(host), read_number(replica, "port"));
+	view->alive_hash += replica_hash(replica);
 }
 
 void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
@@ -170,6 +175,8 @@ void opinion_read_replicas(struct opinion *opinion, const redisReply *reply)
 
 		view->n_replicas_shown++;
 		view->n_replicas_lost += replica_is_just_lost(replica);
+		if (replica_is_alive(replica) || replica_is_just_lost(replica))
+			replica_set_add(&view->reached, replica_hash(replica));
 		if (has_flag(replica, "promoted"))
 			view->reaches_promoted = is_reached(replica, SILENCE_MS);
 		else if (replica_is_alive(replica) && !is_second_address(reply, i) &&

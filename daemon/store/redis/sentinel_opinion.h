@@ -30,6 +30,7 @@ struct sentinel_view {
 	unsigned n_replicas_alive;  /* these answer, and follow their master */
 	uint64_t alive_hash;	    /* tells which those are, like in_step_hash in replica_rule.h */
 	unsigned n_replicas_lost;   /* these did so until a moment ago */
+	struct replica_set reached; /* each address of those that are alive or just lost */
 	bool reaches_promoted;	    /* the replica that it has chosen in a failover */
 };
 

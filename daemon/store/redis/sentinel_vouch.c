@@ -208,6 +208,8 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 		n_alive = opinion_count_alive(opinion, counts->n_listed);
 		sees_others |= opinion->view.alive_hash != counts->in_step_hash;
 		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_alive);
+		verdict.n_alive = (unsigned)max_i64(
+			verdict.n_alive, replica_counts_cover(counts, &opinion->view.reached));
 		n_lately_alive =
 			(unsigned)max_i64(n_lately_alive, n_alive + opinion->view.n_replicas_lost);
 		n_lately_listed = (unsigned)max_i64(
@@ -222,7 +224,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 	 * what the master sees.
 	 */
 	if (2 * verdict.n_for < verdict.n_all || sees_others)
-		verdict.n_alive = n_lately_alive;
+		verdict.n_alive = (unsigned)max_i64(verdict.n_alive, n_lately_alive);
 	/*
 	 * A few sentinels may have lost a replica long before a split took it from the master. And
 	 * if one has noticed a split, the others may be too young to know that replica.
