@@ -99,6 +99,51 @@ START_TEST(late_replica_that_returns_does_not_stand_in_for_another)
 }
 END_TEST
 
+static void take_census(struct replica_rule *rule, const char *info, int64_t now_s)
+{
+	struct census census;
+
+	census_read(&census, info);
+	replica_rule_take_counts(rule, &census.counts, now_s * SECOND_US);
+}
+
+static void take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_s)
+{
+	int64_t since_us;
+
+	ck_assert(replica_rule_wants_verdict(rule, now_s * SECOND_US, &since_us));
+	replica_rule_take_verdict(rule, n_alive, now_s * SECOND_US);
+}
+
+START_TEST(replica_that_replaces_another_needs_two_verdicts)
+{
+	struct replica_rule rule;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &(struct replica_counts){0}, 1, 100 * SECOND_US);
+	take_census(&rule, "connected_slaves:1\r\n" A WELL, 100);
+	take_census(&rule, "connected_slaves:1" B WELL, 101);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 2);
+	take_verdict(&rule, 0, 101);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
+	ck_assert(replica_rule_misses_replicas(&rule));
+	take_verdict(&rule, 0, 103);
+	ck_assert(!replica_rule_misses_replicas(&rule));
+}
+END_TEST
+
+START_TEST(replica_that_returns_needs_no_verdict)
+{
+	struct replica_rule rule;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &(struct replica_counts){0}, 1, 100 * SECOND_US);
+	take_census(&rule, "connected_slaves:1\r\n" A WELL, 100);
+	take_census(&rule, "connected_slaves:0", 101);
+	take_census(&rule, "connected_slaves:1\r\n" A WELL, 102);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
+	ck_assert(!replica_rule_doubts_counts(&rule));
+}
+END_TEST
+
 /* The judges reach two replicas, but the master has lost one of them. */
 START_TEST(old_connection_of_a_replica_does_not_excuse_another_one)
 {
@@ -492,6 +537,8 @@ int main(void)
 			    ARRAY_SIZE(censuses));
 	tcase_add_test(tcase, another_replica_is_noticed_although_the_numbers_are_the_same);
 	tcase_add_test(tcase, late_replica_that_returns_does_not_stand_in_for_another);
+	tcase_add_test(tcase, replica_that_replaces_another_needs_two_verdicts);
+	tcase_add_test(tcase, replica_that_returns_needs_no_verdict);
 	tcase_add_test(tcase, old_connection_of_a_replica_does_not_excuse_another_one);
 	tcase_add_loop_test(tcase, silent_replica_does_not_excuse_one_that_has_left, 0, 2);
 	tcase_add_test(tcase, unreported_replica_is_asked_once_and_not_required);

@@ -128,7 +128,10 @@ void census_read(struct census *census, const char *info)
 	for (unsigned i = 0; i < census->n_named; i++) {
 		const struct census_replica *replica = &census->named[i];
 
-		if (!replica_is_in_step(replica) && !replica_is_excused(replica))
+		if (replica_is_excused(replica))
+			continue;
+		replica_set_add(&census->counts.unexcused, replica->hash);
+		if (!replica_is_in_step(replica))
 			replica_set_add(&census->counts.late, replica->hash);
 	}
 }

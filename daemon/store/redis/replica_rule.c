@@ -65,7 +65,10 @@ unsigned replica_counts_cover(const struct replica_counts *counts,
 /* Return: the number of replicas that locks wait for without a verdict. */
 static unsigned n_all(const struct replica_rule *rule)
 {
-	return (unsigned)max_i64(rule->n_known, n_unexcused(&rule->counts));
+	/* The judges' number does not show a departure if they have yet to learn of a newcomer. */
+	const bool has_one_left = rule->seen.n > rule->counts.unexcused.n;
+
+	return (unsigned)max_i64(rule->n_known, n_unexcused(&rule->counts) + has_one_left);
 }
 
 bool replica_rule_misses_replicas(const struct replica_rule *rule)
@@ -115,21 +118,24 @@ void replica_rule_take_known(struct replica_rule *rule, unsigned n_known, int64_
 		raise_to(rule, n_all(rule));
 }
 
-static void judged_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
+static void judged_take_counts(struct replica_rule *rule, const struct replica_counts *before,
 			       int64_t now_us)
 {
+	const struct replica_counts *counts = &rule->counts;
+
+	for (unsigned i = 0; i < counts->unexcused.n; i++)
+		replica_set_add(&rule->seen, counts->unexcused.hashes[i]);
 	/* WAIT only counts, so a newcomer's confirmation could pass for that of another replica. */
-	if (counts->unexcused_hash != rule->counts.unexcused_hash ||
-	    counts->in_step_hash != rule->counts.in_step_hash) {
-		raise_to(rule, n_unexcused(counts));
-		raise_to(rule, rule->n_known);
+	if (counts->unexcused_hash != before->unexcused_hash ||
+	    counts->in_step_hash != before->in_step_hash) {
+		raise_to(rule, n_all(rule));
 		rule->asked_us = 0; /* earlier words of the judges were about other replicas */
 	}
-	if (n_unexcused(counts) > n_unexcused(&rule->counts)) {
+	if (n_unexcused(counts) > n_unexcused(before)) {
 		rule->joined_us = now_us;
 		rule->short_us = 0; /* the newcomer gets the full patience */
 	}
-	if (counts->n_unreported != rule->counts.n_unreported)
+	if (counts->n_unreported != before->n_unreported)
 		rule->wants_report = counts->n_unreported > 0;
 	if (!rule->retry_us)
 		raise_to(rule, counts->n_in_step);
@@ -154,24 +160,24 @@ static void optional_take_counts(struct replica_rule *rule, const struct replica
 void replica_rule_take_counts(struct replica_rule *rule, const struct replica_counts *counts,
 			      int64_t now_us)
 {
-	struct replica_departure departure = rule->counts.departure;
+	const struct replica_counts before = rule->counts;
 
-	if (counts->n_listed < rule->counts.n_listed && rule->counts.n_in_step > 0 &&
-	    counts->in_step_hash != rule->counts.in_step_hash)
-		departure =
-			(struct replica_departure){n_unexcused(&rule->counts), rule->counted_us};
+	rule->counts = *counts;
+	rule->counts.departure = before.departure;
+	if (counts->n_listed < before.n_listed && before.n_in_step > 0 &&
+	    counts->in_step_hash != before.in_step_hash)
+		rule->counts.departure =
+			(struct replica_departure){n_unexcused(&before), rule->counted_us};
 	if (rule->mode == REPLICAS_JUDGED)
-		judged_take_counts(rule, counts, now_us);
+		judged_take_counts(rule, &before, now_us);
 	else if (rule->mode == REPLICAS_OPTIONAL)
 		optional_take_counts(rule, counts, now_us);
-	rule->counts = *counts;
-	rule->counts.departure = departure;
 	rule->counted_us = now_us;
 }
 
 bool replica_rule_doubts_counts(const struct replica_rule *rule)
 {
-	return replica_rule_misses_replicas(rule) ||
+	return replica_rule_misses_replicas(rule) || rule->is_short ||
 	       (rule->mode == REPLICAS_JUDGED && rule->counts.n_excused > 0);
 }
 
@@ -331,6 +337,17 @@ static unsigned n_candidates(const struct replica_rule *rule, unsigned n_alive, 
 	return (unsigned)max_i64(counts->n_in_step, n_reached);
 }
 
+/*
+ * Replicas that have left are forgotten once the master has as many as the judges know. That takes
+ * a renewed verdict, because the first one may date from the first moments of a split.
+ */
+static void note_renewal(struct replica_rule *rule)
+{
+	rule->asked_us = 0;
+	if (n_unexcused(&rule->counts) >= rule->n_known)
+		rule->seen = rule->counts.unexcused;
+}
+
 void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int64_t now_us)
 {
 	const unsigned n = n_candidates(rule, n_alive, now_us);
@@ -345,7 +362,7 @@ void replica_rule_take_verdict(struct replica_rule *rule, unsigned n_alive, int6
 		rule->retry_us = now_us + RETRY_US;
 		rule->is_short = false;
 	} else if (rule->counts.n_in_step >= rule->n_needed) {
-		rule->asked_us = 0; /* it was only a renewal */
+		note_renewal(rule);
 	} else if (rule->counts.n_listed < rule->n_needed && rule->n_unpaused < UNPAUSED_VERDICTS) {
 		rule->n_unpaused++;
 		rule->asked_us = now_us;

@@ -11,7 +11,8 @@
  *
  * 1. N is all replicas that the master or the judges know, unless a recent *verdict* allows fewer:
  *    the judges, asked afresh, vouch that they still reach the master, and are not replacing it.
- *    So a master that is cut off soon grants nothing, whatever has happened before.
+ *    So a master that is cut off soon grants nothing, whatever has happened before. A replica that
+ *    the daemon has seen leave counts too, even if another one has taken its place.
  * 2. A verdict is renewed while locks are taken. It ends early if a replica comes, goes, falls
  *    behind or catches up, and N always covers the replicas that are in step.
  * 3. After a verdict, N covers the replicas that are in step, and those that the judges reach and
@@ -56,6 +57,7 @@ struct replica_counts {
 	unsigned n_excused;	 /* are still copying the data, or silent for REPLICA_PATIENCE_S */
 	uint64_t unexcused_hash; /* tells which the others are; 0: there is none */
 	unsigned n_unreported;	 /* of the excused: were sent the data, and have yet to report */
+	struct replica_set unexcused;
 	struct replica_set late; /* neither in step nor excused */
 	bool are_hidden;	 /* there may be replicas, but the master does not list them */
 	struct replica_departure departure; /* set by the rule, in its own copy */
@@ -74,8 +76,9 @@ struct replica_rule {
 	unsigned n_known;   /* by the judges, dead or alive */
 	int64_t counted_us; /* when a census or a WAIT last bore out `counts` */
 	struct replica_counts counts;
-	int64_t vouched_us;  /* when the last verdict was asked for */
-	int64_t used_us;     /* by a batch of locks */
+	struct replica_set seen; /* all that have been unexcused, and may still be promoted */
+	int64_t vouched_us;	 /* when the last verdict was asked for */
+	int64_t used_us;	 /* by a batch of locks */
 	int64_t joined_us;   /* when a count last showed a further unexcused replica; 0: never */
 	int64_t asked_us;    /* a verdict must be younger than this; 0: none is awaited */
 	int64_t retry_us;    /* when to try a replica again that was too slow; 0: none was */
@@ -153,7 +156,8 @@ bool replica_rule_misses_replicas(const struct replica_rule *rule);
  */
 bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us);
 
-/* Must a count follow each batch of locks? A replica that is left out may return at any time. */
+/* Must a count follow each batch of locks? A missing replica may return or be replaced at any time.
+ */
 bool replica_rule_doubts_counts(const struct replica_rule *rule);
 
 /* Must a WAIT follow the next batch of locks? */
