@@ -534,7 +534,18 @@ START_TEST(emptied_sentinel_may_lack_replicas_on_both_sides_of_a_split)
 	const struct opinion informed[] = {{FOR(1, 3)}, {MISSING}, {MISSING}};
 
 	ck_assert_uint_eq(opinions_count_replicas(emptied, ARRAY_SIZE(emptied), &master, 1), 2);
+	ck_assert_uint_eq(opinions_count_remembered(emptied, ARRAY_SIZE(emptied)), 0);
 	ck_assert_uint_eq(opinions_count_replicas(informed, ARRAY_SIZE(informed), &master, 1), 1);
+}
+END_TEST
+
+START_TEST(sentinels_are_alone_unless_one_knows_enough_others)
+{
+	const struct opinion opinions[] = {{MISSING}, {FORGETFUL}, {FOR(1, 3)}};
+
+	ck_assert(!opinions_are_alone(opinions, 1));
+	ck_assert(opinions_are_alone(opinions, 2));
+	ck_assert(!opinions_are_alone(opinions, 3));
 }
 END_TEST
 
@@ -566,6 +577,7 @@ static Suite *sentinel_rules_suite(void)
 	tcase_add_loop_test(tc, replicas_count_if_any_sentinel_may_know_them, 0,
 			    ARRAY_SIZE(counts));
 	tcase_add_test(tc, emptied_sentinel_may_lack_replicas_on_both_sides_of_a_split);
+	tcase_add_test(tc, sentinels_are_alone_unless_one_knows_enough_others);
 	suite_add_tcase(suite, tc);
 	return suite;
 }

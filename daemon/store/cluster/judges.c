@@ -450,17 +450,23 @@ static const char *node_objection(void *arg)
 	return node->lacks_votes ? "too few other masters vouch for the master" : NULL;
 }
 
-static unsigned node_n_replicas(void *arg, unsigned)
+static unsigned node_n_remembered(void *arg)
 {
 	const struct node *node = arg;
 
 	return node->n_replicas;
 }
 
+static unsigned node_n_known(void *arg, unsigned)
+{
+	return node_n_remembered(arg);
+}
+
 struct judges node_judges(struct node *node)
 {
 	return (struct judges){
-		.n_known = node_n_replicas,
+		.n_remembered = node_n_remembered,
+		.n_known = node_n_known,
 		.vouch = cluster_vouch,
 		.objection = node_objection,
 		.arg = node,

@@ -332,6 +332,29 @@ static const char *replicas_objection(const struct replicas *replicas)
 	return replica_rule_awaits_verdict(&replicas->rule) ? judges->objection(judges->arg) : NULL;
 }
 
+/* A replica that is only presumed is not missing. */
+static unsigned replicas_n_missing(const struct replicas *replicas)
+{
+	const struct judges *judges = &replicas->setup.judges;
+	const int64_t n_remembered = judges->arg ? judges->n_remembered(judges->arg) : 0;
+
+	return (unsigned)max_i64(n_remembered - replicas->census.counts.n_listed, 0);
+}
+
+/* Says what a lock lacks if all replicas that the master lists have confirmed it. */
+static void replicas_describe_absence(const struct replicas *replicas, char *text, size_t size)
+{
+	const bool is_presumed =
+		replicas->rule.mode == REPLICAS_JUDGED && replicas_n_missing(replicas) == 0;
+
+	if (*replicas->departed)
+		snprintf(text, size, "replica %s is not connected", replicas->departed);
+	else
+		snprintf(text, size,
+			 is_presumed ? "a further replica may exist"
+				     : "a replica is not connected");
+}
+
 void replicas_describe_shortfall(const struct replicas *replicas, unsigned n_confirmed,
 				 unsigned n_required, char text[REPLICAS_TEXT_SIZE])
 {
@@ -346,8 +369,7 @@ void replicas_describe_shortfall(const struct replicas *replicas, unsigned n_con
 		return;
 	}
 	if (!census_blame(&replicas->census, n_confirmed, cause, sizeof(cause)))
-		snprintf(cause, sizeof(cause), "%s%s is not connected",
-			 *replicas->departed ? "replica " : "a replica", replicas->departed);
+		replicas_describe_absence(replicas, cause, sizeof(cause));
 	error_reply_mask(cause, replicas->setup.login);
 	message_format(text, REPLICAS_TEXT_SIZE,
 		       "only %u of %u replicas confirmed the lock: %s%s%s" PROTO_TEXT_HINT "%s",
@@ -379,15 +401,12 @@ void replicas_note_outcome(struct replicas *replicas, struct link *link,
 
 unsigned replicas_check_missing(const struct replicas *replicas)
 {
-	const struct judges *judges = &replicas->setup.judges;
-	const unsigned n_listed = replicas->census.counts.n_listed;
-	/* Without the master's number, since a replica that is only presumed is not missing. */
-	const unsigned n_known = judges->arg ? judges->n_known(judges->arg, 0) : 0;
+	const unsigned n_missing = replicas_n_missing(replicas);
 
-	if (replicas->rule.mode != REPLICAS_JUDGED || replicas->failed_link || n_known <= n_listed)
+	if (replicas->rule.mode != REPLICAS_JUDGED || replicas->failed_link || n_missing == 0)
 		return 0;
 	replicas->setup.probe(replicas->setup.arg, NULL);
-	return n_known - n_listed;
+	return n_missing;
 }
 
 int replicas_n_confirming(const struct replicas *replicas)

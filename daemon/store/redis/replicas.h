@@ -26,9 +26,11 @@ enum { REPLICAS_TEXT_SIZE = 256 };
 
 /* Those who decide promotions: the sentinels, or the masters of a cluster. */
 struct judges {
+	/* Return: the number of the master's replicas that they remember, dead or alive. */
+	unsigned (*n_remembered)(void *arg);
 	/*
-	 * Return: the number of the master's replicas that they know, dead or alive.
-	 * @n_listed: the master's own number, for judges that have forgotten some
+	 * Return: that number, or a higher one if they may have forgotten a replica.
+	 * @n_listed: the master's own number
 	 */
 	unsigned (*n_known)(void *arg, unsigned n_listed);
 	/*
@@ -111,7 +113,7 @@ void replicas_describe_shortfall(const struct replicas *replicas, unsigned n_con
 void replicas_note_outcome(struct replicas *replicas, struct link *link,
 			   const struct replicas_outcome *outcome);
 /*
- * Return: how many replicas the judges know, but the master did not list, outside an outage. If
+ * Return: how many replicas the judges remember, but the master did not list, outside an outage. If
  * there are any, the master is asked again, so that the next result is up to date.
  */
 unsigned replicas_check_missing(const struct replicas *replicas);

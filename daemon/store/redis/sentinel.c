@@ -39,6 +39,11 @@
 	"down, which can include replaced ones; hint: restore each replica; if it is gone for " \
 	"good, use SENTINEL RESET as troubleshooting.md describes"
 
+#define WARNING_ALONE \
+	"the sentinels that answer have not met enough others for their quorum, so they cannot " \
+	"replace the master; hint: check that all sentinels run, and may use the master's " \
+	"channel __sentinel__:hello"
+
 enum {
 	PEERS_MAX = 2 * URL_HOSTS_MAX,
 	/* Once views are needed, all questions include them for this long: until the next probe. */
@@ -194,6 +199,11 @@ static void sentinel_search(struct sentinel_peer *peer)
 	peer_reconnect(peer);
 }
 
+unsigned sentinel_n_remembered(const struct sentinel *sentinel)
+{
+	return opinions_count_remembered(sentinel->opinions, sentinel->n_peers);
+}
+
 unsigned sentinel_n_replicas(const struct sentinel *sentinel, unsigned n_listed)
 {
 	return opinions_count_replicas(sentinel->opinions, sentinel->n_peers,
@@ -259,6 +269,8 @@ void sentinel_warnings(struct sentinel *sentinel, unsigned n_missing, const stru
 	else if (n_missing > 0)
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_MISSING, n_missing,
 			       n_missing == 1 ? "" : "s");
+	if (opinions_are_alone(sentinel->opinions, sentinel->n_peers))
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_ALONE);
 	if (sentinel_is_denied(sentinel)) {
 		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_NO_VIEW);
 		sentinel_ask_views(sentinel); /* so that the warning does not outlast its cause */

@@ -54,7 +54,8 @@ const char *sentinel_check_server(struct sentinel *sentinel, const char *run_id)
 /* Asks the sentinels at once, since the master that they named can't be used. */
 void sentinel_ask(struct sentinel *sentinel);
 
-/* Return: how many replicas the sentinels know, dead or alive. See opinions_count_replicas(). */
+/* See opinions_count_remembered() and opinions_count_replicas(). */
+unsigned sentinel_n_remembered(const struct sentinel *sentinel);
 unsigned sentinel_n_replicas(const struct sentinel *sentinel, unsigned n_listed);
 
 /*
@@ -68,7 +69,8 @@ bool sentinel_vouch(struct sentinel *sentinel, int64_t since_us,
 const char *sentinel_objection(const struct sentinel *sentinel);
 
 /*
- * For store_warnings() of @store: reports what keeps the sentinels from vouching.
+ * For store_warnings() of @store: reports what keeps the sentinels from vouching, or from
+ * replacing the master.
  * @n_missing: the replicas that they know, but that the master does not list
  */
 void sentinel_warnings(struct sentinel *sentinel, unsigned n_missing, const struct store *store,

@@ -98,16 +98,25 @@ static bool opinion_is_informed(const struct opinion *opinion, unsigned n_all)
 	return opinion->quorum <= 1 || 2 * opinion->n_sentinels > n_all;
 }
 
+unsigned opinions_count_remembered(const struct opinion *opinions, unsigned n)
+{
+	unsigned n_replicas = 0;
+
+	/* The last answer of a sentinel that is out of reach counts, too. */
+	for (unsigned i = 0; i < n; i++)
+		n_replicas = (unsigned)max_i64(n_replicas, opinions[i].n_replicas);
+	return n_replicas;
+}
+
 unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n,
 				 const struct named_server *master, unsigned n_listed)
 {
 	const struct turnout turnout = count_turnout(opinions, n, master, 0);
-	unsigned n_replicas = 0, n_answered = 0;
+	const unsigned n_replicas = opinions_count_remembered(opinions, n);
+	unsigned n_answered = 0;
 	bool is_informed = false;
 
-	/* The last answer of a sentinel that is out of reach counts, too. */
 	for (unsigned i = 0; i < n; i++) {
-		n_replicas = (unsigned)max_i64(n_replicas, opinions[i].n_replicas);
 		n_answered += opinions[i].n_sentinels > 0;
 		is_informed |= opinion_is_informed(&opinions[i], turnout.n_all);
 	}
@@ -145,6 +154,20 @@ bool opinions_want_another(const struct opinion *opinions, unsigned n,
 
 	return turnout.n_addressed == 1 && opinion->state == OPINION_GIVEN &&
 	       opinion->view.n_sentinels_alive > 1 && !opinion_is_in_touch(opinion, turnout.n_all);
+}
+
+bool opinions_are_alone(const struct opinion *opinions, unsigned n)
+{
+	bool is_any_given = false;
+
+	for (unsigned i = 0; i < n; i++) {
+		if (opinions[i].state != OPINION_GIVEN)
+			continue;
+		if (!opinions[i].is_alone)
+			return false;
+		is_any_given = true;
+	}
+	return is_any_given;
 }
 
 /* Is the view too old to miss a sentinel that the daemon has lost? */

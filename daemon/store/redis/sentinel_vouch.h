@@ -26,7 +26,10 @@ struct sentinel_verdict {
 	unsigned n_alive;      /* the most replicas that one of the former could promote */
 };
 
-/* Return: how many replicas the master may have, dead or alive. @n_listed: by the master */
+/* Return: how many replicas the sentinels know, dead or alive. */
+unsigned opinions_count_remembered(const struct opinion *opinions, unsigned n);
+/* Return: that number, or a higher one if they may have forgotten a replica. @n_listed: by @master
+ */
 unsigned opinions_count_replicas(const struct opinion *opinions, unsigned n,
 				 const struct named_server *master, unsigned n_listed);
 
@@ -46,5 +49,8 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
  */
 bool opinions_want_another(const struct opinion *opinions, unsigned n,
 			   const struct opinion *opinion);
+
+/* Does each sentinel that answers know too few others for its quorum? False if none answers. */
+bool opinions_are_alone(const struct opinion *opinions, unsigned n);
 
 #endif
