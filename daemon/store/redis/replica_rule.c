@@ -177,8 +177,11 @@ void replica_rule_take_counts(struct replica_rule *rule, const struct replica_co
 
 bool replica_rule_doubts_counts(const struct replica_rule *rule)
 {
-	return replica_rule_misses_replicas(rule) || rule->is_short ||
-	       (rule->mode == REPLICAS_JUDGED && rule->counts.n_excused > 0);
+	/* If the next WAIT succeeds nevertheless, it may have counted a newcomer. */
+	const bool lacks_one = rule->is_short || rule->counts.n_in_step < rule->n_needed;
+
+	return rule->mode == REPLICAS_JUDGED &&
+	       (replica_rule_misses_replicas(rule) || lacks_one || rule->counts.n_excused > 0);
 }
 
 bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us)
