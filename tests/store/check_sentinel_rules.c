@@ -60,6 +60,7 @@ static const struct {
 } servers[] = {
 	{"flags x last-ping-sent 0 last-ok-ping-reply 900", true, true},
 	{"flags x last-ping-sent 30 last-ok-ping-reply 1100", true, true},
+	{"flags x last-ping-sent 1000 last-ok-ping-reply 2000", false, true},
 	{"flags x last-ping-sent 2000 last-ok-ping-reply 3000", false, true},
 	{"flags x last-ping-sent 5000 last-ok-ping-reply 6000", false, false},
 	/* The sentinel has just started, and has never had a reply. */

@@ -12,7 +12,11 @@
 #include "util/keyed_hash.h"
 
 enum {
-	SILENCE_MS = 2000,	   /* a sentinel sends a PING every second */
+	/*
+	 * A sentinel sends a PING every second. A new sentinel says its first hello after this
+	 * time, so one that was stopped before its replacement started is not counted beside that.
+	 */
+	SILENCE_MS = 2000,
 	REPLICA_SILENCE_MS = 5000, /* after this, a sentinel does not promote the replica */
 	SAME_AGE_MS = 20,	   /* less than any pause between a reply and the next PING */
 	COMPARED_MAX = 64, /* the most replicas among which a second address is looked for */
@@ -43,7 +47,7 @@ static bool has_answered(const redisReply *server, unsigned silence_ms)
 	/* A sentinel starts as if each server had just replied, but with an open PING as old. */
 	if (ping_ms > 0 && ping_ms + SAME_AGE_MS >= reply_ms)
 		return false;
-	return reply_ms <= silence_ms;
+	return reply_ms < silence_ms;
 }
 
 static bool is_reached(const redisReply *server, unsigned silence_ms)
