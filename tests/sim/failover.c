@@ -11,10 +11,12 @@
  *   the promotion. Otherwise the new master would grant that lock again.
  * - In a calm time, no lock fails, however many replicas are dead. A few sentinels may be down.
  *
- * The first check excuses only what safety.md and rare-cases.md do: the first seconds of a split,
- * if a replica or two sentinels have only just returned; and a daemon whose only sentinel has lost
- * its file. No lag lasts for REPLICA_PATIENCE_S, and in the last burst, no replica starts that the
- * judges have never seen.
+ * The first check excuses only what safety.md does: the first seconds of a split, if a replica or
+ * two sentinels have only just returned; a daemon whose only sentinel has lost its file; and a
+ * daemon that has never seen the promoted replica, if a new one joins the master in a split. No lag
+ * lasts for REPLICA_PATIENCE_S.
+ *
+ * With --scripts, the faults are those of failover_scripts.c. Without options, both kinds run.
  */
 #include "config.h"
 
@@ -27,48 +29,7 @@
 #include "proto/basics.h"
 
 constexpr int64_t BURST_MAX_US = 20 * SECOND_US; /* less than REPLICA_PATIENCE_S */
-/* The judges may still vouch this long after a split, and miss a replica this long after it has
- * joined. */
-constexpr int64_t NOTICE_US = 2 * SECOND_US;
-/* Then their verdict lasts for 10 s. */
-constexpr int64_t UNVOUCHED_US = NOTICE_US + 10 * SECOND_US;
-
-static void excuse_first_seconds(struct world *world)
-{
-	world->excused_until_us = world->now_us + UNVOUCHED_US;
-	for (unsigned i = 0; i < N_DAEMONS; i++)
-		world->daemons[i].excused_until_us = world->excused_until_us;
-}
-
-/* Does a replica confirm locks that the judges may not count yet? */
-static bool has_newcomer(struct world *world)
-{
-	EACH_REPLICA (replica, world) {
-		if (replica != world->successor && replica->is_listed &&
-		    world->now_us < replica->copied_us + NOTICE_US)
-			return true;
-	}
-	return false;
-}
-
-static void run_for(struct world *world, int64_t us)
-{
-	for (const int64_t end_us = world->now_us + us; world->now_us < end_us;) {
-		world->now_us += TICK_US;
-		if (!world->is_split && world->master.is_alive)
-			world->vouched_until_us = world->now_us + world->notice_us;
-		EACH_REPLICA (replica, world)
-			replica_step(world, replica);
-		EACH_SENTINEL (sentinel, world)
-			sentinel_step(world, sentinel);
-		if (world->now_us < world->cut_us + NOTICE_US && has_newcomer(world))
-			excuse_first_seconds(world);
-		for (unsigned i = 0; i < N_DAEMONS && world->master.is_alive; i++)
-			daemon_step(world, &world->daemons[i]);
-		if (world->promoted && world->last_grant_us > world->promoted->has_until_us)
-			fail(world, "two holders: the promoted replica lacks a granted lock");
-	}
-}
+constexpr uint64_t SCRIPTED_SEEDS = 20;		 /* in a run without options */
 
 /* ------------------------------------------------------------------ faults */
 
@@ -86,28 +47,17 @@ static void split(struct world *world, const struct replica *successor, bool res
 {
 	unsigned n_near = 0;
 
-	trace(world, "the network splits%s", resets ? ", and resets connections" : "");
-	world->is_split = true;
 	world->cut_us = successor ? world->now_us : 0;
-	world->split_resets = resets;
 	EACH_REPLICA (replica, world) {
 		replica->host.is_with_master = replica != successor && one_in(world, 2) &&
 					       (!successor || judges_know(world, replica));
-		if (resets && replica->host.is_with_master)
-			replica->judged_until_us = 0;
-		else if (resets)
-			replica->is_listed = false;
 	}
 	EACH_SENTINEL (sentinel, world) {
 		sentinel->host.is_with_master =
 			(!successor || 2 * (n_near + 1) < world->n_sentinels) && !one_in(world, 3);
 		n_near += sentinel->host.is_with_master;
-		if (sentinel->host.is_with_master)
-			trace(world, "sentinel %td stays with the master",
-			      sentinel - world->sentinels);
 	}
-	if (resets)
-		world->vouched_until_us = world->now_us - 1;
+	begin_split(world, resets);
 }
 
 static void restart_replica(struct world *world, struct replica *replica, bool may_be_new)
@@ -136,22 +86,6 @@ static void disturb_replica(struct world *world, struct replica *replica, bool i
 	}
 }
 
-static void restart_sentinel(struct world *world, struct sentinel *sentinel, enum restart how)
-{
-	static const char *const texts[] = {"restarts", "is emptied", "is replaced"};
-
-	trace(world, "sentinel %td %s", sentinel - world->sentinels, texts[how]);
-	sentinel_start(world, sentinel, how);
-}
-
-static void stop_sentinel(struct world *world, struct sentinel *sentinel)
-{
-	sentinel->host.is_alive = false;
-	sentinel->host.is_silent = one_in(world, 2);
-	trace(world, "sentinel %td %s", sentinel - world->sentinels,
-	      sentinel->host.is_silent ? "is silent" : "dies");
-}
-
 static void disturb_judges(struct world *world, bool is_last_burst)
 {
 	struct sentinel *sentinel;
@@ -166,7 +100,7 @@ static void disturb_judges(struct world *world, bool is_last_burst)
 		return;
 	sentinel = &world->sentinels[up_to(world, world->n_sentinels - 1)];
 	if (sentinel->host.is_alive && one_in(world, 2))
-		stop_sentinel(world, sentinel);
+		stop_sentinel(world, sentinel, one_in(world, 2));
 	else if (is_last_burst && world->is_split && !sentinel->host.is_with_master)
 		restart_sentinel(world, sentinel, RESTART_WITH_FILE); /* it has to elect a leader */
 	else
@@ -216,7 +150,9 @@ static void run_rolling_update(struct world *world)
 		restart_sentinel(world, sentinel, RESTART_REPLACED);
 		run_for(world, 3 * SECOND_US);
 	}
-	stop_sentinel(world, &world->sentinels[up_to(world, world->n_sentinels - 1)]);
+	const int64_t next = up_to(world, world->n_sentinels - 1);
+
+	stop_sentinel(world, &world->sentinels[next], one_in(world, 2));
 }
 
 static void run_calm(struct world *world)
@@ -357,6 +293,19 @@ static void stall_beside_return(struct world *world, struct replica *successor)
 	world->master.is_alive = false;
 }
 
+/* A replica that the judges have never seen joins the master, once that is cut off. */
+static void split_with_stranger(struct world *world, const struct replica *successor)
+{
+	split(world, successor, one_in(world, 2));
+	/* The judges may not know yet that the successor has joined this master. */
+	if (world->now_us < successor->copied_us + INFO_US)
+		excuse_first_seconds(world);
+	run_faults(world, BURST_MAX_US, successor);
+	add_replica(world, one_in(world, 2));
+	world->has_stranger = true;
+	run_for(world, SETTLED_US);
+}
+
 /* Return: whether the replica was promoted. */
 static bool run_failover(struct world *world, struct replica *successor)
 {
@@ -364,7 +313,7 @@ static bool run_failover(struct world *world, struct replica *successor)
 
 	world->calm_since_us = CLOCK_NEVER;
 	world->successor = successor;
-	switch (up_to(world, 8)) {
+	switch (up_to(world, 9)) {
 	case 0:
 		split_after_copy(world, successor);
 		break;
@@ -377,6 +326,9 @@ static bool run_failover(struct world *world, struct replica *successor)
 		break;
 	case 4:
 		stall_beside_return(world, successor);
+		break;
+	case 5:
+		split_with_stranger(world, successor);
 		break;
 	default:
 		end_master(world, successor);
@@ -422,11 +374,9 @@ static void begin(struct world *world)
 	world->keeps_old_ids = one_in(world, 4);
 	world->shows_no_state = one_in(world, 16);
 	world->notice_us = up_to(world, 2 * SECOND_US);
-	world->n_replicas = 1 + (unsigned)up_to(world, REPLICAS_MAX - 1);
+	world->n_replicas = 1 + (unsigned)up_to(world, REPLICAS_MAX - 2); /* one may be added */
 	trace(world, "%u replicas, %u sentinels, quorum %u", world->n_replicas, world->n_sentinels,
 	      world->quorum);
-	host_start(world, &world->master, true);
-	world->master.is_with_master = true;
 	EACH_REPLICA (replica, world) {
 		host_start(world, &replica->host, true);
 		replica->host.is_alive = !one_in(world, 5);
@@ -442,10 +392,10 @@ static void begin(struct world *world)
 /* Return: whether a replica was promoted. */
 static bool run(uint64_t seed, bool traces)
 {
-	struct world world = {.seed = seed, .traces = traces, .now_us = 1000 * SECOND_US};
+	struct world world;
 	struct replica *successor;
 
-	random_seed(&world.random, seed);
+	world_init(&world, seed, traces);
 	begin(&world);
 	run_calm(&world);
 	for (int64_t n_bursts = up_to(&world, 2); n_bursts > 0; n_bursts--) {
@@ -462,20 +412,31 @@ static bool run(uint64_t seed, bool traces)
 
 int main(int argc, char **argv)
 {
-	uint64_t first = 1, last = 1000, n_promotions = 0;
-	bool traces = false;
+	uint64_t first = 1, last = 1000, n_runs = 0, n_promotions = 0;
+	bool traces = false, is_scripted = false;
 
 	for (int i = 1; i < argc; i++) {
 		if (strcmp(argv[i], "--trace") == 0) {
 			traces = true;
+		} else if (strcmp(argv[i], "--scripts") == 0) {
+			is_scripted = true;
 		} else if (strcmp(argv[i], "--seeds") != 0 || ++i == argc ||
 			   sscanf(argv[i], "%" SCNu64 "-%" SCNu64, &first, &last) != 2) {
-			fprintf(stderr, "usage: %s [--seeds FIRST-LAST] [--trace]\n", argv[0]);
+			fprintf(stderr, "usage: %s [--scripts] [--seeds FIRST-LAST] [--trace]\n",
+				argv[0]);
 			return 64;
 		}
 	}
-	for (uint64_t seed = first; seed <= last; seed++)
-		n_promotions += run(seed, traces);
-	printf("%" PRIu64 " runs, %" PRIu64 " promotions\n", last - first + 1, n_promotions);
+	for (uint64_t seed = first; seed <= last; seed++) {
+		if (is_scripted || (argc == 1 && seed <= SCRIPTED_SEEDS))
+			n_runs += run_scripts(seed, traces);
+		if (!is_scripted)
+			n_promotions += run(seed, traces);
+	}
+	if (n_runs > 0)
+		printf("%" PRIu64 " scripted runs\n", n_runs);
+	if (!is_scripted)
+		printf("%" PRIu64 " runs, %" PRIu64 " promotions\n", last - first + 1,
+		       n_promotions);
 	return 0;
 }

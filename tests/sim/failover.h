@@ -8,9 +8,10 @@
 #include "store/redis/sentinel_opinion.h"
 #include "tests/sim/random.h"
 
-enum { REPLICAS_MAX = 3, SENTINELS_MAX = 5, N_DAEMONS = 3, CONTACTS_MAX = 40 };
+enum { REPLICAS_MAX = 4, SENTINELS_MAX = 7, N_DAEMONS = 3, CONTACTS_MAX = 40 };
 
 constexpr int64_t TICK_US = 50 * MS_US;
+constexpr int64_t INFO_US = 10 * SECOND_US;   /* between a sentinel's INFOs to a server */
 constexpr int64_t SETTLED_US = 8 * SECOND_US; /* after this much calm, locks must work */
 
 /* A server or a sentinel. All have the same host name, so a port is an address. */
@@ -63,6 +64,8 @@ struct contacts {
 	struct contact at[CONTACTS_MAX];
 };
 
+enum restart { RESTART_WITH_FILE, RESTART_EMPTY, RESTART_REPLACED };
+
 struct sentinel {
 	struct host host;
 	unsigned id;
@@ -88,6 +91,12 @@ struct cluster_view {
 	struct replica_set reached;
 };
 
+struct daemon_setup {
+	const char *url;      /* a sentinel's number for each address, as in "012"; "": a cluster */
+	int64_t pause_max_us; /* between its locks */
+	bool reaches_both_sides; /* of a split; otherwise it is with the master */
+};
+
 struct daemon {
 	struct replica_rule rule;
 	bool is_connected;	  /* to the master; otherwise it knows none, or follows the next */
@@ -95,6 +104,7 @@ struct daemon {
 	int64_t pause_max_us;	  /* between its locks */
 	int64_t excused_until_us; /* the promoted replica may lack its locks until then */
 	int64_t counted_us, next_lock_us, next_probe_us;
+	int seen_ports[REPLICAS_MAX]; /* of each replica, when it last counted that one */
 
 	struct cluster_view cluster;
 	unsigned n_peers;
@@ -112,6 +122,7 @@ struct daemon {
 
 struct world {
 	uint64_t seed;
+	const char *script; /* its name; NULL: the faults are random */
 	bool traces;
 	struct random random;
 	int64_t now_us;
@@ -121,6 +132,8 @@ struct world {
 
 	struct host master, former_master;
 	bool shows_no_state; /* in INFO, like Kvrocks */
+	bool has_nat;	   /* the master and the judges know the replicas by different addresses */
+	bool has_stranger; /* a new replica has joined the master in the last split */
 	unsigned n_replicas;
 	struct replica replicas[REPLICAS_MAX];
 	char info[512];	      /* the master's last one */
@@ -135,7 +148,8 @@ struct world {
 
 	unsigned n_sentinels; /* 0: the judges are the masters of a cluster */
 	unsigned quorum;
-	bool keeps_old_ids; /* like Redis 6.2, of a sentinel that was emptied */
+	bool keeps_old_ids;  /* like Redis 6.2, of a sentinel that was emptied */
+	bool denies_channel; /* the servers refuse the sentinels' SUBSCRIBE and PUBLISH */
 	struct sentinel sentinels[SENTINELS_MAX];
 
 	/* Only in a cluster. */
@@ -159,6 +173,25 @@ static inline bool one_in(struct world *world, int64_t n)
 	return random_below(&world->random, n) == 0;
 }
 
+/* ---- failover_world.c ---- */
+
+void world_init(struct world *world, uint64_t seed, bool traces);
+/* Fails if the promoted replica lacks a lock. */
+void run_for(struct world *world, int64_t us);
+/* The promoted replica may lack the locks of the next seconds. */
+void excuse_first_seconds(struct world *world);
+/* Cuts the network between the hosts that have is_with_master, and the others. */
+void begin_split(struct world *world, bool resets);
+void restart_sentinel(struct world *world, struct sentinel *sentinel, enum restart how);
+void stop_sentinel(struct world *world, struct sentinel *sentinel, bool is_silent);
+/* Starts a replica that nobody knows, on the master's side. @has_data: it needs no copy */
+void add_replica(struct world *world, bool has_data);
+
+/* ---- failover_scripts.c ---- */
+
+/* Return: the number of scripts. The seed only varies the timers of sentinels and daemons. */
+unsigned run_scripts(uint64_t seed, bool traces);
+
 /* ---- failover_servers.c ---- */
 
 [[gnu::format(printf, 2, 3)]] void trace(const struct world *world, const char *format, ...);
@@ -179,13 +212,13 @@ void cluster_answer(struct world *world, struct cluster_view *view);
 
 /* ---- failover_sentinels.c ---- */
 
-enum restart { RESTART_WITH_FILE, RESTART_EMPTY, RESTART_REPLACED };
-
 void sentinel_start(struct world *world, struct sentinel *sentinel, enum restart how);
 /* Lets the sentinel know all hosts, as it does after a failover. */
 void sentinel_recall_failover(struct world *world, struct sentinel *sentinel);
 bool sentinel_knows(const struct sentinel *sentinel, const struct replica *replica);
 bool sentinel_knows_all(const struct world *world, const struct sentinel *sentinel);
+/* Its next PING to @host is due now, and those to the other hosts only in a second. */
+void sentinel_ping_first(struct world *world, struct sentinel *sentinel, const struct host *host);
 void sentinel_step(struct world *world, struct sentinel *sentinel);
 /* Builds the sentinel's replies, and reads them with the product's code. */
 struct opinion sentinel_answer(const struct world *world, const struct sentinel *sentinel,
@@ -193,6 +226,8 @@ struct opinion sentinel_answer(const struct world *world, const struct sentinel 
 
 /* ---- failover_daemons.c ---- */
 
+void daemon_start_as(struct world *world, struct daemon *daemon, const struct daemon_setup *setup);
+/* With a random setup. */
 void daemon_start(struct world *world, struct daemon *daemon);
 void daemon_step(struct world *world, struct daemon *daemon);
 

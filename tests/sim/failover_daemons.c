@@ -178,7 +178,8 @@ static void check_refusal(struct world *world, const struct daemon *daemon)
 {
 	if (daemon->written_us - SETTLED_US < world->calm_since_us)
 		return;
-	if (has_enough_judges(world, daemon) && !may_wait_for_silent(world, daemon))
+	if (world->script ||
+	    (has_enough_judges(world, daemon) && !may_wait_for_silent(world, daemon)))
 		fail(world, "a lock has failed in a calm time");
 }
 
@@ -195,17 +196,39 @@ static bool is_misinformed(const struct world *world, const struct daemon *daemo
 	return false;
 }
 
+/* Could the daemon take a new replica for the successor, which it has never seen? */
+static bool is_open_to_stranger(const struct world *world, const struct daemon *daemon)
+{
+	const struct replica *successor = world->successor;
+
+	return world->has_stranger &&
+	       daemon->seen_ports[successor - world->replicas] != successor->host.port;
+}
+
 static void note_grant(struct world *world, const struct daemon *daemon)
 {
-	if (daemon->written_us > daemon->excused_until_us && !is_misinformed(world, daemon))
+	const bool is_misled = !world->script && (is_misinformed(world, daemon) ||
+						  is_open_to_stranger(world, daemon));
+
+	if (daemon->written_us > daemon->excused_until_us && !is_misled)
 		world->last_grant_us = max_i64(world->last_grant_us, daemon->written_us);
 }
 
 /* ------------------------------------------------------------------ locks */
 
+static struct replica_counts daemon_take_census(struct world *world, struct daemon *daemon)
+{
+	EACH_REPLICA (replica, world) {
+		if (replica->is_listed && replica->has_reported &&
+		    world->now_us - replica->reported_us < REPLICA_PATIENCE_S * SECOND_US)
+			daemon->seen_ports[replica - world->replicas] = replica->host.port;
+	}
+	return master_count(world);
+}
+
 static void daemon_count(struct world *world, struct daemon *daemon)
 {
-	const struct replica_counts counts = master_count(world);
+	const struct replica_counts counts = daemon_take_census(world, daemon);
 
 	if (counts.unexcused_hash != daemon->rule.counts.unexcused_hash)
 		trace(world, "daemon %td counts %u replicas of %u, %u in step and %u excused",
@@ -283,30 +306,39 @@ static void daemon_continue_lock(struct world *world, struct daemon *daemon)
 
 /* ------------------------------------------------------------------ the daemon's life */
 
+void daemon_start_as(struct world *world, struct daemon *daemon, const struct daemon_setup *setup)
+{
+	*daemon = (struct daemon){
+		.reaches_both_sides = setup->reaches_both_sides,
+		.pause_max_us = setup->pause_max_us,
+		.excused_until_us = world->excused_until_us,
+		/* Each master has the map. */
+		.cluster = {.is_wanted = true, .n_known = cluster_n_known(world)},
+	};
+	for (const char *digit = setup->url; *digit; digit++)
+		daemon->peers[daemon->n_peers++].sentinel = &world->sentinels[*digit - '0'];
+	trace(world, "daemon %td starts, with the sentinels '%s'%s", daemon - world->daemons,
+	      setup->url, daemon->reaches_both_sides ? ", and reaches both sides" : "");
+}
+
 void daemon_start(struct world *world, struct daemon *daemon)
 {
 	static const int64_t pauses_us[] = {0, 2 * SECOND_US, 40 * SECOND_US, 200 * SECOND_US};
 	const bool has_one_address = world->n_sentinels > 0 && one_in(world, 3);
 	const int64_t first = has_one_address ? up_to(world, world->n_sentinels - 1) : 0;
+	char url[SENTINELS_MAX + 1] = "";
+	struct daemon_setup setup = {.url = url};
 
-	*daemon = (struct daemon){
-		.excused_until_us = world->excused_until_us,
-		.cluster = {.is_wanted = true,
-			    .n_known = cluster_n_known(world)}, /* each master has the map */
-		.n_peers = has_one_address ? 1 : world->n_sentinels,
-	};
-	daemon->pause_max_us = pauses_us[up_to(world, ARRAY_SIZE(pauses_us) - 1)];
-	daemon->reaches_both_sides = one_in(world, 3);
-	for (unsigned i = 0; i < daemon->n_peers; i++)
-		daemon->peers[i].sentinel = &world->sentinels[first + i];
-	trace(world, "daemon %td starts, with %u sentinels from number %td on%s",
-	      daemon - world->daemons, daemon->n_peers, (ptrdiff_t)first,
-	      daemon->reaches_both_sides ? ", and reaches both sides" : "");
+	for (unsigned i = 0; i < (has_one_address ? 1 : world->n_sentinels); i++)
+		url[i] = (char)('0' + first + i);
+	setup.pause_max_us = pauses_us[up_to(world, ARRAY_SIZE(pauses_us) - 1)];
+	setup.reaches_both_sides = one_in(world, 3);
+	daemon_start_as(world, daemon, &setup);
 }
 
 static void daemon_connect(struct world *world, struct daemon *daemon)
 {
-	const struct replica_counts counts = master_count(world);
+	const struct replica_counts counts = daemon_take_census(world, daemon);
 
 	daemon->is_connected = true;
 	daemon->counted_us = world->now_us;

@@ -15,7 +15,6 @@
 
 constexpr int64_t PING_US = SECOND_US;
 constexpr int64_t HELLO_US = 2 * SECOND_US;
-constexpr int64_t INFO_US = 10 * SECOND_US;
 constexpr int64_t CRON_US = 100 * MS_US; /* a sentinel acts up to this much late */
 
 /* ------------------------------------------------------------------ contacts */
@@ -149,7 +148,8 @@ static void sentinel_learn_peer(const struct world *world, struct sentinel *sent
 /* A hello goes through the master, and straight to each peer that the sender knows. */
 static void sentinel_say_hello(struct world *world, const struct sentinel *sentinel)
 {
-	const bool reaches_master = contact_path(world, sentinel, &sentinel->master) == PATH_OPEN;
+	const bool uses_master = !world->denies_channel &&
+				 contact_path(world, sentinel, &sentinel->master) == PATH_OPEN;
 
 	EACH_SENTINEL (other, world) {
 		const struct host *host = &other->host;
@@ -157,7 +157,7 @@ static void sentinel_say_hello(struct world *world, const struct sentinel *senti
 		if (other == sentinel ||
 		    path_to(world, sentinel->host.is_with_master, host, host->port) != PATH_OPEN)
 			continue;
-		if (!reaches_master && !contacts_find(&sentinel->peers, host->port))
+		if (!uses_master && !contacts_find(&sentinel->peers, host->port))
 			continue;
 		sentinel_learn_peer(world, other, sentinel);
 		other->knows_promotion |= sentinel->knows_promotion;
@@ -191,6 +191,26 @@ void sentinel_recall_failover(struct world *world, struct sentinel *sentinel)
 		if (other != sentinel)
 			sentinel_learn_peer(world, sentinel, other);
 	}
+}
+
+static void contact_plan_ping(const struct world *world, struct contact *contact,
+			      const struct host *first)
+{
+	if (contact->host == first) {
+		contact->next_ping_us = world->now_us;
+	} else if (!contact->ping_us) {
+		contact->pong_us = world->now_us;
+		contact->next_ping_us = world->now_us + PING_US;
+	}
+}
+
+void sentinel_ping_first(struct world *world, struct sentinel *sentinel, const struct host *host)
+{
+	contact_plan_ping(world, &sentinel->master, host);
+	for (unsigned i = 0; i < sentinel->replicas.n; i++)
+		contact_plan_ping(world, &sentinel->replicas.at[i], host);
+	for (unsigned i = 0; i < sentinel->peers.n; i++)
+		contact_plan_ping(world, &sentinel->peers.at[i], host);
 }
 
 void sentinel_step(struct world *world, struct sentinel *sentinel)
@@ -268,8 +288,11 @@ static void add_number(struct words *words, const char *name, int64_t n)
 static void describe(const struct world *world, const struct contact *contact, const char *flags,
 		     struct words *words)
 {
+	/* A server that refuses SUBSCRIBE loses that connection, but still gets its PINGs. */
+	const bool is_deaf = world->denies_channel && !contact->id;
+
 	words_init(words);
-	add_text(words, "flags", contact->is_connected ? flags : "disconnected");
+	add_text(words, "flags", contact->is_connected && !is_deaf ? flags : "disconnected");
 	add_number(words, "last-ok-ping-reply", (world->now_us - contact->pong_us) / MS_US);
 	add_number(words, "last-ping-sent",
 		   contact->ping_us ? max_i64((world->now_us - contact->ping_us) / MS_US, 1) : 0);

@@ -33,8 +33,11 @@ void trace(const struct world *world, const char *format, ...)
 void fail(const struct world *world, const char *text)
 {
 	printf("FAIL: seed %" PRIu64 ": %s", world->seed, text);
+	if (world->script)
+		printf(", in the script '%s'", world->script);
 	replay_print_program();
-	printf(" --seeds %" PRIu64 "-%" PRIu64 " --trace\n", world->seed, world->seed);
+	printf("%s --seeds %" PRIu64 "-%" PRIu64 " --trace\n", world->script ? " --scripts" : "",
+	       world->seed, world->seed);
 	exit(1);
 }
 
@@ -146,9 +149,9 @@ static void describe_replica(const struct world *world, const struct replica *re
 	const int lag_s = (int)((world->now_us - replica->reported_us) / SECOND_US);
 
 	if (!world->shows_no_state)
-		snprintf(line, size, "\nslave0:ip=h,port=%d,state=%s,offset=%d,lag=%d",
-			 replica->host.port, is_online ? "online" : "send_bulk",
-			 replica->has_reported, lag_s);
+		snprintf(line, size, "\nslave0:ip=%s,port=%d,state=%s,offset=%d,lag=%d",
+			 world->has_nat ? "nat" : "h", replica->host.port,
+			 is_online ? "online" : "send_bulk", replica->has_reported, lag_s);
 	else if (is_online)
 		snprintf(line, size, "\nslave0:ip=h,port=%d,offset=%d,lag=99", replica->host.port,
 			 replica->has_reported);
