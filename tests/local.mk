@@ -143,6 +143,7 @@ extended_tests = \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \
 	tests/service/check_sentinel_replicas.py \
+	tests/service/check_sentinel_setups.py \
 	tests/service/check_sentinel_verdicts.py \
 	tests/service/check_stale_sentinels.py \
 	tests/service/check_survival.py \

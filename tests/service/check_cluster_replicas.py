@@ -156,6 +156,47 @@ class Splits(ClusterCase):
         self.check_split(resets=True)
 
 
+class Newcomers(ClusterCase):
+    def join(self, newcomer: stores.Server) -> None:
+        newcomer.ask("CLUSTER", "MEET", self.master.host, self.master.port)
+        self.store.make_replica(newcomer, self.master)
+        line = f"ip={newcomer.host},port={newcomer.port},state=online,offset=[1-9]".encode()
+        world.until("its report", lambda: re.search(line, self.master.replication()))
+
+    def test_newcomer_does_not_stand_in_for_a_stalled_replica(self) -> None:
+        newcomer = self.store.add_node()
+        self.network.cut([newcomer.machine], [one.machine for one in self.other_masters])  # they have yet to notice it
+        self.join(newcomer)
+        self.network.cut([self.master.machine], [self.replica.machine])
+        self.until_late()
+        self.assert_grants_nothing(self.host())
+
+    def test_newcomer_does_not_revive_a_master_that_is_cut_off(self) -> None:
+        newcomer, host = self.store.add_node(), self.working_host()
+        self.network.split_off(self.master.machine, newcomer.machine, host.machine)
+        self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+        self.join(newcomer)
+        self.assert_grants_nothing(host)
+
+    def test_replica_with_a_new_address_fails_no_try_and_adds_no_lasting_cost(self) -> None:
+        """The cluster keeps the old address, as behind a NAT."""
+        host = self.working_host(PATIENT)
+        self.replica.ask("CONFIG", "SET", "replica-announce-port", 7000)
+        self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+        world.until("the new address", lambda: b"port=7000,state=online" in self.master.replication())
+
+        def locks_share_a_census() -> bool:
+            self.master.ask("CONFIG", "RESETSTAT")
+            for _ in range(10):
+                self.assert_try_succeeds(host)
+            return self.master.n_calls("info") < 5
+
+        world.until("a verdict", lambda: self.assert_try_succeeds(host) and "wait for 1 instead" in host.log_text())
+        world.until("the usual cost", locks_share_a_census)
+        with world.paused(self.replica.process.pid):
+            self.assert_grants_soon(host)
+
+
 class Outages(ClusterCase):
     def test_try_succeeds_while_the_replica_is_dead_or_copies(self) -> None:
         host = self.working_host(PATIENT)

@@ -28,6 +28,7 @@ TESTS += \
 	tests/service/check_schedule.py \
 	tests/service/check_schedule_option.py \
 	tests/service/check_sentinel_replicas.py \
+	tests/service/check_sentinel_setups.py \
 	tests/service/check_sentinel_verdicts.py \
 	tests/service/check_stale_sentinels.py \
 	tests/service/check_survival.py
