@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 
 import stores
 import world
@@ -44,7 +45,10 @@ class WithoutChannels(SentinelCase):
         self.next_lock(host)
         self.cut([self.master], [self.replica])
         self.assert_grants_nothing(host, wait_s=6)
-        self.master.ask("ACL", "SETUSER", "watcher", "&__sentinel__:hello")
+        page = Path(world.SRCDIR, "doc/troubleshooting.md").read_text(encoding="utf-8")
+        (rule,) = re.findall(r"`ACL SETUSER USER (\S*__sentinel__\S*)`", page)
+        for server in self.store.servers:
+            self.assertEqual(server.ask("ACL", "SETUSER", "watcher", rule), b"OK")
         world.until("the end of the warning", lambda: "__sentinel__:hello" not in host.status())
 
 

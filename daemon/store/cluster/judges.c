@@ -99,7 +99,10 @@ static int64_t view_latest_ms(const char *view)
 	return latest_ms;
 }
 
-/* No node pings itself. A view that says so, as in Kvrocks, is of nodes that don't gossip. */
+/*
+ * No node pings itself. A view that says so, as in Kvrocks, is of nodes that don't gossip. They
+ * know only what a controller has told them, so those on the old side of a split still vouch.
+ */
 static bool view_lacks_gossip(const char *view)
 {
 	struct view_line line;

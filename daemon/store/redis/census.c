@@ -95,7 +95,9 @@ static void census_add(struct census *census, const char *line)
 		 memchr(host, ':', host_len) ? "[%.*s]:%lld" : "%.*s:%lld", host_len, host, port);
 	/*
 	 * While it loads the data, a replica is online with the offset 0, and sends signs of life.
-	 * If those stop, it may have all data, and only its first report is missing.
+	 * If those stop, it may have all data, and only its first report is missing. So a replica
+	 * whose link stalls just before that report can miss the locks of REPLICA_LAG_S + 1
+	 * seconds.
 	 */
 	replica.is_unreported = is_online && replica.offset == 0 && census->offset > 0 &&
 				replica.lag_s <= REPLICA_LAG_S;

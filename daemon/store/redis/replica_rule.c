@@ -14,13 +14,20 @@ constexpr int64_t OPTIONAL_US = 400 * MS_US;
 constexpr int64_t VOUCHED_US = 10 * SECOND_US;
 /* At this age, a verdict is renewed. */
 constexpr int64_t RENEWAL_US = 2 * SECOND_US;
-/* A daemon without locks for this long is idle. One with a job each minute is not. */
+/*
+ * A daemon without locks for this long is idle. One with a job each minute is not. While a replica
+ * is missing, an idle daemon's next lock waits about 0.3 s for a verdict.
+ */
 constexpr int64_t IDLE_US = 90 * SECOND_US;
 /* What the judges said longer ago does not count. */
 constexpr int64_t VERDICT_US = 5 * SECOND_US;
 /* What they said this long before the connection to a new master counts. */
 constexpr int64_t FIRST_VERDICT_US = 1500 * MS_US;
-/* A sentinel may take this long to learn that a replica has its data. */
+/*
+ * A sentinel may take this long to learn that a replica has its data. Meanwhile a silent replica
+ * holds up grants. That protects a late one that the judges know by another address, but only for a
+ * daemon that has seen the newcomer join.
+ */
 constexpr int64_t JOINING_US = 12 * SECOND_US;
 /* The pause after a verdict that has changed nothing. Hundreds of daemons may be asking. */
 constexpr int64_t VERDICT_PAUSE_US = SECOND_US;
@@ -65,7 +72,10 @@ unsigned replica_counts_cover(const struct replica_counts *counts,
 /* Return: the number of replicas that locks wait for without a verdict. */
 static unsigned n_all(const struct replica_rule *rule)
 {
-	/* The judges' number does not show a departure if they have yet to learn of a newcomer. */
+	/*
+	 * The judges' number does not show a departure if they have yet to learn of a newcomer. A
+	 * daemon that has never seen the departed replica still takes the newcomer for it.
+	 */
 	const bool has_one_left = rule->seen.n > rule->counts.unexcused.n;
 
 	return (unsigned)max_i64(rule->n_known, n_unexcused(&rule->counts) + has_one_left);
@@ -249,7 +259,10 @@ bool replica_rule_fits_timeout(int64_t timeout_us)
 static void note_shortfall(struct replica_rule *rule, unsigned n_confirmed, int64_t now_us)
 {
 	const int64_t pause_us = now_us - rule->last_short_us;
-	/* The patience was used up on other replicas than the one that fails now. */
+	/*
+	 * The patience was used up on other replicas than the one that fails now. One that fails
+	 * shortly before that point gets only the rest of it.
+	 */
 	const bool is_another =
 		rule->short_us >= REPLICA_PATIENCE_S * SECOND_US && n_confirmed < rule->n_confirmed;
 

@@ -21,11 +21,13 @@
  *    more replica is tried from time to time.
  *
  * Until its first report, a replica that has the data looks like one that is still loading it. A
- * WAIT makes the former report at once. So one WAIT includes it, even though N does not.
+ * WAIT makes the former report at once. So one WAIT includes it, even though N does not. That
+ * delays one lock by up to 0.2 s if the replica is still loading.
  *
  * Without judges, no N makes a split safe. A lock then waits for one replica, but is granted
  * without it too. After a slow confirmation, locks stop waiting, except for those tries. If
- * the master hides its replicas, one is presumed, and it counts once such a try has succeeded.
+ * the master hides its replicas, one is presumed, and it counts once such a try has succeeded. If
+ * there is none, each try delays a lock by up to 0.2 s.
  */
 #include <stdint.h>
 

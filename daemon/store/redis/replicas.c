@@ -13,13 +13,17 @@
 /* The longest pause between probes. Half of it exceeds the second in which replicas report. */
 enum { PROBE_PAUSE_MS = 4000 };
 
-/* The pause between two censuses, and the same for a plain server that never had a replica. */
+/*
+ * The pause between two censuses, and the same for a plain server that never had a replica. A
+ * replica that has just connected can miss the locks of one such pause.
+ */
 constexpr int64_t CENSUS_US = SECOND_US;
 constexpr int64_t CENSUS_ALONE_US = 60 * SECOND_US;
 
 /*
  * The pause between headcounts doubles. Before Redis 7.2, one misses a replica that has yet to
- * report another client's last write, which takes up to a second.
+ * report another client's last write, which takes up to a second. So on a busy server without INFO,
+ * a daemon that takes a single lock may never find the replica.
  */
 constexpr int64_t HEADCOUNT_MIN_US = SECOND_US;
 constexpr int64_t HEADCOUNT_MAX_US = 60 * SECOND_US;

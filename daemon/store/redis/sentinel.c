@@ -346,7 +346,10 @@ static bool sentinel_doubts(struct sentinel_peer *peer, const struct opinion *an
 {
 	struct sentinel *sentinel = sentinel_of(peer);
 
-	/* In a split, the search must not end at a sentinel that has forgotten the other side. */
+	/*
+	 * In a split, the search must not end at a sentinel that has forgotten the other side. If
+	 * only two sentinels are left for good, it therefore ends only with the daemon.
+	 */
 	if (sentinel_is_searching(sentinel) && answer->n_sentinels < SENTINELS_MIN) {
 		sentinel->search.last_step_us = sentinel_now_us(sentinel);
 		*why = "it knows too few other sentinels";

@@ -58,6 +58,10 @@ static bool are_false_twins(const struct opinion *a, const struct opinion *b,
 /*
  * A sentinel remembers each one that was replaced since its start, so the youngest knows best how
  * many there are. But one that has started in a split knows only its own side.
+ *
+ * If that side has three or more, and the URL has no more addresses, such a list still passes. And
+ * if one pod was replaced several times, only that pod has the right number, so locks that lack a
+ * replica can stop while it is away.
  */
 static bool opinion_knows_all(const struct opinion *opinion, unsigned n_addressed)
 {
@@ -139,7 +143,10 @@ static bool opinion_suggests_split(const struct opinion *opinion, const struct n
 	       named_server_equals(&opinion->master, master);
 }
 
-/* Is the sentinel in touch with half of all sentinels? Without a view, that is assumed. */
+/*
+ * Is the sentinel in touch with half of all sentinels? Without a view, that is assumed. The view
+ * shows a split up to 2 s late, so a daemon that hears only this sentinel can get a verdict then.
+ */
 static bool opinion_is_in_touch(const struct opinion *opinion, unsigned n_all)
 {
 	if (opinion->view.is_refused)
