@@ -13,8 +13,8 @@ lib_LTLIBRARIES += client/libredmutex.la
 # 1.0.8		10:8:10		libredmutex.so.0
 # 1.1.0		11:0:11		libredmutex.so.0
 # 1.2.0		12:0:12		libredmutex.so.0
-# 1.3.0		12:1:12		libredmutex.so.0
-REDMUTEX_VERSION_INFO = 12:1:12
+# 1.3.0		13:0:13		libredmutex.so.0
+REDMUTEX_VERSION_INFO = 13:0:13
 
 library_sources = \
 	client/lib/all.c \

@@ -131,15 +131,75 @@ int redmutex_set_job_stopped(redmutex_t *rm)
 	return error;
 }
 
-int redmutex_set_job_schedule(redmutex_t *rm, const char *name, int64_t start_ms, int64_t end_ms,
-			      int64_t next_end_ms)
+int redmutex_set_job_timing(redmutex_t *rm, const char *name, int64_t start_ms, int64_t end_ms,
+			    int64_t next_end_ms, int is_cron, int64_t late_ms)
 {
 	char ticks[N_TICKS * sizeof("-9223372036854775808")];
+	const struct rm_ask plain = {.verb = VERB_SCHEDULE, .name = name, .token = ticks};
+	struct rm_ask ask = plain;
+	int error;
 
 	snprintf(ticks, sizeof(ticks), "%jd,%jd,%jd", (intmax_t)start_ms, (intmax_t)end_ms,
 		 (intmax_t)next_end_ms);
-	return rm_submit(rm, &(struct rm_ask){.verb = VERB_SCHEDULE, .name = name, .token = ticks},
-			 NULL);
+	error = rm_submit(rm, &ask, NULL);
+	if (error < 0 || (!is_cron && late_ms == 0))
+		return error;
+	/* The options get a request of their own, since a daemon that lacks them refuses it all. */
+	ask = plain;
+	ask.is_cron = is_cron;
+	ask.late_ms = late_ms;
+	return rm_submit(rm, &ask, NULL);
+}
+
+int redmutex_set_job_schedule(redmutex_t *rm, const char *name, int64_t start_ms, int64_t end_ms,
+			      int64_t next_end_ms)
+{
+	return redmutex_set_job_timing(rm, name, start_ms, end_ms, next_end_ms, false, 0);
+}
+
+struct job_reader {
+	redmutex_job_fn *fn;
+	void *arg;
+};
+
+/* Calls back. */
+static void read_job(struct redmutex *rm, const struct reply *reply, void *arg)
+{
+	const struct job_reader *reader = arg;
+	char name[REDMUTEX_NAME_SIZE] = "", state[32];
+	const struct redmutex_job job = {
+		.size = sizeof(job),
+		.name = name,
+		.state = state,
+		.due_ms = rm_reply_number(reply, MEMBER_DUE, 0),
+		.deadline_ms = rm_reply_number(reply, MEMBER_DEADLINE, 0),
+		.success_age_ms = rm_reply_number(reply, MEMBER_SUCCEEDED, -1),
+		.held_ms = rm_reply_number(reply, MEMBER_HELD, -1),
+	};
+
+	if (percent_decode(reply->words[0], name, sizeof(name)) < 0)
+		return;
+	rm_reply_text(reply, MEMBER_RESULT, state, sizeof(state));
+	pthread_mutex_unlock(&rm->mutex);
+	reader->fn(rm, &job, reader->arg);
+	pthread_mutex_lock(&rm->mutex);
+}
+
+int redmutex_jobs(redmutex_t *rm, const char *name, redmutex_job_fn *fn, void *arg)
+{
+	struct job_reader reader = {fn, arg};
+	struct rm_wait wait = {.done = false};
+	struct rm_ask ask = {
+		.verb = VERB_JOBS,
+		.name = name != NULL ? name : "*",
+		.reply_item = read_job,
+		.arg = &reader,
+		.wait = &wait,
+	};
+	const int error =
+		fn != NULL ? rm_submit(rm, &ask, NULL) : rm_invalid(rm, "the callback is NULL");
+
+	return error < 0 ? error : (int)wait.result.count;
 }
 
 int redmutex_forget_job(redmutex_t *rm, const char *name)

@@ -95,6 +95,9 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		if (call->ask.wait != NULL)
 			call->ask.wait->dropped_ms = rm_reply_number(reply, MEMBER_DROPPED, 0);
 		return true;
+	case VERB_JOBS:
+		result->count = span_equals(reply_find(reply, MEMBER_FULL), "yes");
+		return true;
 	case VERB_LIST:
 		if (call->ask.wait != NULL)
 			call->ask.wait->n_omitted = rm_reply_number(reply, MEMBER_OMITTED, 0);
@@ -133,7 +136,7 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 static void item(struct redmutex *rm, const struct rm_call *call, const struct reply *reply)
 {
 	const struct rm_ask ask = call->ask; /* a callback may close the connection */
-	char name[REDMUTEX_NAME_SIZE], decoded[REDMUTEX_NAME_SIZE], value[256] = "";
+	char name[PROTO_REPLY_MAX], decoded[REDMUTEX_NAME_SIZE], value[256] = "";
 	struct span word = reply->words[0];
 	struct redmutex_info info;
 

@@ -278,6 +278,12 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 	take_name(load, section);
 	check_key(load, section);
 	check_hold(load, section);
+	if (mutex->is_leader && mutex->family)
+		conf_warn(load, location_of(section, "leader"),
+			  "%s: leader = yes cannot watch the locks of a pattern, since any one "
+			  "holder "
+			  "counts for all; give each leader a section of its own",
+			  section->title);
 	if (mutex->store.url) {
 		mutex->keyspace = has_checked_store(load, section)
 					  ? xstrdup(load->valid_store->keyspace)

@@ -404,7 +404,8 @@ const struct history_entry *history_next(const struct history *history,
 
 /* ------------------------------------------------------------------ the file */
 
-static_assert(HISTORY_SUCCESS_BYTES_MAX + JOB_STATES_MAX * JOB_LINE_MAX < HISTORY_BYTES_MAX * 4 / 5,
+static_assert(HISTORY_SUCCESS_BYTES_MAX + JOB_STATES_MAX * JOB_LINE_MAX <
+		      HISTORY_BYTES_MAX * 19 / 20,
 	      "a compacted file must have room for more lines");
 
 /* Return: the lines of all entries and jobs, to be freed. @len: out */

@@ -26,6 +26,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/report/drain_time.c \
 	daemon/serve/report/elsewhere.c \
 	daemon/serve/report/gauges.c \
+	daemon/serve/report/job_query.c \
+	daemon/serve/report/job_verbs.c \
 	daemon/serve/report/job_watch.c \
 	daemon/serve/report/key_walk.c \
 	daemon/serve/report/list.c \

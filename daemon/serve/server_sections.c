@@ -204,8 +204,10 @@ struct section *server_make_section(struct server *server, const struct conf_mut
 
 	mine->store = server_use_store(server, &conf->store);
 	mine->store->n_sections++;
-	if (conf->shared_history && !mine->store->store->in_process)
+	/* A section that an upgrade has handed over has no key_text. */
+	if (conf->key_text && !mine->store->store->in_process)
 		mine->history_stem = history_stem(conf->key_text);
+	mine->shares_history = conf->shared_history && mine->history_stem;
 	mine->access = (struct conf_access){
 		.users = ids_copy(&conf->access.users),
 		.groups = ids_copy(&conf->access.groups),
@@ -217,6 +219,7 @@ struct section *server_make_section(struct server *server, const struct conf_mut
 	mine->priority_group.is_known = conf->priority_group.is_known;
 	mine->priority_group.id = conf->priority_group.id;
 	mine->gauges.held_since_us = mine->gauges.waiting_since_us = CLOCK_NEVER;
+	mine->gauges.intact_since_us = CLOCK_NEVER;
 	section->name = xstrdup(conf->name);
 	section->family = conf->family;
 	section->key = xstrdup(conf->key);

@@ -14,6 +14,7 @@
 #include "serve/holders/owner.h"
 #include "serve/holders/unread_proofs.h"
 #include "serve/report/debug_log.h"
+#include "serve/report/job_verbs.h"
 #include "serve/report/list.h"
 #include "serve/report/lock_log.h"
 #include "serve/report/log_query.h"
@@ -29,6 +30,8 @@ static void call_abandon(struct call *call)
 		list_cancel(call);
 	else if (call->query)
 		log_query_cancel(call);
+	else if (call->job_call)
+		job_call_free(call);
 	else if (verb_may_wait(call->verb))
 		request_cancel(&call->request);
 }

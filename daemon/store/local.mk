@@ -72,6 +72,7 @@ lua_scripts = \
 	daemon/store/redis/lua/look.lua \
 	daemon/store/redis/lua/offer.lua \
 	daemon/store/redis/lua/raise.lua \
+	daemon/store/redis/lua/records.lua \
 	daemon/store/redis/lua/release.lua \
 	daemon/store/redis/lua/release_shared.lua \
 	daemon/store/redis/lua/release_slot.lua \

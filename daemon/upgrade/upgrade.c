@@ -24,6 +24,7 @@
 #include "proto/basics.h"
 #include "serve/closer.h"
 #include "serve/fd_passing.h"
+#include "serve/report/job_verbs.h"
 #include "serve/report/log_query.h"
 #include "serve/report/shared_history.h"
 #include "serve/session_end.h"
@@ -538,6 +539,7 @@ static bool upgrade_step(struct server *server, bool has_more)
 	if (awaits_stores(server, n_commands) && server_now_us(server) < upgrade->until_us)
 		return false;
 	log_queries_refuse(server);
+	job_calls_refuse(server);
 	execute(upgrade);
 	upgrade_cancel(server);
 	return true;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lines of the shared history, and the states of jobs. Whatever is stored, clients get well-formed
- * items, and a job's state can be stored again.
+ * Lines of the shared history, and the states and records of jobs. Whatever is stored, clients get
+ * well-formed items, and a job's state can be stored again.
  */
 #include "config.h"
 
@@ -40,6 +40,30 @@ static void check_job_state(struct span line)
 	CHECK(memcmp(&state, &again, sizeof(state)) == 0);
 }
 
+/* Whatever two records say, they can be merged and judged, and the result can be stored. */
+static void check_records(struct span lines)
+{
+	struct job_state merged = {.name = "a"}, state;
+	char written[JOB_LINE_MAX];
+
+	while (lines.len > 0) {
+		if (!job_state_parse_shared(span_take_until(&lines, '\n'), &state))
+			continue;
+		CHECK(name_valid(span_of(state.name)));
+		job_record_merge(&merged.record, &state.record, INT64_C(1800000000000));
+		for (int is_held = 0; is_held < 2; is_held++) {
+			const struct job_verdict verdict =
+				job_record_judge(&merged.record, is_held, INT64_C(1800000000000));
+
+			CHECK(verdict.warning_ms >= 0 && verdict.warning_ms <= verdict.critical_ms);
+		}
+		CHECK(job_state_parse_shared(
+			(struct span){written, job_state_format_shared(&merged, written) - 1},
+			&state));
+		CHECK(memcmp(&state, &merged, sizeof(state)) == 0);
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *announced = strndup((const char *)data, size);
@@ -56,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	shared_entries_deinit(&entries);
 	CHECK(shared_success_parse((struct span){(const char *)data, size}).age_ms >= 0);
 	check_job_state((struct span){(const char *)data, size});
+	check_records((struct span){(const char *)data, size});
 	free(announced);
 	return 0;
 }

@@ -502,8 +502,9 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 		[VERB_DAEMON] = {" status", 0},
 		[VERB_GOODBYE] = {"", GIVEN(WAIT) | GIVEN(RELEASE)},
 		[VERB_DRAIN] = {" start", GIVEN(TTL)},
-		[VERB_SCHEDULE] = {" a 1,2,3", 0},
+		[VERB_SCHEDULE] = {" a 1,2,3", GIVEN(LATE)},
 		[VERB_FORGET] = {" a", 0},
+		[VERB_JOBS] = {" a", 0},
 	};
 
 	for (int verb = 0; verb < N_VERBS; verb++) {

@@ -66,6 +66,7 @@ RULES = {
     "see_its_refusals": EVERYBODY,
     "see_the_command_of_a_refused_job": {HOLDER, ROOT},
     "set_its_schedule": EVERYBODY,
+    "see_its_job": EVERYBODY,
     "forget_its_job": EVERYBODY,
     "see_the_command_of_a_kept_place": {HOLDER, ROOT},
     "see_the_command_in_the_shared_history": NOBODY,
@@ -253,6 +254,10 @@ class Attempt(contextlib.ExitStack):
 
     def set_its_schedule(self) -> bool:
         return self.may("SCHEDULE", TICKS)
+
+    def see_its_job(self) -> bool:
+        self.holder.ok(f"SCHEDULE {self.name} {TICKS}")
+        return self.sees(self.name, "JOBS")
 
     def forget_its_job(self) -> bool:
         self.holder.ok(f"SCHEDULE {self.name} {TICKS}")

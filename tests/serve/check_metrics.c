@@ -447,6 +447,11 @@ START_TEST(thousands_of_locks_are_counted_within_a_moment)
 }
 END_TEST
 
+static bool is_about_section(const char *sample)
+{
+	return strstr(sample, "{mutex=") && !strstr(sample, ",scope=");
+}
+
 START_TEST(stats_report_the_same_numbers)
 {
 	char *lock = acquire(client, "a");
@@ -461,12 +466,12 @@ START_TEST(stats_report_the_same_numbers)
 	expect(client, "ERR already_locked *");
 	scrape();
 	check_form();
-	say(client, "STATS");
+	say(client, "STATS jobs=yes");
 	while (strncmp(line = hear(client), "ITEM ", 5) == 0) {
 		size_t len = strcspn(line + 5, " ");
 
-		/* Not every user may know of all mutexes. */
-		while (n < n_samples && strstr(samples[n], "{mutex="))
+		/* Not every user may know of all sections. */
+		while (n < n_samples && is_about_section(samples[n]))
 			n++;
 		ck_assert_int_lt(n, n_samples);
 		ck_assert_msg(strlen(samples[n]) == len && strncmp(samples[n], line + 5, len) == 0,
@@ -481,7 +486,7 @@ START_TEST(stats_report_the_same_numbers)
 		}
 		n++;
 	}
-	while (n < n_samples && strstr(samples[n], "{mutex="))
+	while (n < n_samples && is_about_section(samples[n]))
 		n++;
 	ck_assert_int_eq(n, n_samples);
 	ck_assert_int_gt(n_told, 20);
@@ -908,12 +913,14 @@ static bool is_metric(const char *name, size_t len)
 	return false;
 }
 
-/* Only a job that was scheduled and then forgotten has all metrics. */
+/* A scheduled job and a forgotten one have all metrics between them. */
 static void add_job(void)
 {
 	say(client, "SCHEDULE a 1000,2000,3000");
 	expect(client, "OK");
 	say(client, "FORGET a");
+	expect(client, "OK");
+	say(client, "SCHEDULE fam-1 1000,2000,3000");
 	expect(client, "OK");
 }
 

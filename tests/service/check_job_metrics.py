@@ -50,6 +50,7 @@ class JobMetrics(JobsCase):
         times = self.times(daemon)
         self.assert_about(times.pop("running_since"), "2037-01-05 03:00")
         start_s, end_s = unix_s("2037-01-05 03:00"), unix_s("2037-01-05 04:00")
+        self.assertEqual((times.pop("warning"), times.pop("critical")), (end_s + 1800, end_s + 1800))
         self.assertEqual(
             times,
             {"last_success": 0, "last_failure": 0, "period_start": start_s, "period_end": end_s, "deadline": end_s},
@@ -164,7 +165,25 @@ class JobMetrics(JobsCase):
         daemon.until_it_logs("reloaded")
         self.assertEqual(self.names(daemon), {"payroll"})
         self.assertNotIn("merger", self.page(daemon))
-        self.assertNotIn("payroll", self.at(daemon, "stats").stdout)
+        self.assertIn("payroll", self.at(daemon, "stats").stdout)
+        self.require_root()
+        with Connection(daemon.path, 4002) as stranger:
+            for request in "STATS jobs=yes", "JOBS":
+                stranger.ok(request)
+                self.assertNotRegex(" ".join(stranger.items), "payroll|merger")
+
+    def test_stats_has_the_metrics_of_jobs(self) -> None:
+        daemon = self.host()
+        name = "é " * 80 + "x"
+        self.at(daemon, "run", "--once-per", "day", name, "--", "true")
+        self.run_job(daemon)
+        stats = json.loads(self.at(daemon, "stats", "--json").stdout)
+        expected = {key: value for key, value in self.scrape(daemon).items() if 'mutex="a"' in key}
+        self.assertEqual({key: stats[key] for key in expected}, expected)
+        self.assertEqual(sum('mutex="%C3%A9%20' in key and key.endswith('"}') for key in stats), len(expected))
+
+    def test_leader_on_a_pattern_gets_a_warning(self) -> None:
+        self.host(settings=own_section("shard-*", "leader = yes")).until_it_logs("a section of its own")
 
     def test_too_many_jobs_are_counted_and_spare_other_users(self) -> None:
         self.require_root()
@@ -185,7 +204,7 @@ class JobMetrics(JobsCase):
         def scope(daemon: Any) -> str:
             with Connection(daemon.path) as client:
                 client.ok(f"SCHEDULE a {TICKS}")
-            return str(re.findall(r'scope="(.*)"', self.page(daemon))[0])
+            return str(re.findall(r'scope="(.*?)"', self.page(daemon))[0])
 
         shared = scope(self.host())
         self.assertEqual(scope(self.host(settings=own_section("a"))), shared)
@@ -195,7 +214,7 @@ class JobMetrics(JobsCase):
         self.assertNotIn(key_of("a"), shared)
 
     def test_forget_refuses_a_name_that_is_no_job(self) -> None:
-        self.assertIn("knows no such job", self.at(self.host(), "forget", "a", status=70).stderr)
+        self.assertIn("no such job", self.at(self.host(), "forget", "a", status=70).stderr)
 
     def test_scheduled_job_runs_with_the_last_release_which_opens_this_history(self) -> None:
         daemon = self.host()

@@ -19,6 +19,7 @@ store_tests = \
 	tests/store/check_liar \
 	tests/store/check_link \
 	tests/store/check_pipeline \
+	tests/store/check_records \
 	tests/store/check_redis \
 	tests/store/check_refusals \
 	tests/store/check_replicas \
@@ -51,6 +52,7 @@ tests_store_check_census_LDADD = $(store_fixture_libs)
 tests_store_check_liar_LDADD = $(store_fixture_libs)
 tests_store_check_link_LDADD = $(store_fixture_libs)
 tests_store_check_pipeline_LDADD = $(store_fixture_libs)
+tests_store_check_records_LDADD = daemon/history/libhistory.a $(store_fixture_libs)
 tests_store_check_redis_LDADD = $(store_fixture_libs)
 tests_store_check_server_LDADD = $(store_fixture_libs)
 tests_store_check_stale_LDADD = $(store_fixture_libs)

@@ -31,7 +31,7 @@ SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "GOODBYE", "RESUME"
 # What the Node.js client leaves to its request(), on purpose.
 NOT_IN_NODE = {"owner", "keep", "ticket", "BREAK", "DEQUEUE", "STATS", "WAIT"}
 # Verbs that only the C library has, for the command.
-ONLY_IN_C = {"DRAIN", "SCHEDULE", "FORGET"}
+ONLY_IN_C = {"DRAIN", "SCHEDULE", "FORGET", "JOBS"}
 # The members of replies that have other names, apart from _ms after a time: the field of struct redmutex_info, the
 # key in --json, and the attribute in Python and Node.js.
 OTHER_MEMBER_NAMES = {

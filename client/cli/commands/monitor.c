@@ -254,7 +254,7 @@ static int stats_main(struct invocation *inv)
 
 	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
 	connection_open_checked(&inv->conn);
-	error = redmutex_stats(inv->conn.rm, json ? json_metric : print_metric, &begun);
+	error = redmutex_stats_with_jobs(inv->conn.rm, json ? json_metric : print_metric, &begun);
 	if (error == 0 && json)
 		puts(begun ? "}" : "{}");
 	return error;

@@ -304,8 +304,9 @@ bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal
 {
 	bool is_held;
 
-	redmutex_set_job_schedule(run->conn->rm, wait->name, run->period.start_s * 1000,
-				  run->period.end_s * 1000, run->next_period.end_s * 1000);
+	redmutex_set_job_timing(run->conn->rm, wait->name, run->period.start_s * 1000,
+				run->period.end_s * 1000, run->next_period.end_s * 1000,
+				run->schedule.is_cron, 0);
 	is_held = await_timely_grant(run, wait, signals);
 	if (!is_held && strstr(wait->exchange.text, PROTO_TEXT_UNKNOWN_OPTION) != NULL) {
 		run->options.acquire.longest_ms = 0; /* the daemon of 1.2.0 waits out all marks */

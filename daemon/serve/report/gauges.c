@@ -28,8 +28,10 @@ static void begin(struct server *server)
 	gauges_stop(server);
 	server->report.gauges.next = (struct gauges){0};
 	for (size_t i = 0; i < table_n_sections(server->table); i++)
-		section_at(server, i)->next_gauges = (struct section_gauges){
-			.held_since_us = CLOCK_NEVER, .waiting_since_us = CLOCK_NEVER};
+		section_at(server, i)->next_gauges =
+			(struct section_gauges){.held_since_us = CLOCK_NEVER,
+						.intact_since_us = CLOCK_NEVER,
+						.waiting_since_us = CLOCK_NEVER};
 	table_cursor_open(server->table, &server->report.gauges.cursor);
 	server->report.gauges.is_counting = true;
 }
@@ -46,6 +48,13 @@ static void finish(struct server *server)
 		section_at(server, i)->gauges = section_at(server, i)->next_gauges;
 }
 
+static void note_age(struct section_gauges *section, const struct lock *lock)
+{
+	section->held_since_us = min_i64(section->held_since_us, lock->granted_us);
+	if (!lock_is_reported_lost(lock))
+		section->intact_since_us = min_i64(section->intact_since_us, lock->granted_us);
+}
+
 static void count_locks(struct gauges *gauges, struct section_gauges *section,
 			const struct mutex *mutex)
 {
@@ -55,13 +64,13 @@ static void count_locks(struct gauges *gauges, struct section_gauges *section,
 	if (lock && lock->shared) {
 		gauges->held += mutex_n_locks(mutex);
 		gauges->shared_holders += mutex_n_locks(mutex);
-		section->held_since_us = min_i64(section->held_since_us, lock->granted_us);
+		note_age(section, lock);
 		return;
 	}
 	for (; lock; lock = mutex_next_lock(mutex, lock)) {
 		gauges->held++;
 		gauges->slots_taken += lock->slot_no > 0 ? lock_n_slots(lock) : 0;
-		section->held_since_us = min_i64(section->held_since_us, lock->granted_us);
+		note_age(section, lock);
 	}
 }
 

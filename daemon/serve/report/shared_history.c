@@ -56,7 +56,7 @@ int shared_history_compare(const struct section *a, const struct section *b)
 {
 	if (a->store != b->store)
 		return (uintptr_t)a->store < (uintptr_t)b->store ? -1 : 1;
-	return strcmp(stem_of(a), stem_of(b));
+	return strcmp(stem_of(a) ? stem_of(a) : "", stem_of(b) ? stem_of(b) : "");
 }
 
 struct key_set *shared_history_key(const struct section *section, enum shared_history_part part)
@@ -65,6 +65,7 @@ struct key_set *shared_history_key(const struct section *section, enum shared_hi
 		[SHARED_HISTORY_JOBS] = "jobs",
 		[SHARED_HISTORY_LOCKS] = "locks",
 		[SHARED_HISTORY_SUCCESSES] = "successes",
+		[SHARED_HISTORY_RECORDS] = "records",
 	};
 	char *name = xasprintf("%s:%s", stem_of(section), suffixes[part]);
 	struct key_set *key = key_set_new_at((struct section *)section, name, 1);
@@ -171,7 +172,10 @@ static void send_queued(struct shared_history *log)
 		batch->number = ++log->n_sent;
 		batch->history.added = batch->lines;
 		batch->history.is_successes = batch->part == SHARED_HISTORY_SUCCESSES;
-		batch->history.now_ms = server_now_us(log->server) / MS_US;
+		batch->history.is_records = batch->part == SHARED_HISTORY_RECORDS;
+		batch->history.now_ms = batch->history.is_records
+						? history_now_ms()
+						: server_now_us(log->server) / MS_US;
 		batch->op = (struct store_op){
 			.verb = STORE_HISTORY,
 			.key = batch->key->keys,
@@ -235,6 +239,16 @@ void shared_history_add_success(struct shared_history *log, const struct section
 	queue_line(log, section, SHARED_HISTORY_SUCCESSES, line, strlen(line));
 	free(line);
 	free(encoded);
+}
+
+void shared_history_add_record(struct shared_history *log, const struct section *section,
+			       const struct job_state *job)
+{
+	char line[JOB_LINE_MAX];
+
+	if (stem_of(section))
+		queue_line(log, section, SHARED_HISTORY_RECORDS, line,
+			   job_state_format_shared(job, line));
 }
 
 void shared_history_flush(struct shared_history *log)

@@ -10,7 +10,12 @@
 #include "serve/state.h"
 
 /* Each key pattern has a key for each part, so that the locks of libraries cannot displace jobs. */
-enum shared_history_part { SHARED_HISTORY_JOBS, SHARED_HISTORY_LOCKS, SHARED_HISTORY_SUCCESSES };
+enum shared_history_part {
+	SHARED_HISTORY_JOBS,
+	SHARED_HISTORY_LOCKS,
+	SHARED_HISTORY_SUCCESSES,
+	SHARED_HISTORY_RECORDS,
+};
 
 [[nodiscard]] struct shared_history *shared_history_new(struct server *server);
 /* Drops the lines that are not sent yet. Call it after the stores are closed. */
@@ -18,7 +23,7 @@ void shared_history_free(struct shared_history *log);
 
 static inline bool shared_history_covers(const struct section *section)
 {
-	return ((const struct section_access *)section->access)->history_stem != NULL;
+	return ((const struct section_access *)section->access)->shares_history;
 }
 
 /* Orders sections that have a shared history, as for qsort(3). Return: 0 if it is the same one. */
@@ -34,6 +39,9 @@ void shared_history_add(struct shared_history *log, const struct section *sectio
 /* Queues the success of a job. @ended_us: from server_now_us() */
 void shared_history_add_success(struct shared_history *log, const struct section *section,
 				const char *name, int64_t ended_us);
+/* Queues the record of a job. The section need not share its history. */
+void shared_history_add_record(struct shared_history *log, const struct section *section,
+			       const struct job_state *job);
 /* Sends all queued lines without the usual pause. */
 void shared_history_flush(struct shared_history *log);
 /* True while lines are due or on their way. Lines that wait for a retry don't count. */

@@ -7,7 +7,9 @@
 #include "core/lock_request.h"
 #include "proto/proto.h"
 
+struct job_query;
 struct server;
+struct session;
 
 /* Receives the metrics. The units are seconds and bytes. Only names of counters end in _total. */
 struct stats_reader {
@@ -16,8 +18,12 @@ struct stats_reader {
 	/* @name: with labels, as Prometheus writes it */
 	void (*number)(void *arg, const char *name, const char *value);
 	void *arg;
-	/* Also pass the metrics of sections and jobs. Only their labels can have spaces. */
-	bool wants_sections;
+	/*
+	 * The client of a STATS; NULL: the metrics port. A client gets no metrics of sections, only
+	 * the names that it may use, and no spaces.
+	 */
+	struct session *session;
+	const struct job_query *jobs; /* NULL: leave out the metrics of jobs and leaders */
 };
 
 /* Passes all metrics to the reader. Return: how many numbers they have. */

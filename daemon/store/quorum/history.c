@@ -91,6 +91,7 @@ void quorum_history(struct quorum *quorum, struct store_op *op)
 			.name = broadcast->name,
 			.added = broadcast->added,
 			.is_successes = op->history->is_successes,
+			.is_records = op->history->is_records,
 			.now_ms = op->history->now_ms,
 		};
 		copy->op = (struct store_op){
