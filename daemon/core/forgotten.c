@@ -96,7 +96,8 @@ void forgotten_fill_renewal(struct slot *slot, struct task *task)
 		return;
 	task->op.extend.restores = true;
 	task->op.fence.floor = slot->claim.fence;
-	task->op.announce = task->announce = slot->announce ? xstrdup(slot->announce) : NULL;
+	task->announce = slot->announce ? xasprintf("lost=yes %s", slot->announce) : NULL;
+	task->op.announce = task->announce;
 	/* Unlike other renewals, this one can store the value again if it arrives late. */
 	slot->claim.unsettled = true;
 	slot->claim.unsettled_since_us = mutex_now_us(slot->mutex);

@@ -322,15 +322,15 @@ static bool is_in_range(enum member member, struct span value)
 }
 
 /*
- * Copies host=, pid=, user=, owner=, comm=, note=, held= and silent= from the text in which another
- * daemon describes a client. Other members are dropped, since that text is not trusted.
+ * Copies host=, pid=, user=, owner=, comm=, note=, held=, lost= and silent= from the text in which
+ * another daemon describes a client. Other members are dropped, since that text is not trusted.
  */
 static void write_announced(struct reply_writer *w, struct span line)
 {
 	bool is_wanted[N_MEMBERS] = {
 		[MEMBER_HOST] = true, [MEMBER_PID] = true,   [MEMBER_USER] = true,
 		[MEMBER_NOTE] = true, [MEMBER_HELD] = true,  [MEMBER_SILENT] = true,
-		[MEMBER_COMM] = true, [MEMBER_OWNER] = true,
+		[MEMBER_COMM] = true, [MEMBER_OWNER] = true, [MEMBER_LOST] = true,
 	};
 	struct span word;
 	char value[PROTO_NOTE_MAX + 1];
