@@ -101,7 +101,6 @@ bool process_read(pid_t pid, struct process *process)
 		/* A process whose first thread has ended is a zombie while other threads run. */
 		.ended = (rest[2] == 'Z' || rest[2] == 'X') && fields[THREADS] <= 1,
 		.busy = rest[2] == 'R' || rest[2] == 'D',
-		.stopped = rest[2] == 'T',
 		.killed = (fields[FLAGS] & FLAG_SIGNALED) != 0 ||
 			  has_signal(fields[PENDING], SIGKILL),
 		.ignored_signals = fields[IGNORED],

@@ -17,7 +17,6 @@ struct process {
 	bool exiting; /* it has begun to exit */
 	bool ended;   /* a zombie: ended, but not reaped yet */
 	bool busy;    /* it runs, or waits for a processor or a disk */
-	bool stopped;
 	bool has_terminal;
 	bool killed; /* a signal has ended it, or is about to */
 	unsigned long long ignored_signals, caught_signals; /* a blocked signal counts as caught */

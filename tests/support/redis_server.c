@@ -160,7 +160,7 @@ static bool server_is_stopped(const struct redis_server *server)
 {
 	struct process process;
 
-	return process_read(server->pid, &process) && process.stopped;
+	return process_read(server->pid, &process) && process.state == 'T';
 }
 
 /* Return: whether the process has ended. */
