@@ -37,6 +37,7 @@ bench_library_cost_LDFLAGS = $(AM_LDFLAGS) -no-install
 
 EXTRA_DIST += \
 	bench/application \
+	bench/background-job \
 	bench/bystander-latency \
 	bench/chart \
 	bench/command-overhead \

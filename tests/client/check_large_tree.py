@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""A command with thousands of processes is killed before its lease ends."""
+"""A command with many processes is cheap to watch, and is killed before its lease ends."""
 
+import re
 import resource
 import subprocess
 import unittest
 from pathlib import Path
 
-from world import BUILD, WAIT_S, Daemon
+from world import BUILD, WAIT_S, Daemon, until
 
 PROCESSES = 4000
 REDMUTEX = f"{BUILD}/client/redmutex"
@@ -47,3 +48,26 @@ class LargeTree(unittest.TestCase):
         if not (directory / "complete").exists():
             self.skipTest(f"this machine did not start {PROCESSES} processes within the lease")
         self.assertFalse((directory / "overlap").exists())
+
+    def test_background_processes_are_searched_once_for_each_wake_up(self) -> None:
+        def count(name: str, file: str) -> int:
+            return int(re.findall(rf"^{name}:\s*(\d+)", Path(f"/proc/{guard}/{file}").read_text(), re.MULTILINE)[0])
+
+        def n_sleeps() -> int:
+            return count("voluntary_ctxt_switches", "status")
+
+        if not Path("/proc/self/io").exists() or not Path("/proc/thread-self/children").exists():
+            self.skipTest("this kernel counts no reads, or lists no children")
+        daemon = Daemon("[mutex m]\nurl = local:\n")
+        self.addCleanup(daemon.end)
+        script = "exec 9<&0; for i in $(seq 100); do read -r line <&9 & done; echo $PPID"
+        run = [REDMUTEX, "-s", daemon.path, "run", "--quiet", "m", "sh", "-c", script]
+        with subprocess.Popen(run, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as job:
+            assert job.stdout is not None
+            guard = int(job.stdout.readline())
+            job.wait(WAIT_S)
+            first_sleep, first_read = n_sleeps(), count("syscr", "io")
+            until("six searches", lambda: n_sleeps() >= first_sleep + 6)
+            n_reads = count("syscr", "io") - first_read
+            # A search reads the status and the children of each process. One may be under way.
+            self.assertLess(n_reads / (n_sleeps() - first_sleep + 1), 100 * 3)

@@ -204,6 +204,19 @@ size_t tree_find(const struct process **processes)
 	return living_members(processes);
 }
 
+bool tree_is_empty(void)
+{
+	const pid_t self = getpid();
+	struct process now;
+
+	/* One child from the last search settles it, however many processes there are. */
+	for (const struct process *process = members; process < members + n_members; process++)
+		if (process->parent == self && !is_left(process->pid) &&
+		    process_read(process->pid, &now) && now.parent == self && !now.ended)
+			return false;
+	return tree_find(NULL) == 0;
+}
+
 static void leave(struct exempt process)
 {
 	if (process.pid <= 0 || n_left == LEFT_MAX)
@@ -266,19 +279,21 @@ static void leave_as_detached(pid_t pid)
 	leave((struct exempt){.pid = pid, .is_detached = true});
 }
 
-static void leave_if_detached(const struct process *process)
+/* @parent: the parent from the previous call, which siblings need not read again; or all zeros */
+static void leave_if_detached(const struct process *process, struct process *parent)
 {
 	static bool had_terminal; /* background work outlives its terminal */
-	struct process guard;
 
-	/* The guard of an inner `redmutex run` adopts processes, too. */
-	if (!process_read(process->parent, &guard) || (guard.pid != getpid() && !guard.is_guard))
+	if (parent->pid != process->parent && !process_read(process->parent, parent))
 		return;
-	had_terminal |= guard.has_terminal;
-	guard.has_terminal = had_terminal;
-	if (process_is_under_nohup(process, &guard))
+	/* The guard of an inner `redmutex run` adopts processes, too. */
+	if (!parent->is_guard && parent->pid != getpid())
+		return;
+	had_terminal |= parent->has_terminal;
+	parent->has_terminal = had_terminal;
+	if (process_is_under_nohup(process, parent))
 		leave_as_detached(process->pid);
-	else if (process_is_detached(process, &guard) && !parents_was_abandoned(process))
+	else if (process_is_detached(process, parent) && !parents_was_abandoned(process))
 		leave((struct exempt){
 			.pid = process->pid,
 			.is_detached = true,
@@ -343,13 +358,15 @@ static bool is_orphan_of_signal(const struct process *process, enum tree_look lo
 
 void tree_leave_detached(pid_t command, enum tree_look look)
 {
+	struct process parent = {0};
+
 	if (look == TREE_CHILDREN)
 		settled = tree_tick_ago(DETACH_MS);
 	search(look != TREE_CHILDREN);
 	for (const struct process *process = members; process < members + n_members; process++)
 		if (process->pid != command && !process->killed &&
 		    !is_orphan_of_signal(process, look))
-			leave_if_detached(process);
+			leave_if_detached(process, &parent);
 	if (reclaim_interrupted_steps() || has_failed)
 		leave_servers(command, has_failed ? IN_JOB : IN_INTERRUPTED_SESSIONS);
 }

@@ -57,6 +57,8 @@ size_t tree_find_detached(struct process *first);
  * Return: how many there are.
  */
 size_t tree_find(const struct process **processes);
+/* tree_is_empty - true if tree_find() would find nothing. Usually much cheaper. */
+bool tree_is_empty(void);
 /*
  * tree_signal - send a signal to all processes that tree_find() finds. Return: how many there were.
  *
