@@ -319,10 +319,9 @@ class Trial(RecipeCase):
 class BackgroundJob(RecipeCase):
     recipe = recipes.RECIPES["application_cron"]
 
-    def test_job_that_ends_in_an_ampersand_hides_its_failure(self) -> None:
-        self.shell(recipes.substitute(self.recipe.script, "work'", "false'"), 1)
-        self.shell(recipes.substitute(self.recipe.script, "work'", "false &'"))
-        self.assertEqual(self.shell(self.recipe.script), "")
+    def test_job_that_ends_in_an_ampersand_reports_its_failure(self) -> None:
+        self.shell(recipes.substitute(self.recipe.script, "work'", "false &'"), 1)
+        self.finish(self.working())
 
 
 class Boot(RecipeCase):

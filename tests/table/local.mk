@@ -12,6 +12,7 @@ tests_table_worker_LDADD = $(client_libs)
 TESTS += \
 	tests/table/check_across.py \
 	tests/table/check_after_work.py \
+	tests/table/check_background.py \
 	tests/table/check_backlog.py \
 	tests/table/check_data.py \
 	tests/table/check_goodbye.py \
