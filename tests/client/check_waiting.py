@@ -190,8 +190,9 @@ def a_loss_before_the_start_stops_no_command(daemon: Daemon) -> None:
         job.end(status)
 
 
-def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
-    job = Job(daemon, "redmutex run m sh -c 'exec 9<&0; echo $PPID >guard; cat <&9 &' && echo ended", fed=True)
+def work_in_the_background_can_ignore_a_loss(daemon: Daemon) -> None:
+    script = "exec 9<&0; echo $PPID >guard; cat <&9 &"
+    job = Job(daemon, f"redmutex run --on-lost=ignore m sh -c '{script}' && echo ended", fed=True)
     job.says("redmutex: 'm' stays locked until .*\n")
     job.says("ended\n")
     guard = Path("/proc", Path(daemon.directory, "guard").read_text().strip(), "exe")
@@ -287,7 +288,7 @@ CASES = (
     a_loss_that_is_ignored_is_told,
     an_expiry_that_is_ignored_is_told_once,
     a_loss_before_the_start_stops_no_command,
-    work_in_the_background_outlives_a_loss,
+    work_in_the_background_can_ignore_a_loss,
     a_detached_process_that_is_left_behind_is_reported,
     an_interrupt_ends_the_sessions_that_children_waits_for,
     a_pause_of_the_daemon_is_waited_for,

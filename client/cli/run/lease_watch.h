@@ -15,9 +15,10 @@ struct lease_watch {
 	const struct run *run;
 	const struct lock_wait *wait;
 
-	bool is_lost;	 /* the guard has dealt with the end of this lock */
-	int64_t due_us;	 /* when lease_watch_check() has something to do */
-	int64_t left_ms; /* of the lease, at the last check */
+	bool is_lost;	  /* the guard has dealt with the end of this lock */
+	bool has_run_out; /* that end is the end of its lease */
+	int64_t due_us;	  /* when lease_watch_check() has something to do */
+	int64_t left_ms;  /* of the lease, at the last check */
 
 	bool is_asking; /* a query is unanswered */
 	int64_t asked_us,
@@ -36,6 +37,8 @@ struct lease_watch {
  */
 bool lease_watch_check(struct lease_watch *watch);
 
+/* lease_watch_is_renewed - false if the lease is a time limit */
+bool lease_watch_is_renewed(const struct lease_watch *watch);
 /* lease_watch_reason - why the command has to stop, to follow the lock's name */
 const char *lease_watch_reason(const struct lease_watch *watch);
 /* lease_watch_details - the end of that message: its cause and a hint, as far as they are known */
