@@ -25,6 +25,7 @@ daemon_redmutexd_SOURCES = \
 	daemon/process/idle_exit.c \
 	daemon/process/impersonate.c \
 	daemon/process/lifecycle.c \
+	daemon/process/new_sections.c \
 	daemon/process/program.c \
 	daemon/process/random.c \
 	daemon/process/reload.c \

@@ -42,6 +42,8 @@ struct conf_mutex {
 	char *key_text; /* as written, or its default */
 	char *key;	/* with {name} replaced, except in a family */
 	bool has_default_key;
+	bool has_own_key,
+		has_own_url; /* the section sets them itself, and not through [defaults] */
 	/* Does the section or [defaults] set these keys, even if only to their defaults? */
 	bool sets_lease; /* expiration_in_seconds or host_timeout_seconds */
 	bool sets_wait_replicas;

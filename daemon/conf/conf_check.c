@@ -275,6 +275,8 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 	mutex->sets_lease = is_set(load, section, "expiration_in_seconds") ||
 			    is_set(load, section, "host_timeout_seconds");
 	mutex->sets_wait_replicas = is_set(load, section, "wait_replicas");
+	mutex->has_own_key = conf_given_find(section, "key")->text;
+	mutex->has_own_url = conf_given_find(section, "url")->text;
 	take_name(load, section);
 	check_key(load, section);
 	check_hold(load, section);

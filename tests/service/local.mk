@@ -14,6 +14,7 @@ TESTS += \
 	tests/service/check_log.py \
 	tests/service/check_loss.py \
 	tests/service/check_max_age.py \
+	tests/service/check_new_section.py \
 	tests/service/check_new_server.py \
 	tests/service/check_new_url.py \
 	tests/service/check_not_run.py \

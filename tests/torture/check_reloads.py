@@ -118,6 +118,13 @@ def change(sections: Sections, rng: random.Random) -> None:
             section[each] = rng.choice(KEYS[each])
 
 
+def keep_locks_in_place(sections: Sections, new: set[str]) -> None:
+    """Give new sections the url and key of [mutex *], unless they have their own. A reload demands that."""
+    place = {key: value for key, value in sections["mutex *"].items() if key in ("url", "key")}
+    for title in new:
+        sections[title] = {**place, **sections[title]}
+
+
 class Contest:
     """The clients of one lock. There is one more of them than may hold it."""
 
@@ -292,6 +299,7 @@ class RandomReloads(unittest.TestCase):
             draft = copy.deepcopy(sections)
             for _ in range(rng.choice([1, 1, 2, 5])):
                 change(draft, rng)
+            keep_locks_in_place(draft, {title for title in draft if title not in sections})
             self.write(daemon, draft)
             is_accepted = self.reload(daemon, control)
             if is_accepted:
