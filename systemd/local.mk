@@ -5,6 +5,7 @@ systemd_units = \
 	systemd/redmutexd.service \
 	systemd/redmutexd.socket
 systemd_snippets = \
+	systemd/mount.conf \
 	systemd/redmutexd.preset \
 	systemd/redmutexd.sysusers \
 	systemd/redmutexd.tmpfiles \
@@ -32,13 +33,15 @@ systemd/redmutexd.socket: $(srcdir)/systemd/redmutexd.socket.in
 if INSTALL_UNITS
 pkglibexec_SCRIPTS = systemd/service-hook
 systemdsystemunit_DATA = $(systemd_units) systemd/redmutex-jobs.target systemd/redmutexd-tunnel@.target
+mount_dir = $(systemdsystemunitdir)/mount.d
 preset_dir = $(systemdsystemunitdir)-preset
 wg_quick_dir = $(systemdsystemunitdir)/wg-quick@.service.d
 
 # The snippets are installed under the names that their directories expect.
 install-data-local:
 	$(MKDIR_P) $(DESTDIR)$(prefix)/lib/sysusers.d $(DESTDIR)$(prefix)/lib/tmpfiles.d $(DESTDIR)$(wg_quick_dir) \
-		$(DESTDIR)$(preset_dir)
+		$(DESTDIR)$(preset_dir) $(DESTDIR)$(mount_dir)
+	$(INSTALL_DATA) $(srcdir)/systemd/mount.conf $(DESTDIR)$(mount_dir)/redmutexd.conf
 	$(INSTALL_DATA) $(srcdir)/systemd/redmutexd.preset $(DESTDIR)$(preset_dir)/80-redmutexd.preset
 	$(INSTALL_DATA) $(srcdir)/systemd/redmutexd.sysusers \
 		$(DESTDIR)$(prefix)/lib/sysusers.d/redmutexd.conf
@@ -57,6 +60,7 @@ remove_units = \
 
 # Stop the service before its program is removed, unless it belongs to a Debian package.
 uninstall-local:
+	rm -f $(DESTDIR)$(mount_dir)/redmutexd.conf
 	rm -f $(DESTDIR)$(wg_quick_dir)/redmutexd.conf $(DESTDIR)$(preset_dir)/80-redmutexd.preset
 	@test -n "$(DESTDIR)" || test "$(systemdsystemunitdir)/redmutexd.service" != \
 		"`systemctl show --property=FragmentPath --value redmutexd.service 2>/dev/null`" || \

@@ -126,7 +126,7 @@ elif [ "$*" = install ]; then
 	packages+=,sudo,socat,python3,$(build_packages)
 else
 	# The packages of the daemon's libraries have other names in each release, but those of their headers don't.
-	packages+=,sudo,socat,python3,gcc,libc6-dev,libevent-dev,libhiredis-dev,libinih-dev
+	packages+=,sudo,socat,python3,gcc,libc6-dev,libevent-dev,libhiredis-dev,libinih-dev,libpam-systemd
 fi
 # Another list of packages is another root.
 image=$cache/$codename-$(echo "$packages" | cksum | cut -d' ' -f1).tar
@@ -204,6 +204,9 @@ else
 fi
 ldconfig -r "$root"
 rm -f "$root/etc/machine-id"
+# Only the part `job_needs` has login sessions.
+login_units=(dbus.socket dbus.service systemd-logind.service)
+systemctl --quiet --root="$root" mask "${login_units[@]}"
 mkdir -p "$root/etc/systemd/journald.conf.d"
 printf '[Journal]\nStorage=volatile\n' >"$root/etc/systemd/journald.conf.d/test.conf"
 
@@ -362,7 +365,7 @@ ok "booted"
 if [ $# = 0 ]; then
 	set -- service restart user url samples schedule boot
 	# The root for the packages has neither Python nor a compiler.
-	[ -n "${DEBS:-}" ] || set -- "$@" shutdown drain_unit rebooting
+	[ -n "${DEBS:-}" ] || set -- "$@" shutdown drain_unit job_needs rebooting
 fi
 for part; do
 	# shellcheck source=/dev/null
