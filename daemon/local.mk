@@ -21,6 +21,7 @@ daemon_redmutexd_SOURCES = \
 	daemon/main.c \
 	daemon/process/background.c \
 	daemon/process/clock.c \
+	daemon/process/core_dumps.c \
 	daemon/process/identity.c \
 	daemon/process/idle_exit.c \
 	daemon/process/impersonate.c \

@@ -15,6 +15,7 @@
 #include "common/url_control.h"
 #include "process/background.h"
 #include "process/clock.h"
+#include "process/core_dumps.h"
 #include "process/identity.h"
 #include "process/impersonate.h"
 #include "process/lifecycle.h"
@@ -281,6 +282,7 @@ static int start(struct program *program, const struct options *options)
 		if (options->user)
 			program->user_fd = singleton_take(options->background, &program->listen_fd);
 	}
+	core_dumps_init();
 	if (options->user && !options->conf_path && !choose_user_config(program))
 		return EX_CONFIG;
 	program->is_starting = true;

@@ -159,6 +159,8 @@ void conf_set_socket(struct conf *conf, const char *path, const char *state_file
  * sections of included files replace the key `include`.
  */
 void conf_dump(const struct conf *conf, FILE *out);
+/* True if a store has a password, in its url or in a file, or has tls_key. */
+bool conf_has_secrets(const struct conf *conf);
 /* Return: a line such as "3 sections; stores local:, redis://cache", to be freed. */
 [[nodiscard]] char *conf_summary(const struct conf *conf);
 /*

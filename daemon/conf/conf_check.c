@@ -509,3 +509,18 @@ bool conf_mutex_is_unusable(const struct conf_mutex *mutex)
 {
 	return urls_are_unusable(mutex->store.url);
 }
+
+bool conf_has_secrets(const struct conf *conf)
+{
+	const char *previous_url = ""; /* most sections have the same, which is parsed once */
+
+	for (size_t i = 0; i < conf->n_mutexes; i++) {
+		const struct store_settings *store = &conf->mutexes[i].store;
+
+		if (store->password_file || store->sentinel_password_file || store->tls_key ||
+		    (strcmp(store->url, previous_url) != 0 && url_has_password(store->url)))
+			return true;
+		previous_url = store->url;
+	}
+	return false;
+}

@@ -10,8 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -20,6 +18,7 @@
 #include "core/view.h"
 #include "process/background.h"
 #include "process/clock.h"
+#include "process/core_dumps.h"
 #include "process/random.h"
 #include "process/signals.h"
 #include "proto/basics.h"
@@ -400,8 +399,8 @@ int url_daemon_run(void)
 	if (!getcwd(daemon.start_directory, sizeof(daemon.start_directory)))
 		daemon.start_directory[0] = '\0';
 	background_detach();
-	if (setrlimit(RLIMIT_CORE, &(struct rlimit){0}) < 0 && prctl(PR_SET_DUMPABLE, 0) < 0)
-		log_warning("cannot turn off core files, which would contain the password");
+	core_dumps_init();
+	core_dumps_forbid(); /* any client may send a URL with a password */
 	log_set_level(LOG_LEVEL_WARNING);
 	log_serve();
 	signal_fd = open_signals();

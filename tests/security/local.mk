@@ -5,6 +5,7 @@ tests_security_connector_LDADD = $(client_libs)
 
 TESTS += \
 	tests/security/check_config_owner.py \
+	tests/security/check_core_dumps.py \
 	tests/security/check_descriptors.py \
 	tests/security/check_identity.py \
 	tests/security/check_lost_access.py \
