@@ -24,6 +24,7 @@ core_sources = \
 	daemon/core/listen.c \
 	daemon/core/lock_end.c \
 	daemon/core/margin.c \
+	daemon/core/mirror.c \
 	daemon/core/mutex.c \
 	daemon/core/nest.c \
 	daemon/core/next_action.c \

@@ -19,8 +19,9 @@ enum task_kind {
 	TASK_MARK_CHECK, /* looks for the mark of a success, for parked waiters */
 	TASK_EXTEND,
 	TASK_BREAK,
-	TASK_OFFER, /* see STORE_OFFER */
-	TASK_SERVE, /* serves the queue of hosts, or leaves it */
+	TASK_OFFER,  /* see STORE_OFFER */
+	TASK_SERVE,  /* serves the queue of hosts, or leaves it */
+	TASK_MIRROR, /* see mirror.h */
 };
 
 /* See removal_queue.h. */

@@ -24,6 +24,7 @@ TESTS += \
 	tests/service/check_plain_clients.py \
 	tests/service/check_plain_replicas.py \
 	tests/service/check_quorum_tries.py \
+	tests/service/check_reloaded_url.py \
 	tests/service/check_replica_outage.py \
 	tests/service/check_risks.py \
 	tests/service/check_schedule.py \
