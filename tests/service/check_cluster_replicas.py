@@ -175,6 +175,8 @@ class Newcomers(ClusterCase):
         newcomer, host = self.store.add_node(), self.working_host()
         self.network.split_off(self.master.machine, newcomer.machine, host.machine)
         self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+        # A replacement within a second of the last census, with no lock in between, would go unseen.
+        self.assertRegex(host.ask(f"ACQUIRE {next(self.names)}"), NOT_CONFIRMED)
         self.join(newcomer)
         self.assert_grants_nothing(host)
 

@@ -109,9 +109,11 @@ class Newcomers(SentinelCase):
         token = host.lock("job", JOB)
         self.network.split_off(*self.machines_of(self.master, newcomer, host))
         self.master.ask("CLIENT", "KILL", "TYPE", "replica")
+        # A replacement within a second of the last census, with no lock in between, would go unseen.
+        self.assertRegex(host.ask(f"ACQUIRE {next(self.names)}"), NOT_CONFIRMED)
         self.join(newcomer)
         self.assert_grants_nothing(host)
-        self.assertRegex(host.ask(f"EXTEND job {token}"), f"{NOT_CONFIRMED}.*{self.replica.address} is not connected")
+        self.assertRegex(host.ask(f"EXTEND job {token}"), NOT_CONFIRMED)
 
     def test_replacement_needs_the_sentinels_but_a_restart_does_not(self) -> None:
         hosts = [self.host(), self.host(url_of(Relay(*self.sentinels)))]

@@ -15,7 +15,8 @@ enum { PROBE_PAUSE_MS = 4000 };
 
 /*
  * The pause between two censuses, and the same for a plain server that never had a replica. A
- * replica that has just connected can miss the locks of one such pause.
+ * replica that has just connected can miss the locks of one such pause. So can one that is replaced
+ * within it, unless a lock fails in between.
  */
 constexpr int64_t CENSUS_US = SECOND_US;
 constexpr int64_t CENSUS_ALONE_US = 60 * SECOND_US;
