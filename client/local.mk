@@ -32,6 +32,7 @@ library_sources = \
 	client/lib/history.c \
 	client/lib/index.c \
 	client/lib/input.c \
+	client/lib/kept.c \
 	client/lib/lease.c \
 	client/lib/lifelines.c \
 	client/lib/loop.c \

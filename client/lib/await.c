@@ -5,6 +5,7 @@
 #include "client/lib/await.h"
 
 #include <poll.h>
+#include <stdio.h>
 #include <time.h>
 
 #include "client/lib/entry.h"
@@ -122,6 +123,22 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 	return wait->result.error < 0 ? rm_error_note(rm, wait->result.error, "%s", wait->text) : 0;
 }
 
+/*
+ * The release of a lost lock awaits no reply. If its daemon has gone, the next one keeps that lock
+ * until this connection reads, and closes its proof. Keeps the text of the last error.
+ * Return: as rm_read().
+ */
+static bool notice_disconnection(struct redmutex *rm)
+{
+	char text[RM_TEXT_SIZE];
+
+	snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
+	if (!rm_read(rm))
+		return false;
+	rm_error_note(rm, 0, "%s", text);
+	return true;
+}
+
 int rm_submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id)
 {
 	struct rm_call *call;
@@ -130,6 +147,8 @@ int rm_submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id)
 	if (error < 0)
 		return error;
 	error = rm_start(rm, ask, &call);
+	if (error == REDMUTEX_EUNLOCK_FAIL && ask->wait != NULL && rm->out_broken)
+		ask->wait->gone = !notice_disconnection(rm);
 	if (error == 0 && id != NULL)
 		*id = call->id;
 	if (error == 0 && ask->wait != NULL)

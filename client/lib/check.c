@@ -16,6 +16,7 @@
 #include "client/lib/input.h"
 #include "client/lib/lease.h"
 #include "client/lib/login.h"
+#include "client/lib/request.h"
 #include "client/lib/system.h"
 #include "client/lib/threads.h"
 #include "client/lib/watch.h"
@@ -247,6 +248,8 @@ static int check(struct redmutex *rm, const char *token, enum purpose purpose, i
 				      "the lock is not held by this connection");
 	else if (lease != NULL && (error = find_pending_loss(rm, lease)) < 0)
 		lease->reported = true;
+	if (error < 0)
+		rm_release_after_report(rm, token);
 	rm_leave(rm);
 	if (left_ms != NULL && error == 0)
 		*left_ms = left;

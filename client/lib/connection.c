@@ -317,6 +317,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	TAILQ_INIT(&rm->unsent);
 	TAILQ_INIT(&rm->held);
 	TAILQ_INIT(&rm->lost);
+	rm->slow_stop_us = INT64_MAX;
 	TAILQ_INIT(&rm->sent);
 	rm->pid = getpid();
 	rm->on_warning = on_warning;

@@ -19,6 +19,7 @@
 
 void rm_drop_output(struct redmutex *rm)
 {
+	rm->has_promised = false;
 	rm->out_len = 0;
 	rm_close_fd(&rm->pidfd);
 }

@@ -27,9 +27,16 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 
 /*
  * Call it when the work under a lost lock has ended. A daemon that stops, and a URL daemon that is
- * killed, leave the lock in its store. Then this sends a RELEASE, whose reply is dropped.
+ * killed, leave the lock in its store; see also kept.h. Then this sends a RELEASE, whose reply is
+ * dropped.
  */
 void rm_release_if_kept(struct redmutex *rm, const char *token);
+
+/* The same for each lock of rm_kept_give_up(). */
+void rm_release_given_up(struct redmutex *rm);
+
+/* The same for a lock whose loss a call is about to report, unless a block or job holds it. */
+void rm_release_after_report(struct redmutex *rm, const char *token);
 
 /* Sends CANCEL for a call, or marks an unsent one as cancelled. */
 int rm_call_cancel(struct redmutex *rm, struct rm_call *call);

@@ -82,7 +82,6 @@ static int simple_connect(struct redmutex_simple *simple, int64_t wait_ms)
 		simple->rm->reconnect_ms = RESTART_WAIT_MS;
 		rm_resume_init(simple->rm, 0);
 	}
-	simple->rm->outlasts_loss = true;
 	redmutex_warnings(simple->rm, rm_warning_print, NULL);
 	return 0;
 }
@@ -104,7 +103,7 @@ static int simple_acquire(struct redmutex_simple *simple, int64_t wait_ms)
 		redmutex_release_nowait(simple->rm, simple->name, last_lost.token);
 		last_lost.pid = 0;
 	}
-	return redmutex_acquire(simple->rm, simple->name, &options, &simple->lock);
+	return rm_acquire_for_work(simple->rm, simple->name, &options, &simple->lock);
 }
 
 int redmutex_simple_lock(redmutex_simple_t **lock, const char *name, int64_t wait_ms)

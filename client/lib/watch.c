@@ -12,6 +12,7 @@
 
 #include "client/lib/watch.h"
 
+#include "client/lib/kept.h"
 #include "client/lib/lease.h"
 #include "client/lib/output.h"
 #include "client/lib/request.h"
@@ -87,6 +88,7 @@ void rm_leases_due(struct redmutex *rm)
 			rm_lease_warn_by_clock(rm, lease, now_us);
 		}
 	}
+	rm_kept_warn(rm);
 }
 
 bool rm_leases_in_doubt(const struct redmutex *rm)

@@ -119,6 +119,8 @@ static void expect(struct state *state, const char *step)
 			send_bytes(state, refusal, sizeof(refusal) - 1);
 			continue;
 		}
+		if (strcmp(line, "@outlast HELLO outlast=yes") == 0) /* its reply is ignored */
+			continue;
 		if (strcmp(line, "@hello HELLO protocol=1") != 0 || strstr(step, "HELLO") != NULL)
 			break;
 		send_bytes(state, hello, strlen(hello));
