@@ -35,7 +35,7 @@ class ProcessState:
         self.first_blocks: dict[Hashable, LockState] = {}  # by LockState.key
         self.other_blocks: Index[LockState] = Index()  # by LockState.key and holder_keys()
         self.resumable: Index[LockState] = Index()  # only with the user daemon: by name and connection
-        self.lost_blocks: dict[str, LockState] = {}  # by token: lost locks that the daemon may keep until released
+        self.kept: Index[LockState] = Index()  # by LockState.key: the locks of each Session.kept
         self.mutex: Any = threading.RLock()  # protects the brokers in memory
 
 

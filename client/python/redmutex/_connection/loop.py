@@ -106,7 +106,7 @@ class LoopConnection(Connection):
 
     def tick(self) -> bool:
         more = super().tick()
-        if self.session.locks or self.session.out:
+        if self.session.locks or self.session.out or self.session.kept:
             self.tick_by(self.loop.time() + self.next_tick())
         self.run_deferred()
         return more

@@ -55,7 +55,7 @@ class ThreadConnection(Connection):
         self.waiting: set[int] = set()  # the threads that are in wait()
         self.leader: Optional[Bell] = None
         self.polled: Optional[Transport] = None  # the leader is polling it, and closes it if it has ended
-        self.watched: set[str] = set()  # the tokens of the locks with callbacks
+        self.watched: set[str] = set()  # the tokens of the locks with callbacks, or with a warning to come
         self.callbacks: deque[Callable[[], object]] = deque()
         self.watcher: Optional[threading.Thread] = None
         self.watcher_needed = Bell()

@@ -72,7 +72,6 @@ async def acquire_all(
             _open_requests.by_frame[sys._getframe()] = requests
         for options in wanted:
             request = Acquire(channel, options, time_left(wait, start), me, new_handle)
-            request.is_for_block = how is How.BLOCK
             requests.append(request)
             await (acquire_and_announce if listeners else acquire)(channel, request, how)
             locks.append(request.lock)
@@ -205,10 +204,12 @@ async def own_lock(channel: Channel, name: str, me: Caller, take: Union[int, str
 
 
 def release_own_lost_lock(channel: Channel, name: str, me: Caller) -> None:
-    """The caller must not wait for the end of its own block. Call this after own_lock(), which may find the loss."""
+    """The caller must not wait for the end of its own work. Call this after own_lock(), which may find the loss."""
     connection = channel.connection
-    for lock in [*connection.process.lost_blocks.values()]:
-        if lock.name == name and is_stuck(lock.caller, lock.block, me, connection.blocks_thread):
+    if channel.is_held_by_process(name):
+        connection.peek()  # the loss may be unread
+    for lock in connection.process.kept.members((channel.address(), name)):
+        if lock.is_asked_for_again(me, connection.blocks_thread):
             lock.connection.give_up(lock, rest=False)
 
 
