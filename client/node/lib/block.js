@@ -3,10 +3,10 @@
 "use strict";
 
 const { now } = require("./clock.js");
+const { runEnclosed } = require("./kept.js");
 const { HeldLock } = require("./lock.js");
 const { reportLoss } = require("./losses.js");
 const { OUTCOME, checkFinished, warnOfInnerDone } = require("./once.js");
-const { forCallback, runEnclosed } = require("./outlast.js");
 const { hasCode } = require("./protocol.js");
 const { keepAlive } = require("./time.js");
 
@@ -24,7 +24,7 @@ async function runBlock(locks, work) {
     let result;
     try {
         locks.forEach(throwIfLost);
-        result = await keepAlive(runEnclosed(locks.flatMap((lock) => HeldLock.of(lock) ?? []), work));
+        result = await keepAlive(runEnclosed(locks.flatMap((lock) => HeldLock.behindCopy(lock) ?? []), work));
     } catch (error) {
         errors.push(error);
         locks.forEach((lock) => HeldLock.of(lock)?.markFailed());
@@ -49,7 +49,7 @@ async function runBlock(locks, work) {
 async function runOnce(client, name, options, work) {
     const outcome = { isDone: false };
     const withOutcome = { ...options, [OUTCOME]: outcome };
-    const lock = await forCallback(() => client.acquire(name, withOutcome));
+    const lock = await client.acquire(name, withOutcome);
     return runBlock([lock], async () => {
         const result = await work(lock);
         checkFinished(name, result);
@@ -97,7 +97,7 @@ async function acquireAll(client, names, { wait = Infinity, ...options }) {
     try {
         for (const name of [...new Set(names)].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))) {
             const left = wait && Math.max(1, deadline - now());
-            held.set(name, await forCallback(() => client.acquire(name, { ...options, wait: left })));
+            held.set(name, await client.acquire(name, { ...options, wait: left }));
         }
         held.forEach(throwIfLost);
     } catch (error) {
