@@ -4,6 +4,8 @@ tests_table_holder_LDADD = $(client_libs)
 EXTRA_tests_table_holder_DEPENDENCIES = tests/test_clock_preload.so
 noinst_PROGRAMS += tests/table/impolite
 tests_table_impolite_LDADD = $(client_libs)
+noinst_PROGRAMS += tests/table/keeper
+tests_table_keeper_LDADD = $(client_libs)
 noinst_PROGRAMS += tests/table/simple_holder
 tests_table_simple_holder_LDADD = $(client_libs)
 noinst_PROGRAMS += tests/table/worker
@@ -19,6 +21,7 @@ TESTS += \
 	tests/table/check_hints.py \
 	tests/table/check_holding.py \
 	tests/table/check_impolite.py \
+	tests/table/check_kept.py \
 	tests/table/check_limits.py \
 	tests/table/check_margin.py \
 	tests/table/check_marks.py \
