@@ -161,6 +161,7 @@ extended_tests = \
 	tests/table/check_goodbye.py \
 	tests/table/check_hints.py \
 	tests/table/check_kept.py \
+	tests/table/check_late_daemon.py \
 	tests/table/check_limits.py \
 	tests/table/check_marks.py \
 	tests/table/check_outage.py \

@@ -22,6 +22,7 @@ TESTS += \
 	tests/table/check_holding.py \
 	tests/table/check_impolite.py \
 	tests/table/check_kept.py \
+	tests/table/check_late_daemon.py \
 	tests/table/check_limits.py \
 	tests/table/check_margin.py \
 	tests/table/check_marks.py \

@@ -262,8 +262,8 @@ class Client(BaseClient[Guard[Lock], Guard[Locks]]):
     connect_timeout: Seconds to wait while the daemon has too many pending connections.
     reconnect: Seconds to keep retrying a connection. With 0, a lost connection stays closed until
         `connect()`. By default, the initial connection is not retried, and later ones are retried for the call's
-        `wait`, clamped to between 1 and 5 seconds. Unanswered requests are resent, except `break_()` and
-        `dequeue()`.
+        `wait`, clamped to between 1 and 5 seconds, or for 15 seconds to record a success with `once`. Unanswered
+        requests are resent, except `break_()` and `dequeue()`.
 
     Locks survive a stop or crash of a daemon that has a state file. Otherwise, or with `reconnect=0`, a dropped
     connection loses its locks (reason `disconnected`), unless they have a different `owner`. Release them all the same,
