@@ -242,10 +242,10 @@ struct text info_state(const struct redmutex_info *info)
 		return text_of("%jd/%jd", max_i64(info->taken, 0), info->slots);
 	if (!info_is_held(info))
 		return text_of("free");
-	if (info->mode == REDMUTEX_MODE_SHARED)
-		return text_of("shared");
 	if (info->lost)
 		return text_of("lost");
+	if (info->mode == REDMUTEX_MODE_SHARED)
+		return text_of("shared");
 	return text_of(info_is_reserved(info) ? "reserved" : "held");
 }
 

@@ -38,8 +38,14 @@ static bool may_be_forgotten(const struct slot *slot, const struct store_op *op)
 
 static bool may_restore(const struct slot *slot, const struct store_op *op)
 {
-	return grace_owns_counter(slot) && slot->claim.fence && !slot->claim.is_guess &&
-	       has_lasting_holder(TAILQ_FIRST(&slot->locks)) && may_be_forgotten(slot, op);
+	const struct lock *lock;
+
+	if (!grace_has_key_counter(slot) || !slot->claim.fence || slot->claim.is_guess)
+		return false;
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
+		if (has_lasting_holder(lock))
+			return may_be_forgotten(slot, op);
+	return false;
 }
 
 /* Plans the next attempt to restore the key. Return: false if there is none. */
@@ -60,7 +66,10 @@ static void report_loss(struct lock *lock)
 {
 	lock_notify_lost(lock, LOST_REPLACED);
 	nest_lose_children(lock, LOST_REPLACED);
-	slot_refuse_extensions(lock->slot, OUTCOME_UNLOCK_FAIL);
+	if (!has_lasting_holder(lock)) {
+		slot_end_lock(lock); /* other readers keep the claim */
+		return;
+	}
 	lock->is_forgotten = true;
 	/* Like any lost lock, it leaves neither a cooldown nor a mark. */
 	lock->once_ms = lock->hold_until_us = lock->slot->claim.hold_until_us = 0;
@@ -78,8 +87,31 @@ bool forgotten_keep(struct slot *slot, const struct store_op *op)
 	/* The server may have lost fences, too: check the counter next time. */
 	slot->mutex->fence_origin = 0;
 	listen_note_loss(slot);
-	report_loss(TAILQ_FIRST(&slot->locks));
+	slot_refuse_extensions(slot, OUTCOME_UNLOCK_FAIL);
+	for (struct lock *lock = TAILQ_FIRST(&slot->locks), *next; lock; lock = next) {
+		next = TAILQ_NEXT(lock, slot_entry);
+		report_loss(lock);
+	}
 	return true;
+}
+
+void forgotten_note_success(struct slot *slot, const struct store_op *op)
+{
+	struct lock *lock;
+
+	slot->claim.missing_us = 0;
+	if (!op->extend.restores)
+		return;
+	slot->claim.is_armed = !op->shared;
+	if (!op->shared)
+		return;
+	/* A writer may have come and gone, so readers that join need a new fence. */
+	slot_note_fence(slot, op->fence.value);
+	/* The next daemon takes the claim's fence from any of its locks. */
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
+		lock->fence = op->fence.value * FENCE_STEP;
+		lock_journal(lock);
+	}
 }
 
 void forgotten_note_failure(struct slot *slot)

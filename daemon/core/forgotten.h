@@ -12,6 +12,7 @@
  * overwritten.
  *
  * The daemon has to see the end of the holder's work, so only locks with outlasts_loss are kept.
+ * New readers can join a shared lock as soon as it is restored.
  *
  * This can undo a deliberate removal that the daemon had not heard of when the store crashed. If
  * Redis forbids INFO, each reconnection counts as a crash, which undoes a removal of the last 10 s.
@@ -24,6 +25,8 @@
  * Return: false if the lock has to end instead.
  */
 bool forgotten_keep(struct slot *slot, const struct store_op *op);
+/* Called when the store has confirmed a held claim. */
+void forgotten_note_success(struct slot *slot, const struct store_op *op);
 /* Called when the store has refused a command about a held claim, or has not answered it. */
 void forgotten_note_failure(struct slot *slot);
 /* Makes the EXTEND of a claim with missing_us restore the key, unless its removal was heard. */

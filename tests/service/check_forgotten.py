@@ -423,6 +423,81 @@ class Crashes(ForgottenCase):
         self.assert_kept_until_released(holder, rival)
 
 
+class Readers(ForgottenCase):
+    def share(self, daemon: Any, line: str = "ACQUIRE a mode=shared wait=forever") -> tuple[Connection, str]:
+        reader = self.connect(daemon)
+        return reader, reader.ask(line).partition("OK ")[2].split()[0]
+
+    def await_members(self, count: int) -> None:
+        def has_members() -> bool:
+            marker, n_members = self.redis.ask("GET", KEY) or b"", self.redis.ask("ZCARD", MEMBERS)
+            return bool(marker.startswith(b"~") and n_members == count)
+
+        world.until("the restored members", has_members)
+
+    def test_writer_stays_out_until_the_readers_of_all_hosts_have_ended(self) -> None:
+        daemons, writer = [host(), host()], self.connect(host())
+        readers = [self.share(daemon) for daemon in (*daemons, daemons[0])]
+        self.share(daemons[0], "@t ACQUIRE a mode=shared")  # this one may never release a lost lock
+        self.crash_redis()
+        self.await_members(len(daemons))
+        for reader, token in readers:
+            self.assertRegex(writer.ask("ACQUIRE a"), BUSY)
+            self.assertRegex(reader.ask(f"RELEASE a {token}"), "^ERR unlock_fail")
+        writer.ok("ACQUIRE a wait=forever")
+
+    def test_writer_that_reaches_the_server_first_gives_the_key_back(self) -> None:
+        daemon, writer = host(), self.connect(host())
+        reader, _ = self.share(daemon)
+        with world.paused(daemon.process.pid):
+            self.crash_redis()
+            writer.say("ACQUIRE a wait=forever")
+            world.until("the offer", lambda: self.redis.ask("EXISTS", OFFER))
+        self.await_members(1)
+        self.await_waiting_hosts(1)  # its grace period is over
+        reader.close()
+        self.assertRegex(writer.hear(), "^OK")
+
+    def test_new_reader_joins_with_a_new_fence(self) -> None:
+        self.share(daemon := host())
+        fence = int(self.redis.ask("GET", COUNTER)) * 1024
+        self.crash_redis()
+        self.await_members(1)
+        reader = self.connect(daemon)
+        _, token, _, new_fence, *_ = reader.ok("ACQUIRE a mode=shared wait=forever").split()
+        self.assertGreater(int(new_fence.removeprefix("fence=")), fence)
+        reader.ok(f"RELEASE a {token}")
+
+    def test_reader_that_asks_to_write_does_not_wait_for_itself(self) -> None:
+        first, _ = self.share(daemon := host())
+        second, _ = self.share(daemon)
+        self.crash_redis()
+        self.await_members(1)
+        self.assertRegex(second.ask("ACQUIRE a"), BUSY)
+        self.assertIn(" holders=1", first.ok("INFO a"))
+        first.ok("ACQUIRE a wait=forever")
+
+    def test_jobs_scripts_and_blocks_keep_a_writer_out(self) -> None:
+        daemon, writer = host(), self.connect(host())
+        variables = environment(None, REDMUTEX_SOCKET=daemon.path)
+        programs = (
+            ["sh", "-c", JOB.replace("run ", "run --shared ")],
+            ["sh", "-c", SCRIPT.replace("acquire ", "acquire --shared ")],
+            [PYTHON, "-c", BLOCK.replace('lock("a")', 'lock("a", shared=True)')],
+            ["node", "-e", CALLBACK.replace('lock("a", ', 'lock("a", { shared: true }, ')],
+        )
+        for program in programs:
+            self.holders.append(Holder(program, variables, start_new_session=True))
+            self.holders[-1].expect("held")
+        self.crash_redis()
+        self.await_members(1)
+        self.assertRegex(self.at(daemon, "list").stdout, r"\na +lost ")
+        for holder in self.holders:
+            self.assertRegex(writer.ask("ACQUIRE a"), BUSY)
+            self.assertEqual(holder.ask(""), "lost")
+        writer.ok("ACQUIRE a wait=forever")
+
+
 class NewDaemons(ForgottenCase):
     """The holder's daemon is replaced, and the new one has never met the server that had the lock."""
 
@@ -543,7 +618,7 @@ class Ends(ForgottenCase):
     def test_locks_whose_end_the_daemon_may_not_see_are_not_kept(self) -> None:
         daemon = host()
         holder = self.connect(daemon)
-        requests = ("@t ACQUIRE a", "ACQUIRE b renew=yes", "ACQUIRE c owner=none", "ACQUIRE d mode=shared")
+        requests = ("@t ACQUIRE a", "ACQUIRE b renew=yes", "ACQUIRE c owner=none", "@u ACQUIRE d mode=shared")
         for line in ("HELLO outlast=yes", "HELLO outlast=no", *requests):
             self.assertIn("OK ", holder.ask(line))
         self.crash_redis()

@@ -15,7 +15,7 @@ void losses_choose_traits(struct world *world)
 
 	traits->n_daemons = (int)max_i64(traits->n_daemons, 2);
 	traits->ttl_ms = max_i64(traits->ttl_ms, 5000);
-	traits->shares = chance(world, 8000) ? 0 : traits->shares;
+	traits->shares = chance(world, 3000) ? 0 : traits->shares;
 	traits->faultless = traits->failovers = false;
 	traits->server_faults = traits->data_loss = true;
 	traits->breaks = chance(world, 5000);

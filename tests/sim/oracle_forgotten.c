@@ -31,7 +31,8 @@ struct sim_work {
 	int64_t fence, granted_us;
 	int64_t count;	      /* the fence as the counter has it */
 	int64_t lease_end_us; /* by the daemon's clock, as last seen */
-	bool is_protected;    /* nothing has happened that allows a second holder */
+	bool is_shared;
+	bool is_protected; /* nothing has happened that allows a second holder */
 	bool was_restored;
 	bool was_removed;   /* by a BREAK, or by a RELEASE through another daemon */
 	int64_t heard_us;   /* when its daemon heard of that removal; 0: it has not */
@@ -317,12 +318,18 @@ static void check_restored(struct world *world, const struct server_call *call)
 	/* The next claim comes after the end of this lock, and needs no grace period. */
 	forgotten->was_taken = forgotten->was_in_use = false;
 	forgotten->client = nullptr;
-	work->missing_us = 0;
-	work->was_restored = true;
-	/* The next daemon may have found the key gone, and so have given the lock up. */
-	work->is_protected &= call->submitted_us >= work->daemon->started_us;
-	world->losses.restored_fences[call->key] = work->fence;
+	/* A shared lock's readers have no order among their fences. */
+	if (!call->shared)
+		world->losses.restored_fences[call->key] = work->fence;
 	world->n_restored++;
+	LIST_FOREACH (work, &world->losses.works, entry) {
+		if (strcmp(work->value, call->value) != 0)
+			continue;
+		work->missing_us = 0;
+		work->was_restored = true;
+		/* The next daemon may have found the key gone, and so have given the lock up. */
+		work->is_protected &= call->submitted_us >= work->daemon->started_us;
+	}
 }
 
 static bool will_remove(const struct mutex *mutex, const char *value)
@@ -409,7 +416,7 @@ static bool may_be_restored(const struct sim_lock *held)
 	const struct mutex *mutex = held->lock->mutex;
 	const struct mutex_settings *settings = &mutex_section(mutex)->settings;
 
-	return !held->shared && !held->vanished && mutex_n_keys(mutex) == 1 && settings->fence &&
+	return !held->vanished && mutex_n_keys(mutex) == 1 && settings->fence &&
 	       settings->listen_for_loss;
 }
 
@@ -431,7 +438,8 @@ void oracle_work_granted(const struct sim_lock *held)
 	struct sim_work *work;
 
 	LIST_FOREACH (work, &world->losses.works, entry)
-		if (work->at_key == held->at_key && !held->vanished)
+		if (work->at_key == held->at_key && !held->vanished &&
+		    !(work->is_shared && held->shared))
 			check_alone(work, held);
 	/* This holds even if the server's clock is behind the one before. */
 	if (held->fence && !held->vanished &&
@@ -451,6 +459,7 @@ void oracle_work_granted(const struct sim_lock *held)
 		.count = lock_claim(held->lock)->fence,
 		.granted_us = world->now_us,
 		.lease_end_us = held->end_us,
+		.is_shared = held->shared,
 		.is_protected = may_be_restored(held),
 	};
 	strcpy(work->token, held->token);

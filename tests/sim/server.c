@@ -438,6 +438,34 @@ static void take(struct sim_server *server, struct server_call *call, int index)
 	call->status = STORE_OK;
 }
 
+/* A shared lock expires with its last member. */
+static void set_shared_expiry(struct sim_key *key)
+{
+	const struct sim_member *member;
+
+	key->expire_ms = 0;
+	LIST_FOREACH (member, &key->members, entry) {
+		if (member->expire_ms > key->expire_ms)
+			key->expire_ms = member->expire_ms;
+	}
+}
+
+/* Adds the command's value to a shared lock, or renews it there. */
+static void add_member(struct sim_server *server, const struct server_call *call,
+		       struct sim_key *key)
+{
+	struct sim_member *member = find_member(key, call->value);
+
+	if (!member) {
+		member = xcalloc(1, sizeof(*member));
+		memcpy(member->value, call->value, TOKEN_SIZE);
+		member->since_us = server->world->now_us;
+		LIST_INSERT_HEAD(&key->members, member, entry);
+	}
+	member->expire_ms = server_ms(server) + call->ttl_ms;
+	set_shared_expiry(key);
+}
+
 /* ------------------------------------------------------------------ one key, one holder */
 /* acquire_writer.lua expects no wish at a first attempt on a name without a counter. */
 static bool skips_wish(const struct server_call *call, const struct sim_key *key)
@@ -654,7 +682,7 @@ static bool may_restore(const struct sim_server *server, const struct server_cal
 	if (!key->stands)
 		return key->fence < call->floor || key->prefix == PREFIX_ARMED || has_offer;
 	if (key_is_shared(key))
-		return have_all_members_offered(server, key);
+		return call->shared || have_all_members_offered(server, key);
 	return !strcmp(key->value, call->value) ||
 	       (has_offer && !strcmp(key->value, key->offer.value));
 }
@@ -662,16 +690,23 @@ static bool may_restore(const struct sim_server *server, const struct server_cal
 static void restore(struct sim_server *server, struct server_call *call, struct sim_key *key)
 {
 	const int64_t now_us = server->world->now_us;
+	const char *value = call->shared ? STORE_MARKER : call->value;
 
 	if (!may_restore(server, call, key))
 		return;
 	call->overwrote_foreign = key->foreign;
-	if (key->stands && !key_is(key, call->value))
+	if (key->stands && !key_is(key, value))
 		server_remove(server, call->key, REMOVED_REPLACED, now_us);
 	if (!key->stands)
-		server_set(server, call->key, call->value, call->ttl_ms, false);
+		server_set(server, call->key, value, call->ttl_ms, false);
 	take(server, call, call->key);
-	key->fence = max_i64(max_i64(key->fence, call->floor), server_us(server, now_us));
+	key->fence =
+		max_i64(max_i64(key->fence + call->shared, call->floor), server_us(server, now_us));
+	if (call->shared) {
+		add_member(server, call, key);
+		call->fence = key->fence;
+		call->writer_waits = server_ms(server) < key->writer_until_ms;
+	}
 	key->prefix = PREFIX_ARMED;
 	key->offer.until_ms = 0;
 	call->contenders = contenders(server, call);
@@ -872,18 +907,6 @@ static void execute_slots(struct sim_server *server, struct server_call *call)
 }
 
 /* ------------------------------------------------------------------ shared */
-/* A shared lock expires with its last member. */
-static void set_shared_expiry(struct sim_key *key)
-{
-	const struct sim_member *member;
-
-	key->expire_ms = 0;
-	LIST_FOREACH (member, &key->members, entry) {
-		if (member->expire_ms > key->expire_ms)
-			key->expire_ms = member->expire_ms;
-	}
-}
-
 static void acquire_shared(struct sim_server *server, struct server_call *call, struct sim_key *key,
 			   struct sim_member *member)
 {
@@ -914,15 +937,8 @@ static void acquire_shared(struct sim_server *server, struct server_call *call, 
 	call->has_listener &= !(call->fence_is_new && is_shared);
 	if (!is_shared)
 		claim(server, call, call->key, STORE_MARKER);
-	if (!member) {
-		member = xcalloc(1, sizeof(*member));
-		memcpy(member->value, call->value, TOKEN_SIZE);
-		member->since_us = server->world->now_us;
-		LIST_INSERT_HEAD(&key->members, member, entry);
-	}
-	member->expire_ms = server_ms(server) + call->ttl_ms;
 	take(server, call, call->key);
-	set_shared_expiry(key);
+	add_member(server, call, key);
 	if (call->repeated && call->fenced && !call->proposed)
 		note_shared_offer(server, key, call->value, call->fence, false);
 	hosts_leave(server, call, STORE_MESSAGE_TURN, has_turn);
@@ -1023,7 +1039,7 @@ void server_execute(struct sim_server *server, struct server_call *call)
 	count(server, call);
 	if (call->queuing.advice)
 		hosts_advise(server, call);
-	else if (call->shared && call->verb != STORE_OFFER)
+	else if (call->shared && call->verb != STORE_OFFER && !call->restores)
 		execute_shared(server, call);
 	else if (is_of_slots(call))
 		execute_slots(server, call);

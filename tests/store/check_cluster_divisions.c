@@ -237,6 +237,8 @@ static const struct row {
 	 {STORE_ACQUIRE, 'a', FENCED | SHARED | REPEATED},
 	 STORE_OK},
 	{"restore over a share", share_offered, {STORE_EXTEND, 'x', RESTORES}, STORE_OK},
+	{"first restored share", released, {STORE_EXTEND, 'x', RESTORES | SHARED}, STORE_OK},
+	{"further restored share", shared, {STORE_EXTEND, 'x', RESTORES | SHARED}, STORE_OK},
 	{"break of shares", shared, {STORE_BREAK, 'x', 0}, STORE_OK},
 
 	{"free slot", second_slot_held, {STORE_ACQUIRE, 'x', USUAL | SLOTS}, STORE_OK},

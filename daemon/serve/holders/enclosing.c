@@ -199,8 +199,12 @@ static bool comes_from_holder(const struct call *call, const struct request *req
 
 void enclosing_end_forgotten(const struct call *call, const struct request *request)
 {
-	struct lock *lock = mutex_lock_after(call->mutex, NULL);
+	struct lock *lock = mutex_lock_after(call->mutex, NULL), *next;
 
-	if (lock && lock->is_forgotten && comes_from_holder(call, request, lock))
-		lock_give_up(lock);
+	/* Readers that have joined since the loss come last. */
+	for (; lock && lock->is_forgotten; lock = next) {
+		next = mutex_lock_after(call->mutex, lock);
+		if (comes_from_holder(call, request, lock))
+			lock_give_up(lock);
+	}
 }

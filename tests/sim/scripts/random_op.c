@@ -152,7 +152,8 @@ static void make_offer_or_restore(struct op_source *source, struct store_op *op)
 		choose_holder(source, op, true);
 		op->fence.floor = op_source_chance(source, 70) ? source->fence : op->fence.floor;
 	} else {
-		choose_value(source, false, op->value);
+		op->shared = op_source_chance(source, source->shared_percent);
+		choose_value(source, op->shared, op->value);
 		op->extend.restores = true;
 		op->announce = op_source_chance(source, 50) ? "pid=3" : NULL;
 	}

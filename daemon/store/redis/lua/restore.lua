@@ -2,19 +2,21 @@
 --
 -- Keys:
 --   lock_key, counter_key, offer_key, offers_key, members_key
---   holder_key             only with an announcement
+--   last_key               the wish of a shared lock; else the key of an announcement, if any
 -- Arguments:
 --   value, ttl_ms          the lock
 --   marker
 --   channel                its subscribers are counted
 --   fence, counter_ttl_ms  the lock's fence
 --   announcement           '': none
+--   is_shared              '1': the value is a member of a shared lock
 -- Replies:
 --   n_subscribers          restored, or renewed
+--   {SCRIPT_DONE, n_subscribers, writer_waits, new_fence}  the same for a shared lock
 --   {SCRIPT_HELD}, {SCRIPT_GONE}, {SCRIPT_OTHER, data_kind, left_ms}
-local lock_key, counter_key, offer_key, offers_key, members_key, holder_key = unpack(KEYS)
-local value, ttl_ms, marker, channel, fence, counter_ttl_ms, announcement = unpack(ARGV)
-fence = tonumber(fence)
+local lock_key, counter_key, offer_key, offers_key, members_key, last_key = unpack(KEYS)
+local value, ttl_ms, marker, channel, fence, counter_ttl_ms, announcement, is_shared = unpack(ARGV)
+fence, is_shared = tonumber(fence), is_shared == '1'
 
 --include read_lock
 local current, refusal = read_lock(lock_key)
@@ -25,9 +27,10 @@ local offered, offer_fence = string.match(redis.call('GET', offer_key) or '', '^
 local has_offer = tonumber(offer_fence) == count
 local is_armed = string.sub(counter, 1, #ARMED_PREFIX) == ARMED_PREFIX
 local time = redis.call('TIME')
+local now_ms = time[1] * 1000 + math.floor(time[2] / 1000)
+local writer_waits = is_shared and type(redis.pcall('GET', last_key)) == 'string'
 
 local function have_all_members_offered()
-  local now_ms = time[1] * 1000 + math.floor(time[2] / 1000)
   local members = redis.call('ZREVRANGE', members_key, 0, -1, 'WITHSCORES')
   for i = 1, #members, 2 do
     local has_offered = tonumber(redis.call('ZSCORE', offers_key, members[i]) or 0) > 0
@@ -39,20 +42,28 @@ end
 if not current then
   if count >= fence and not is_armed and not has_offer then return {SCRIPT_GONE} end
 elseif current == marker then
-  if not have_all_members_offered() then return {SCRIPT_HELD} end
-  redis.call('DEL', members_key)
+  if not is_shared and not have_all_members_offered() then return {SCRIPT_HELD} end
 elseif current ~= value and not (has_offer and current == offered) then
   return {SCRIPT_HELD}
 end
 
 -- The counter that was lost may have given higher fences than this lock's.
-count = math.max(count, fence, time[1] * 1000000 + time[2])
+count = math.max(is_shared and count + 1 or count, fence, time[1] * 1000000 + time[2])
 -- A full server refuses a SET only as the first write of a script, so another write comes first.
 redis.call('DEL', offer_key)
 redis.call('SET', counter_key, ARMED_PREFIX .. string.format('%.0f', count), 'PX', counter_ttl_ms)
-redis.call('SET', lock_key, value, 'PX', ttl_ms)
-if holder_key then
-  --include announce
-  announce(holder_key, value, ttl_ms, announcement, time)
+redis.call('SET', lock_key, is_shared and marker or value, 'PX', ttl_ms)
+if is_shared ~= (current == marker) then redis.call('DEL', members_key) end
+local n_subscribers = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT
+if is_shared then
+  --include last_expiry
+  --include members
+  redis.call('ZADD', members_key, string.format('%.0f', now_ms + ttl_ms), value)
+  expire_shared_lock(lock_key, members_key, last_expiry(members_key) - now_ms)
+  return {SCRIPT_DONE, n_subscribers, writer_waits and 1 or 0, count}
 end
-return redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT
+if last_key then
+  --include announce
+  announce(last_key, value, ttl_ms, announcement, time)
+end
+return n_subscribers
