@@ -309,24 +309,6 @@ class Crashes(ForgottenCase):
         holder.close()
         self.assertRegex(waiter.hear(), "^OK")
 
-    def test_master_that_refuses_writes_until_its_replica_has_synced(self) -> None:
-        replica = self.server(7002, "--replicaof", "127.0.0.1", str(PORT))
-        self.redis.arguments += ("--min-replicas-to-write", "1", "--repl-diskless-sync-delay", "0")
-        daemon, waiter = host(), self.connect(host())
-        holder = self.take(daemon)
-        with world.paused(replica.process.pid):
-            self.crash_redis()
-            self.assertRegex(holder.read_line(), "^EVENT CAUSE a .*restart")
-            time.sleep(3.1)  # longer than the grace period of a restart
-            daemon.signal(signal.SIGSTOP)
-        waiter.say("ACQUIRE a wait=forever")
-        world.until("the waiter's value", lambda: self.is_held("a"))
-        daemon.signal(signal.SIGCONT)
-        self.await_restored()
-        self.await_waiting_hosts(1)  # its grace period is over
-        holder.close()
-        self.assertRegex(waiter.hear(), "^OK")
-
     def test_readers_that_reach_the_server_together_give_the_key_back(self) -> None:
         daemon, others = host(), [host() for _ in range(3)]
         holder, readers = self.take(daemon), [self.connect(other) for other in others]
@@ -421,6 +403,42 @@ class Crashes(ForgottenCase):
         holder, rival = self.take(host(url)), self.connect(host(url))
         self.lose()
         self.assert_kept_until_released(holder, rival)
+
+
+class LateReplicas(ForgottenCase):
+    """With min-replicas-to-write, a restarted master refuses writes until its replica has synced."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.replica = self.server(7002, "--replicaof", "127.0.0.1", str(PORT))
+        self.redis.arguments += ("--min-replicas-to-write", "1", "--repl-diskless-sync-delay", "0")
+        self.daemon, self.rival = host(), self.connect(host())
+        self.holder = self.take(self.daemon)
+
+    def test_grace_period_begins_when_the_master_accepts_writes(self) -> None:
+        with world.paused(self.daemon.process.pid):
+            with world.paused(self.replica.process.pid):
+                self.crash_redis()
+                world.until("the refusal", lambda: "replicas" in self.rival.ask("ACQUIRE a"))
+                time.sleep(3.1)  # longer than the grace period of a restart
+            self.rival.say("ACQUIRE a wait=forever")
+            world.until("the offer", lambda: self.redis.ask("EXISTS", OFFER))
+        self.await_restored()
+        self.await_waiting_hosts(1)  # its grace period is over
+        self.holder.close()
+        self.assertRegex(self.rival.hear(), "^OK")
+
+    def test_holder_is_patient_when_the_master_accepts_writes(self) -> None:
+        with world.paused(self.replica.process.pid):
+            self.crash_redis()
+            self.assertRegex(self.holder.read_line(), "^EVENT CAUSE a .*restart")
+            time.sleep(3.1)  # longer than a daemon tries to restore a key
+            self.daemon.signal(signal.SIGSTOP)
+        world.until("the replica", lambda: b"min_slaves_good_slaves:1" in self.redis.ask("INFO", "replication"))
+        self.redis.ask("SET", KEY, "a value that is not offered yet", "PX", 1500)
+        self.daemon.signal(signal.SIGCONT)
+        self.await_restored()
+        self.assert_kept_until_released(self.holder, self.rival)
 
 
 class Readers(ForgottenCase):
