@@ -85,8 +85,18 @@ class Shared(LogCase):
         self.command("run", "--once", "1h", "a", "--", "true")
         self.check(CRITICAL)
 
+    def test_job_of_every_other_month(self) -> None:
+        self.assertIn("no success recorded", self.check(CRITICAL, age="63d"))
+        self.command("run", "a", "--", "true", before=CONTAINER)
+        self.redis.ask("EXPIRE", SUCCESSES, 40 * 86400)  # as 1.2.0 leaves it
+        self.backdate("a", 62 * 24)
+        self.check(OK, age="63d")
+        self.assertGreater(self.redis.ask("TTL", SUCCESSES), 366 * 86400)
+        self.backdate("a", 2 * 24)
+        self.check(CRITICAL, age="63d")
+
     def test_record_that_may_have_been_displaced_or_expired(self) -> None:
-        self.check(UNKNOWN, age="41d")
+        self.check(UNKNOWN, age="401d")
         self.command("run", "a", "--", "true")
         client = self.connect()
         client.send("JOB command=true status=0")
@@ -95,7 +105,7 @@ class Shared(LogCase):
         self.check(OK, "job-1-499", url=URL)
         self.assertIn("the history goes back no further", self.check(UNKNOWN))
         self.assertEqual(self.redis.ask("ZCARD", SUCCESSES), 1000)
-        self.assertEqual(round(self.redis.ask("TTL", SUCCESSES) / 86400), 40)
+        self.assertEqual(round(self.redis.ask("TTL", SUCCESSES) / 86400), 400)
         self.backdate("job-0-0", 27)
         self.check(CRITICAL)
 

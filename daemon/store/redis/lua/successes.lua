@@ -12,7 +12,8 @@
 local key, wanted_name, added, sender_ms = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
 
 local NAMES_MAX = 1000
-local TTL_MS = 3456000000 -- 40 days
+local TTL_MS = 34560000000 -- 400 days, for yearly jobs
+local OLD_TTL_MS = 3456000000
 -- A success that lies further in the future has no known age, as in history/history.c.
 local CLOCK_STEP_MAX_MS = 60000
 
@@ -24,6 +25,8 @@ local function age(score)
 end
 
 if added == '' then
+  -- The last writer may have been of 1.2.0 or earlier, which set 40 days.
+  if redis.call('PTTL', key) <= OLD_TTL_MS then redis.pcall('PEXPIRE', key, tostring(TTL_MS)) end
   local score = redis.call('ZSCORE', key, wanted_name)
   -- A full set may have dropped names that are older than its last one.
   local last_score = redis.call('ZREVRANGE', key, NAMES_MAX - 1, NAMES_MAX - 1, 'WITHSCORES')[2]
