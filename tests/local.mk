@@ -147,6 +147,7 @@ extended_tests = \
 	tests/service/check_sentinel_verdicts.py \
 	tests/service/check_stale_sentinels.py \
 	tests/service/check_survival.py \
+	tests/service/check_verdicts.py \
 	tests/sim/mistakes.sh \
 	tests/sim/scripts/check_scripts \
 	tests/sim/seeds.sh \

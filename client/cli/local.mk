@@ -3,11 +3,13 @@
 
 command_sources = \
 	client/cli/commands/admin.c \
+	client/cli/commands/check.c \
 	client/cli/commands/completion.c \
 	client/cli/commands/daemon.c \
 	client/cli/commands/drain.c \
 	client/cli/commands/info.c \
 	client/cli/commands/inspect.c \
+	client/cli/commands/jobs.c \
 	client/cli/commands/lock.c \
 	client/cli/commands/log.c \
 	client/cli/commands/monitor.c \
@@ -20,6 +22,7 @@ command_sources = \
 	client/cli/errors.c \
 	client/cli/holder.c \
 	client/cli/job.c \
+	client/cli/job_state.c \
 	client/cli/json.c \
 	client/cli/live_screen.c \
 	client/cli/lock_table.c \

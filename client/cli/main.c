@@ -32,6 +32,7 @@ static const struct {
 	{&queue_subcommand, NULL},
 	{&top_subcommand, NULL},
 	{&log_subcommand, NULL},
+	{&jobs_subcommand, NULL},
 	{&exists_subcommand, NULL},
 
 	{&slots_subcommand, "Manage locks"},

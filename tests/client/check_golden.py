@@ -53,7 +53,15 @@ SCREENS = {
     "queue": (80, 120),
     "queue docs": (80,),
     "top -n 1": (80, 120),
+    "jobs": (80, 120, 50),
+    "jobs 'r*'": (80,),
+    "jobs 'none*'": (80,),
+    "jobs --json 'r*'": (80,),
+    "check": (80,),
     "check build": (80,),
+    "check nightly": (80,),
+    "check --max-held 1m 'd*'": (80,),
+    "check --leader deploy": (80,),
     "run --verbose -w 60 deploy true": (120,),
 }
 # What the scripted daemon knows. No process has a pid above 4194303, so those jobs are seen as other users see them.
@@ -95,6 +103,14 @@ QUEUES = {
     ],
     "/var/lib/jenkins/workspace/app@2": ["place=1 pid=4200005 uid={uid} user=ci comm=java waited=41000 priority=0"],
 }
+JOBS = {
+    "nightly": "result=ok due=2114906400000 deadline=2114992800000 succeeded=21600000",
+    "report": "result=failed due=2114830800000 deadline=2114917200000 succeeded=97200000",
+    "cleanup": "result=late due=2114823600000 deadline=2114910000000 succeeded=104400000",
+    "import": "result=running due=2114841000000 deadline=2114841600000 succeeded=600000 held=41000",
+    "rotate": "result=missed due=2114737200000 deadline=2114823600000",
+    "sync%E2%80%AE": "result=overrunning due=2114834400000 deadline=2114838000000 succeeded=9000000 held=7200000",
+}
 
 
 def answer(verb: str, name: str) -> list[str]:
@@ -105,6 +121,11 @@ def answer(verb: str, name: str) -> list[str]:
     if verb == "QUEUE":
         waiters = QUEUES.get(name, [])
         return [*(f"ITEM {name} {waiter}" for waiter in waiters), f"OK {len(waiters)} waiters={len(waiters)}"]
+    if verb == "JOBS":
+        names = [known for known in JOBS if name in ("", "*", "%2A", known)]
+        return [*(f"ITEM {known} {JOBS[known]}" for known in names), f"OK {len(names)}"]
+    if verb == "INFO" and name not in LOCKS:
+        return ["OK locked=false holder=none waiters=0 url=local:"]
     if verb == "INFO":
         return [f"OK {LOCKS[name][0]} {STORES.get(name, 'url=local:')}"]
     return [{"HELLO": "OK redmutexd version=9.0.0 protocol=1", "STATS": "OK 0"}.get(verb, "OK")]
@@ -212,7 +233,7 @@ class Golden(unittest.TestCase):
             listener.listen()
             server = threading.Thread(target=serve, args=(listener, pids), daemon=True)
             server.start()
-            env = {"HOME": os.path.realpath(self.directory), "REDMUTEX_SOCKET": path, "TERM": "dumb"}
+            env = {"HOME": os.path.realpath(self.directory), "REDMUTEX_SOCKET": path, "TERM": "dumb", "TZ": "UTC0"}
             text = "\n".join(
                 f"$ redmutex {words}  # {columns} columns\n{at_terminal(shlex.split(words), columns, env)}"
                 for words, widths in SCREENS.items()

@@ -305,7 +305,7 @@ RECIPES = {
 }
 
 # These run no work under a lock, and have tests of their own in check_recipes.py.
-ALERTS = (quote(SCHEDULED, "^redmutex check .*"), shop_job("shop-alert", r"command: \[(.*)\]"))
+ALERTS = (quote(COMMAND_MAN, "^redmutex check .*"), shop_job("shop-alert", r"command: \[(.*)\]"))
 RESERVE = quote(JOBS, r"^.* acquire --detach .*")
 EXTEND = quote(JOBS, "^redmutex --user extend .*")
 RELEASE = quote(JOBS, "^redmutex --user release .*")
@@ -362,7 +362,7 @@ EXEMPT: dict[str, list[str | tuple[str, str]]] = {
     ],
     "tests/systemd/install.sh runs it without systemd": [(SERVICE, "^socket_group")],
     "it repeats jobs_colleague and jobs_build": [(JOBS, r"(?:^bob\$ .*\n)+")],
-    "it is the screen of service_cron": [(SCHEDULED, r"^web1\$ (?:.*\n){5}")],
+    "tests/service/check_verdicts.py runs it": [(SCHEDULED, r"^\$ redmutex jobs"), (SCHEDULED, "^redmutex check$")],
     "it repeats readme_run": [(README, r"^\$ redmutex run deploy -- echo")],
     "it takes no lock": [
         (README, r"^redmutex \(command\)"),

@@ -13,7 +13,7 @@ from url_case import URL, Holder
 
 LATE = "redmutex: warning: this call at {} counts for the run of {}\n"
 ADD_ZONE = (
-    "hint: if the scheduler has another time zone, add it to the schedule; if it starts late on purpose, use --quiet\n"
+    "hint: if the scheduler has another time zone, add it to the schedule; if it starts late on purpose, use --late\n"
 )
 
 

@@ -33,7 +33,8 @@ TESTS += \
 	tests/service/check_sentinel_setups.py \
 	tests/service/check_sentinel_verdicts.py \
 	tests/service/check_stale_sentinels.py \
-	tests/service/check_survival.py
+	tests/service/check_survival.py \
+	tests/service/check_verdicts.py
 
 noinst_PROGRAMS += tests/service/busy_holder
 tests_service_busy_holder_LDADD = $(client_libs)

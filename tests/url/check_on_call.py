@@ -97,17 +97,20 @@ class Monitoring(UrlCase):
 
     def test_warning_says_that_a_pattern_is_taken_literally(self) -> None:
         self.holder().lock("order-1")
-        self.assertIn("literally", self.command("check", "--max-held", "0", "order-*").stdout)
         for subcommand in "log", "info", "queue":
             self.assertIn("literally", self.command(subcommand, "order-*").stderr)
         self.assertEqual(self.command("log", "*").stderr, "")
 
     def test_name_with_a_star_that_is_in_use_needs_no_warning(self) -> None:
-        self.assertNotIn("literally", self.command("run", "a*", "--", "redmutex", "check", "a*").stdout)
+        self.assertIn("1 matching lock", self.command("run", "a*", "--", "redmutex", "check", "a*").stdout)
         self.assertEqual(self.command("log", "a*").stderr, "")
 
     def test_usage_error_is_a_status_line(self) -> None:
-        for words, problem in ("--max-age a|b a", "'a/b'"), ("", "missing lock name"), (f"a {URL}", "unexpected"):
+        for words, problem in (
+            ("--max-age a|b a", "'a/b'"),
+            ("--leader", "missing lock name"),
+            (f"a {URL}", "unexpected"),
+        ):
             output = self.command("check", *words.split(), status=3).stdout
             self.assertRegex(output, rf"^UNKNOWN: .*{problem}.*\n$")
             self.assertNotIn(PASSWORD, output)

@@ -76,7 +76,7 @@ const struct subcommand forget_subcommand = {
 	.max_args = 1,
 	.usage = "NAME",
 	.summary = "End the alerts about a job that was removed",
-	.notes = "Run it on any one host that had the job. The job's next call undoes it.\n",
+	.notes = "Run it on any one host. The job's next call undoes it.\n",
 	.examples = "  redmutex forget nightly\n",
 };
 

@@ -30,11 +30,16 @@ extern const struct subcommand completion_subcommand;
 /* log.c */
 extern const struct subcommand log_subcommand;
 
+/* jobs.c */
+extern const struct subcommand jobs_subcommand;
+
+/* check.c */
+extern const struct subcommand check_subcommand;
+
 /* top.c */
 extern const struct subcommand top_subcommand;
 
 /* monitor.c */
-extern const struct subcommand check_subcommand;
 extern const struct subcommand stats_subcommand;
 extern const struct subcommand ping_subcommand;
 

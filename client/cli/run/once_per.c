@@ -139,14 +139,15 @@ static void warn_if_late(const struct run *run, int64_t now_s)
 {
 	const char *remedy = "if the scheduler has another time zone, add it to the schedule";
 
-	if (!run->schedule.is_cron || now_s - run->period.start_s <= ON_TIME_S)
+	if (!run->schedule.is_cron ||
+	    now_s - run->period.start_s <= ON_TIME_S + run->late_ms / 1000)
 		return;
 	if (run->options.quiet || isatty(STDERR_FILENO))
 		return;
 	if (schedule_zone(&run->schedule) != NULL)
 		remedy = "give the scheduler the same schedule and time zone";
 	print_notice("warning: this call at %s counts for the run of %s" HINT
-		     "%s; if it starts late on purpose, use --quiet",
+		     "%s; if it starts late on purpose, use --late",
 		     moment_text(now_s - now_s % MINUTE_S, TIME_ONLY).s,
 		     moment_text(run->period.start_s, detail_of(run->period)).s, remedy);
 }
@@ -306,7 +307,7 @@ bool once_per_await(struct run *run, struct lock_wait *wait, const struct signal
 
 	redmutex_set_job_timing(run->conn->rm, wait->name, run->period.start_s * 1000,
 				run->period.end_s * 1000, run->next_period.end_s * 1000,
-				run->schedule.is_cron, 0);
+				run->schedule.is_cron, run->late_ms);
 	is_held = await_timely_grant(run, wait, signals);
 	if (!is_held && strstr(wait->exchange.text, PROTO_TEXT_UNKNOWN_OPTION) != NULL) {
 		run->options.acquire.longest_ms = 0; /* the daemon of 1.2.0 waits out all marks */

@@ -58,6 +58,7 @@ struct run {
 	/* With --once-per. */
 	struct schedule schedule;
 	struct period period, next_period;
+	int64_t late_ms;	     /* --late */
 	struct text period_text;     /* `the day that began at 03:00 CET` */
 	struct text period_end_text; /* `Jan 06 03:00 CET` */
 	/* No option names a background policy, so BACKGROUND_IGNORE applies only after a success.
