@@ -9,7 +9,6 @@ import world
 from connection import Connection
 
 N_OTHER_KEYS = 20_000
-SCAN_COUNT_MIN = 1000
 
 
 class Case(unittest.TestCase):
@@ -83,13 +82,16 @@ class Scans(Case):
             holder.ok(f"ACQUIRE {name} ttl=600000")
         self.redis.ask("EVAL", f"for i = 1, {N_OTHER_KEYS} do redis.call('SET', 'session:' .. i, '') end", 0)
         self.redis.ask("CONFIG", "RESETSTAT")
+        self.redis.ask("CONFIG", "SET", "slowlog-max-len", 1000)
+        self.redis.ask("CONFIG", "SET", "slowlog-log-slower-than", 0)
         observer.ok("LIST * hosts=all")
         return [item.split()[0] for item in observer.items if not re.search(" (family|slot)=", item)]
 
     def assert_one_scan_finds(self, sections: str, names: list[str]) -> None:
         self.assertCountEqual(self.names_on_all_hosts(sections, names), names)
-        info = self.redis.ask("INFO", "all").decode()
-        self.assertLess(int(re.findall(r"cmdstat_scan:calls=(\d+)", info)[0]), 1.2 * N_OTHER_KEYS / SCAN_COUNT_MIN)
+        info = self.redis.ask("INFO", "stats").decode()
+        commands = [entry[3][:2] for entry in self.redis.ask("SLOWLOG", "GET", 1000)]
+        self.assertEqual(commands.count([b"SCAN", b"0"]), 1)
         # The application's keys stay in Redis.
         self.assertLess(int(re.findall(r"total_net_output_bytes:(\d+)", info)[0]), N_OTHER_KEYS)
 
