@@ -17,17 +17,19 @@ struct turnout {
 	unsigned n_all;	      /* that there are, as far as anybody knows */
 };
 
-/* Return: an earlier opinion that seems to come from the same sentinel as opinions[i], or NULL. */
-static const struct opinion *find_twin(const struct opinion *opinions, unsigned i)
+/* Twins are two opinions that seem to come from the same sentinel. */
+static bool are_twins(const struct opinion *a, const struct opinion *b)
 {
-	const uint64_t sender = opinions[i].view.sender;
+	return a->state == OPINION_GIVEN && b->state == OPINION_GIVEN && a->view.sender &&
+	       a->view.sender == b->view.sender;
+}
 
-	if (opinions[i].state != OPINION_GIVEN || !sender)
-		return NULL;
+static bool has_earlier_twin(const struct opinion *opinions, unsigned i)
+{
 	for (unsigned k = 0; k < i; k++)
-		if (opinions[k].state == OPINION_GIVEN && opinions[k].view.sender == sender)
-			return &opinions[k];
-	return NULL;
+		if (are_twins(&opinions[k], &opinions[i]))
+			return true;
+	return false;
 }
 
 static bool opinion_supports(const struct opinion *opinion, const struct named_server *master,
@@ -55,6 +57,17 @@ static bool are_false_twins(const struct opinion *a, const struct opinion *b,
 	return !opinion_supports(a, master, since_us) || !opinion_supports(b, master, since_us);
 }
 
+/* Has an earlier opinion been counted for the sender of opinions[i]? */
+static bool is_repeat(const struct opinion *opinions, unsigned i, const struct named_server *master,
+		      int64_t since_us)
+{
+	for (unsigned k = 0; k < i; k++)
+		if (are_twins(&opinions[k], &opinions[i]) &&
+		    !are_false_twins(&opinions[k], &opinions[i], master, since_us))
+			return true;
+	return false;
+}
+
 /*
  * A sentinel remembers each one that was replaced since its start, so the youngest knows best how
  * many there are. But one that has started in a split knows only its own side.
@@ -75,13 +88,11 @@ static struct turnout count_turnout(const struct opinion *opinions, unsigned n,
 	struct turnout turnout = {0};
 
 	for (unsigned i = 0; i < n; i++) {
-		const struct opinion *twin = find_twin(opinions, i);
-
-		if (opinions[i].state == OPINION_SPARE ||
-		    (twin && !are_false_twins(twin, &opinions[i], master, since_us)))
+		if (opinions[i].state == OPINION_SPARE || is_repeat(opinions, i, master, since_us))
 			continue;
 		turnout.n_addressed++;
-		turnout.n_heard += opinions[i].state == OPINION_GIVEN && !twin;
+		turnout.n_heard +=
+			opinions[i].state == OPINION_GIVEN && !has_earlier_twin(opinions, i);
 		turnout.n_all = (unsigned)max_i64(turnout.n_all, opinions[i].n_sentinels);
 	}
 	turnout.n_all = (unsigned)max_i64(turnout.n_all, turnout.n_addressed);
@@ -232,7 +243,7 @@ struct sentinel_verdict opinions_vouch(const struct opinion *opinions, unsigned 
 			continue;
 		/* A sentinel without the channel shows each living replica as just lost. */
 		sees_others |= !opinion->reaches_master;
-		if (find_twin(opinions, i))
+		if (is_repeat(opinions, i, master, since_us))
 			continue;
 		verdict.n_for++;
 		n_alive = opinion_count_alive(opinion, counts->n_listed);
