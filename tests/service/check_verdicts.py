@@ -255,6 +255,16 @@ class Schedules(VerdictCase):
         world.until("the records", lambda: "too many" in self.shell("redmutex jobs >/dev/null"))
         self.assertIn("too many", self.check(UNKNOWN))
         self.check(OK, "a")
+        self.check(UNKNOWN, "backup")
+        self.check(OK, "--max-held 1h backup")
+
+    def test_records_that_cannot_be_read_spoil_no_check_of_a_limit(self) -> None:
+        service = self.host()
+        self.call(self.daily, daemon=service)
+        self.redis.ask("ACL", "SETUSER", "app", "-zrevrange")
+        self.assertIn("cannot read the records", self.check(CRITICAL, daemon=service))
+        self.assertIn("cannot read the records", self.check(UNKNOWN, "a", service))
+        self.assertIn("cannot read the records", self.check(OK, "--max-held 1h a", service))
 
 
 class Locks(VerdictCase):

@@ -308,31 +308,30 @@ static void judge_job(redmutex_t *, const struct redmutex_job *job, void *arg)
 
 /*
  * Adds the verdicts on the jobs that match. @pattern: NULL for all
- * Return: false if the daemon is too old for that, and @verdict is unchanged.
+ * Return: why some jobs may be unchecked; "": none is.
  */
-static bool add_jobs(redmutex_t *rm, const char *pattern, const struct check_limits *limits,
-		     struct verdict *verdict)
+static struct text add_jobs(redmutex_t *rm, const char *pattern, const struct check_limits *limits,
+			    struct verdict *verdict)
 {
 	struct findings findings = {.limits = limits, .is_all_jobs = pattern == NULL};
 	const int result = jobs_find(rm, pattern, judge_job, &findings);
 	const bool is_exact = pattern != NULL && !is_pattern(pattern);
 
-	if (result == REDMUTEX_EUNKNOWN_COMMAND)
-		return false;
 	if (pattern == NULL && findings.n_judged > 0)
 		verdict->text = text_of("%zu scheduled", findings.n_judged);
+	if (pattern == NULL && result == REDMUTEX_EUNAVAILABLE)
+		verdict->status = CHECK_CRITICAL;
 	findings_report(&findings, verdict);
+	if (result == REDMUTEX_EUNKNOWN_COMMAND)
+		return text_of("redmutexd is too old to check scheduled jobs");
 	/* A lock that is critical or unknown has usually failed for the same reason. */
 	if (result < 0 && (pattern == NULL || verdict->status <= CHECK_WARNING))
-		verdict_add(verdict,
-			    result == REDMUTEX_EUNAVAILABLE ? CHECK_CRITICAL : CHECK_UNKNOWN,
-			    verdict_of_error(is_exact ? pattern : "*", result).text.s);
+		return verdict_of_error(is_exact ? pattern : "*", result).text;
 	if (result > 0 && !(is_exact && findings.n_judged > 0))
-		verdict_add(verdict, CHECK_UNKNOWN, "there are too many jobs to record them all");
-	if (result == 0 && pattern == NULL && findings.n_judged == 0)
-		verdict_add(verdict, CHECK_UNKNOWN,
-			    "no job has been started with 'run --once-per'");
-	return true;
+		return text_of("there are too many jobs to record them all");
+	if (pattern == NULL && findings.n_judged == 0)
+		return text_of("no job has been started with 'run --once-per'");
+	return (struct text){""};
 }
 
 /* ---- the command ---- */
@@ -366,7 +365,7 @@ static struct verdict connect_and_check(struct connection *conn, const char *nam
 	const int error = connection_try(conn);
 	struct verdict verdict = {.status = CHECK_OK};
 	const struct exchange *ping;
-	bool knows_jobs;
+	struct text unchecked;
 
 	/* The daemon for a URL starts only if it can log in, so this is how an outage shows. */
 	if (error == REDMUTEX_ECONNECT && conn->url != NULL)
@@ -381,15 +380,14 @@ static struct verdict connect_and_check(struct connection *conn, const char *nam
 		verdict = check_pattern(conn, name, limits);
 	else if (name != NULL)
 		verdict = check_lock(conn, name, limits);
-	knows_jobs = add_jobs(conn->rm, name, limits, &verdict);
+	unchecked = add_jobs(conn->rm, name, limits, &verdict);
+	verdict_add(&verdict, CHECK_OK, unchecked.s);
 	if (conn->url == NULL)
 		redmutex_status(conn->rm, note_drain, &verdict);
-	if (knows_jobs)
-		return verdict;
-	/* With a name and an option, the older daemon has still answered the user's question. */
-	if (verdict.status == CHECK_OK && (name == NULL || !has_limits(limits)))
+	/* With a name and an option, the user's question has been answered all the same. */
+	if (unchecked.s[0] != '\0' && verdict.status == CHECK_OK &&
+	    (name == NULL || !has_limits(limits)))
 		verdict.status = CHECK_UNKNOWN;
-	verdict_add(&verdict, CHECK_OK, "redmutexd is too old to check scheduled jobs");
 	return verdict;
 }
 
