@@ -12,6 +12,7 @@
 
 #include "history/job_states.h"
 #include "history/shared_entries.h"
+#include "proto/line.h"
 #include "proto/name.h"
 
 static void check_entry(const struct shared_entry *entry)
