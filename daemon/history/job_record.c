@@ -43,6 +43,15 @@ static int64_t compare_contents(struct job_fact a, struct job_fact b)
 	return a.end_ms != b.end_ms ? a.end_ms - b.end_ms : a.next_end_ms - b.next_end_ms;
 }
 
+bool job_record_equals(const struct job_record *a, const struct job_record *b)
+{
+	for (enum job_fact_kind kind = 0; kind < N_JOB_FACTS; kind++)
+		if (a->facts[kind].at_ms != b->facts[kind].at_ms ||
+		    compare_contents(a->facts[kind], b->facts[kind]) != 0)
+			return false;
+	return true;
+}
+
 static bool older_wins(enum job_fact_kind kind, struct job_fact older, struct job_fact newer)
 {
 	if (kind == JOB_LATE && older.late_ms > newer.late_ms)

@@ -67,6 +67,8 @@ static inline bool job_record_is_watched(const struct job_record *record)
 	return record->facts[JOB_ID].at_ms != 0;
 }
 
+bool job_record_equals(const struct job_record *a, const struct job_record *b);
+
 /* records.lua has the same rules. */
 void job_record_merge(struct job_record *into, const struct job_record *from, int64_t now_ms);
 

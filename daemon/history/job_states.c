@@ -3,11 +3,9 @@
 
 #include "history/job_states.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "history/shared_entries.h"
 #include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/name.h"
@@ -238,13 +236,18 @@ bool job_state_parse(struct span line, struct job_state *state)
 
 size_t job_state_format_shared(const struct job_state *state, char line[JOB_LINE_MAX])
 {
-	char *name = shared_entry_encode_name(span_of(state->name)), record[JOB_RECORD_SIZE];
-	int len;
+	char record[JOB_RECORD_SIZE];
+	struct reply_writer w;
+	size_t len;
 
 	job_record_format(&state->record, record);
-	len = snprintf(line, JOB_LINE_MAX, "%s %s\n", name, record);
-	free(name);
-	return (size_t)len;
+	reply_begin(&w, line, JOB_LINE_MAX, span_of(NULL), "");
+	reply_name(&w, span_of(state->name));
+	reply_word(&w, record);
+	len = reply_end(&w) - 1;
+	memmove(line, line + 1, len); /* without the space in front */
+	line[len] = '\0';
+	return len;
 }
 
 bool job_state_parse_shared(struct span line, struct job_state *state)

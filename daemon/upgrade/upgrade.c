@@ -491,6 +491,7 @@ static bool is_calm(struct upgrade *upgrade, unsigned n_commands)
 static bool awaits_stores(const struct server *server, unsigned n_commands)
 {
 	return n_commands > table_n_checks(server->table) || !LIST_EMPTY(&server->report.queries) ||
+	       !LIST_EMPTY(&server->report.job_calls) ||
 	       shared_history_is_writing(server->report.shared_history);
 }
 

@@ -48,7 +48,7 @@ struct job_query {
 struct job_command {
 	struct job_group *group;
 	struct key_set *key;
-	char *text; /* HISTORY: the lines that are sent. LOOK: the job's name */
+	char *text; /* HISTORY: the lines that are added, or NULL. LOOK: the job's name */
 	struct store_history history;
 	struct store_op op;
 };
@@ -126,7 +126,8 @@ static struct job_command *command_new(struct job_group *group, enum store_verb 
 	struct job_command *command = xcalloc(1, sizeof(*command));
 
 	*command = (struct job_command){.group = group, .key = key, .text = text};
-	command->op = (struct store_op){.verb = verb, .key = key->keys, .done = command_done};
+	command->op = (struct store_op){
+		.verb = verb, .key = key->keys, .fails_fast = true, .done = command_done};
 	group->query->n_commands++;
 	return command;
 }
@@ -148,7 +149,6 @@ static void look_at_locks(struct job_group *group)
 		command = command_new(group, STORE_LOOK, key_set_new_at(section, key, 1),
 				      xstrdup(job->name));
 		free(key);
-		command->op.fails_fast = true;
 		store_submit(section->store, &command->op);
 	}
 }
@@ -171,32 +171,56 @@ static void take_look(const struct job_command *command)
 	}
 }
 
-static void exchange_records(struct job_group *group)
+/* @added: taken over; NULL: read */
+static void submit_records(struct job_group *group, const struct section *section, char *added)
 {
-	const struct job_query *query = group->query;
-	char *lines = xcalloc(job_states_count(&group->jobs) + 1, JOB_LINE_MAX), *end = lines;
-	struct job_command *command;
+	struct job_command *command = command_new(
+		group, STORE_HISTORY, shared_history_key(section, SHARED_HISTORY_RECORDS), added);
 
-	for (const struct job_state *job = NULL; (job = job_states_next(&group->jobs, job));)
-		end += job_state_format_shared(job, end);
-	lines = xrealloc(lines, (size_t)(end - lines) + 1, 1);
-	command = command_new(group, STORE_HISTORY,
-			      shared_history_key(group->section, SHARED_HISTORY_RECORDS), lines);
 	command->history = (struct store_history){
-		.added = lines,
-		.name = query->session && !query->name ? "*" : query->encoded_name,
+		.added = added,
+		.name = group->query->encoded_name,
 		.is_records = true,
 		.now_ms = history_now_ms(),
 	};
 	command->op.history = &command->history;
-	store_submit(group->section->store, &command->op);
+	store_submit(section->store, &command->op);
 }
 
-/* A quorum sends a line from each of its members. */
+/* Gives the store what it lacks, for example after a flush. @stored: what it has sent */
+static void write_back(struct job_group *group, const struct section *section,
+		       const struct job_states *stored)
+{
+	char *lines = NULL;
+	size_t len = 0;
+
+	for (const struct job_state *job = NULL; (job = job_states_next(&group->jobs, job));) {
+		const struct job_state *known = job_states_find(stored, job->name);
+
+		if (known && job_record_equals(&known->record, &job->record))
+			continue;
+		lines = xrealloc(lines, len + JOB_LINE_MAX, 1);
+		len += job_state_format_shared(job, lines + len);
+	}
+	if (lines)
+		submit_records(group, section, lines);
+}
+
+/* A quorum sends a line from each member. If they differ, this notes an empty record. */
+static void note_stored(struct job_states *stored, struct job_state job)
+{
+	const struct job_state *other = job_states_find(stored, job.name);
+
+	if (other && !job_record_equals(&other->record, &job.record))
+		job.record = (struct job_record){0};
+	job_states_put(stored, &job);
+}
+
 static void take_records(const struct job_command *command)
 {
 	struct job_group *group = command->group;
 	struct job_query *query = group->query;
+	struct job_states stored = {0};
 
 	for (struct span lines = span_of(command->history.lines); lines.len > 0;) {
 		const struct span line = span_take_until(&lines, '\n');
@@ -207,15 +231,18 @@ static void take_records(const struct job_command *command)
 		query->is_full |= span_equals(line, "FULL");
 		if (!job_state_parse_shared(line, &job))
 			continue;
-		section = section_of(query, job.name);
+		known = job_states_find(&group->jobs, job.name);
+		section = known || query->session ? section_of(query, job.name) : NULL;
 		if (!section || shared_history_compare(section, command->key->section) != 0)
 			continue;
-		known = job_states_find(&group->jobs, job.name);
-		job_record_merge(&job.record, known ? &known->record : &(struct job_record){0},
-				 history_now_ms());
+		note_stored(&stored, job);
+		if (known)
+			job_record_merge(&job.record, &known->record, history_now_ms());
 		job_states_put(&group->jobs, &job);
 		job_watch_learn(query->server, &job);
 	}
+	write_back(group, command->key->section, &stored);
+	job_states_deinit(&stored);
 	look_at_locks(group);
 }
 
@@ -223,10 +250,11 @@ static void command_done(struct store_op *op)
 {
 	struct job_command *command = container_of(op, struct job_command, op);
 	struct job_query *query = command->group->query;
+	const bool is_needed = query->done && !command->history.added;
 
-	if (!op_is_answered(op) && !query->failure)
+	if (is_needed && !op_is_answered(op) && !query->failure)
 		query->failure = xstrdup(op->text);
-	if (op_is_answered(op) && query->done)
+	if (is_needed && op_is_answered(op))
 		(op->verb == STORE_HISTORY ? take_records : take_look)(command);
 	key_set_unref(command->key);
 	free(command->text);
@@ -270,7 +298,7 @@ static void ask_stores(struct job_query *query)
 	shared_history_flush(query->server->report.shared_history);
 	for (struct job_group *group = query->groups; group; group = group->hh.next) {
 		if (stem_of(group->section))
-			exchange_records(group);
+			submit_records(group, group->section, NULL);
 		else
 			look_at_locks(group);
 	}

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "proto/error_texts.h"
-#include "serve/admission.h"
 #include "serve/call.h"
 #include "serve/report/job_query.h"
 #include "serve/report/job_watch.h"
@@ -41,13 +40,11 @@ static struct job_call *job_call_new(struct session *session, const struct reque
 		if (job_call->call->session->peer.uid == session->peer.uid)
 			load += *job_call->name ? 1 : ALL_JOBS_LOAD;
 	if (load >= USER_LOAD_MAX) {
-		verb_refuse(session, request, PROTO_E_LIMIT,
-			    "too many of your requests are reading the records of jobs");
+		session_error(session, request->tag, PROTO_E_LIMIT,
+			      "too many of your requests are reading the records of jobs");
 		return NULL;
 	}
-	call = verb_call(session, request, NULL);
-	if (!call)
-		return NULL;
+	call = call_new(session, request);
 	job_call = call->job_call = xcalloc(1, sizeof(*job_call));
 	job_call->call = call;
 	if (name.len > 0)
@@ -148,8 +145,6 @@ void command_jobs(struct session *session, const struct request *request)
 	const struct span name = span_equals(request->name, "*") ? span_of(NULL) : request->name;
 	struct job_call *job_call;
 
-	if (name.len > 0 && !verb_mutex(session, request))
-		return;
 	if ((job_call = job_call_new(session, request, name)))
 		job_call->query = job_query_all(session, name, answer_jobs, job_call);
 }
@@ -188,15 +183,12 @@ static void answer_forget(void *arg)
 	finish(call);
 }
 
-void command_forget(struct session *session, const struct request *request)
+void command_forget(struct session *session, const struct request *request, const char *name)
 {
-	const struct mutex *mutex = verb_mutex(session, request);
 	struct job_call *job_call;
 
-	if (!mutex)
-		return;
-	if (job_states_find(job_watch_states(session->server), mutex_name(mutex))) {
-		forget(session, request->tag, mutex_name(mutex));
+	if (job_states_find(job_watch_states(session->server), name)) {
+		forget(session, request->tag, name);
 	} else if ((job_call = job_call_new(session, request, request->name))) {
 		job_call->query = job_query_all(session, request->name, answer_forget, job_call);
 	}

@@ -5,7 +5,8 @@
 #include "serve/state.h"
 
 void command_jobs(struct session *session, const struct request *request);
-void command_forget(struct session *session, const struct request *request);
+/* @name: of a mutex that the client may use */
+void command_forget(struct session *session, const struct request *request, const char *name);
 void command_stats(struct session *session, const struct request *request);
 
 /* Frees a call of these verbs, which the caller has answered. */

@@ -224,7 +224,7 @@ void job_watch_learn(struct server *server, const struct job_state *found)
 		return;
 	job = *own;
 	job_record_merge(&job.record, &found->record, history_now_ms());
-	if (memcmp(&job.record, &own->record, sizeof(job.record)) != 0)
+	if (!job_record_equals(&job.record, &own->record))
 		put(server, &job);
 }
 

@@ -98,6 +98,7 @@ void quorum_history(struct quorum *quorum, struct store_op *op)
 			.verb = STORE_HISTORY,
 			.key = broadcast->key,
 			.history = &copy->history,
+			.fails_fast = op->fails_fast,
 			.done = copy_done,
 		};
 		store_submit(quorum->members[i], &copy->op);

@@ -1,16 +1,16 @@
--- Merges the records of scheduled jobs: a sorted set of lines, by the time of their last change. A
--- line is an encoded name, a space, and a record. history/job_record.c has the same rules, and
--- explains them.
+-- Reads or merges the records of scheduled jobs: a sorted set of lines, by the time of their last
+-- change. Forgotten jobs have the time 0. A line is an encoded name, a space, and a record.
+-- history/job_record.c has the same rules, and explains them.
 --
 -- Keys:
 --   key
 -- Arguments:
---   wanted_name  also read this name; '*': all names; '': none
---   added        the sender's lines
+--   wanted_name  the name to read; '': all names
+--   added        the lines to merge; '': read
 --   sender_ms    the sender's time of day
 -- Replies:
---   {SCRIPT_DONE, lines, ''}  the wanted lines, those that differ from the sender's, and the line
---                             'FULL' if a new name would displace a job
+--   {SCRIPT_DONE, lines, ''}  the last line is 'FULL' if a new name would displace a job. There
+--                             are no lines after a write
 local key, wanted_name, added, sender_ms = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
 
 local NAMES_MAX = 500
@@ -30,16 +30,19 @@ local LATE_MS = 2
 local END = 3
 local NEXT_END = 4
 
-local no_fact = {0, 0, 0, 0, text = ''}
-local stored, reply = nil, {}
-
-local function load()
-  if stored then return end
-  stored = {}
-  for _, line in ipairs(redis.call('ZREVRANGE', key, 0, NAMES_MAX - 1)) do
-    stored[line:match('^%S*')] = line
-  end
+local lines, stored = redis.call('ZREVRANGE', key, 0, NAMES_MAX - 1), {}
+if added ~= '' or wanted_name ~= '' then
+  for _, line in ipairs(lines) do stored[line:match('^%S*')] = line end
 end
+
+if added == '' then
+  local is_full = lines[NAMES_MAX] and redis.call('ZSCORE', key, lines[NAMES_MAX]) ~= '0'
+  if wanted_name ~= '' then lines = {stored[wanted_name]} end
+  if is_full then lines[#lines + 1] = 'FULL' end
+  return {SCRIPT_DONE, table.concat(lines, '\n'), ''}
+end
+
+local no_fact = {0, 0, 0, 0, text = ''}
 
 -- A damaged fact counts as missing.
 local function parse(line)
@@ -102,19 +105,14 @@ end
 
 local has_changed
 for line, name in added:gmatch('((%S+) [%d,/]+)\n') do
-  -- Usually the sender is up to date.
-  if not redis.call('ZSCORE', key, line) then
-    load()
-    local old_line = stored[name] or ''
-    local new_line, is_watched = merge(name, old_line, line)
-    stored[name], reply[name] = new_line, new_line
-    if new_line ~= old_line then
-      -- A full server refuses a ZADD only as the first write of a script.
-      if not has_changed then redis.call('PEXPIRE', key, tostring(TTL_MS)) end
-      redis.call('ZADD', key, is_watched and sender_ms or 0, new_line)
-      redis.call('ZREM', key, old_line)
-      has_changed = true
-    end
+  local old_line = stored[name] or ''
+  local new_line, is_watched = merge(name, old_line, line)
+  if new_line ~= old_line then
+    -- A full server refuses a ZADD only as the first write of a script.
+    if not has_changed then redis.call('PEXPIRE', key, tostring(TTL_MS)) end
+    redis.call('ZADD', key, is_watched and sender_ms or 0, new_line)
+    redis.call('ZREM', key, old_line)
+    stored[name], has_changed = new_line, true
   end
 end
 if has_changed then
@@ -123,13 +121,4 @@ if has_changed then
   end
   redis.call('PEXPIRE', key, tostring(TTL_MS))
 end
-
-if wanted_name ~= '' then
-  load()
-  if wanted_name == '*' then reply = stored else reply[wanted_name] = stored[wanted_name] end
-end
-local lines = {}
-for _, line in pairs(reply) do lines[#lines + 1] = line end
-local last_score = redis.call('ZREVRANGE', key, NAMES_MAX - 1, NAMES_MAX - 1, 'WITHSCORES')[2]
-if last_score and last_score ~= '0' then lines[#lines + 1] = 'FULL' end
-return {SCRIPT_DONE, table.concat(lines, '\n'), ''}
+return {SCRIPT_DONE, '', ''}
