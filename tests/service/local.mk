@@ -10,6 +10,7 @@ TESTS += \
 	tests/service/check_interrupted_steps.py \
 	tests/service/check_job_alerts.py \
 	tests/service/check_job_metrics.py \
+	tests/service/check_job_records.py \
 	tests/service/check_kept_locks.py \
 	tests/service/check_log.py \
 	tests/service/check_loss.py \

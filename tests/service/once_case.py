@@ -44,6 +44,7 @@ class OnceCase(UrlCase):
 
     def cluster(self) -> str:
         node = self.server(PORT + 1, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1")
+        self.cluster_node = node
         node.ask("CLUSTER", "ADDSLOTS", *range(16384))
         world.until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
         return f"redis-cluster://127.0.0.1:{PORT + 1}"
