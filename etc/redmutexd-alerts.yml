@@ -145,74 +145,52 @@ groups:
   # Series of different hosts are about the same lock if they have the same labels mutex and scope.
   - name: redmutexd-jobs
     rules:
-      # A host that is down may be the only one that knows of the last success.
-      - record: redmutexd:host_deadline
-        expr: >-
-          redmutexd_job_deadline_timestamp_seconds
-          or
-          last_over_time(redmutexd:host_deadline[1h]) and on (job, instance) up == 0
-
-      # `redmutex forget` on one host counts for all, until any of them is called for a later period.
-      - record: redmutexd:job_forgotten
-        expr: >-
-          max by (mutex, scope) (last_over_time(redmutexd_job_forgotten_timestamp_seconds[1w]))
-          unless
-          max by (mutex, scope) (last_over_time(redmutexd_job_forgotten_timestamp_seconds[1w]))
-          < max by (mutex, scope) (redmutexd_job_period_start_timestamp_seconds)
-
-      - record: redmutexd:job_deadline
-        expr: max by (mutex, scope) (redmutexd:host_deadline) unless redmutexd:job_forgotten
-
-      - record: redmutexd:job_running_since
-        expr: min by (mutex, scope) (redmutexd_job_running_since_timestamp_seconds > 0)
-
-      # The two minutes allow for the time between scrapes. A run that began in time may finish late.
+      # Hosts that share a job's record agree on the label record. The host that knows the most has the latest time.
       - alert: RedmutexdJobMissed
-        expr: >-
-          time() - redmutexd:job_deadline > 120
-          unless redmutexd:job_running_since < redmutexd:job_deadline
+        expr: max by (mutex, record) (redmutexd_job_critical_timestamp_seconds) < time()
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "The job {{ $labels.mutex }} has missed its period"
           description: >-
-            No host has succeeded in the period that ended {{ $value | humanizeDuration }} ago, and `redmutex log` on
-            each host shows why. If the job was removed on purpose, run this on any one host that had it:
+            `redmutex jobs` shows whether it hangs, and `redmutex log` on each host how it ended. If its schedule has
+            become slower, run it once with the new schedule. If it was removed on purpose, run this on any one host:
             redmutex forget -- '{{ $labels.mutex | reReplaceAll "'" "'\\''" | reReplaceAll "," "\\," }}'
 
-      # Comes before the end of the period, but not while a host that was called in the last period is still to come.
       - alert: RedmutexdJobFailed
         expr: >-
-          max by (mutex, scope) (redmutexd_job_last_failure_timestamp_seconds)
-          > max by (mutex, scope) (redmutexd_job_last_success_timestamp_seconds)
-          and time() < redmutexd:job_deadline <= max by (mutex, scope) (redmutexd_job_period_end_timestamp_seconds)
-          unless redmutexd:job_running_since
-          unless on (mutex, scope) redmutexd_job_period_end_timestamp_seconds
-          == on (mutex, scope) group_left max by (mutex, scope) (redmutexd_job_period_start_timestamp_seconds)
-        for: 10m
+          max by (mutex, record) (redmutexd_job_warning_timestamp_seconds) < time()
+          unless max by (mutex, record) (redmutexd_job_critical_timestamp_seconds) < time()
+        for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "The job {{ $labels.mutex }} has failed, and no host has taken over"
-          description: "It has not succeeded in this period. `redmutex log` on each host shows the results."
+          summary: "The job {{ $labels.mutex }} is due, but has failed or was not started"
+          description: >-
+            `redmutex jobs` shows which, and `redmutex log` on each host shows the results. If a host starts the job
+            later on purpose, add --late to its `redmutex run`.
 
       - alert: RedmutexdTooManyJobs
-        expr: increase(redmutexd_jobs_dropped_total[1h]) > 0
+        expr: redmutexd_jobs_full == 1
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has too many jobs to follow them all"
-          description: "Some jobs have lost their metrics and alerts. Give each job of --once-per a name that does not change."
+          description: >-
+            Some jobs may have lost their alerts. Give each job of --once-per a name that does not change, and use
+            `redmutex forget` for those that were removed.
 
       - alert: RedmutexdNoLeader
-        expr: max by (mutex, scope) (redmutexd_leader) == 0
+        expr: max by (mutex, scope) (redmutexd_leader_steady) == 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "No host holds the leader's lock {{ $labels.mutex }}"
-          description: "Check whether the program is started on any host, and what `redmutex info` says about the lock."
+          summary: "No host has kept the leader's lock {{ $labels.mutex }} for a minute"
+          description: >-
+            Check whether the program is not started or keeps crashing, and whether `redmutex info` says that it has
+            lost the lock.
 
       - record: redmutexd:job_running_seconds
         expr: >-

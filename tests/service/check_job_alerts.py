@@ -15,8 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from jobs_case import JobsCase
+from once_case import crash
 from once_per_case import DAY, unix_ns
-from url_case import URL, key_of, world
+from url_case import PASSWORD, URL, key_of, world
 from connection import Connection
 
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
@@ -30,6 +31,7 @@ LONG_LEASE = ("--ttl", "1d", "--renew")
 
 MISSED = ("RedmutexdJobMissed", "a")
 FAILED = ("RedmutexdJobFailed", "a")
+NO_LEADER = ("RedmutexdNoLeader", "leader")
 HUNG = ("RedmutexdHeldTooLong", "a")
 STUCK = (("RedmutexdHeldTooLong", "*"), ("RedmutexdWaitsTooLong", "*"))
 
@@ -113,7 +115,7 @@ class NoAlert(AlertCase):
             self.run_job(runner)
             for daemon in hosts[:-1]:  # the last host does not have the job
                 self.assert_skips(self.job(daemon))
-        self.quiet_until(245)
+        self.quiet_until(269)
         self.evaluate()
 
     def test_job_is_still_running_after_its_period(self) -> None:
@@ -124,10 +126,10 @@ class NoAlert(AlertCase):
         job.expect("started")
         waiter = self.job(second)
         self.await_waiters(second, 1)
-        self.until(270)
+        self.until(265)
         self.assert_exits(waiter, 1)
         self.finish(job)
-        self.quiet_until(300)
+        self.quiet_until(270)
         self.evaluate()
 
     def test_another_host_takes_over(self) -> None:
@@ -137,12 +139,15 @@ class NoAlert(AlertCase):
         job.expect("started")
         self.until(90)
         self.finish(job)
-        self.quiet_until(175)
+        self.quiet_until(149)
         self.evaluate()
 
     def test_host_that_is_called_later_takes_over(self) -> None:
         first, second = self.fleet(2)
-        self.tick(first)
+        self.run_job(first)
+        ticks = ",".join(str((self.zero_s + 3600 * hour) * 1000) for hour in (1, 2, 3))
+        with Connection(second.path) as client:
+            client.ok(f"SCHEDULE a {ticks} cron=yes late=1800000")
         self.until(120)
         self.run_job(first, 1)
         self.until(150)
@@ -156,8 +161,20 @@ class NoAlert(AlertCase):
         self.run_job(second)
         self.until(75)
         second.kill()
-        self.quiet_until(180)
-        self.firing_at(185, MISSED)
+        self.quiet_until(149)
+        self.firing_at(152, FAILED)
+        self.evaluate()
+
+    def test_host_that_is_cut_off_from_redis(self) -> None:
+        first, second = self.fleet(2)
+        self.tick(first)
+        self.until(62)
+        self.configure(second, URL.replace(PASSWORD, "wrong"))
+        crash(second)
+        for hour in 2, 3:
+            self.until(60 * hour)
+            self.run_job(first)
+        self.quiet_until(200)
         self.evaluate()
 
     def test_hosts_reboot(self) -> None:
@@ -169,9 +186,9 @@ class NoAlert(AlertCase):
         self.until(125)
         for daemon in hosts:
             daemon.start()
-        self.quiet_until(150)
+        self.quiet_until(145)
         self.tick(hosts[1])
-        self.quiet_until(240)
+        self.quiet_until(209)
         self.evaluate()
 
     def test_job_of_each_minute(self) -> None:
@@ -192,7 +209,8 @@ class Missed(AlertCase):
         self.quiet_until(120)
         for daemon in hosts:
             self.run_job(daemon, 1)
-        self.firing_at(135, FAILED)
+        self.quiet_until(135)
+        self.firing_at(137, FAILED)
         self.firing_at(179, FAILED)
         self.firing_at(185, MISSED)
         self.until(195)
@@ -203,7 +221,7 @@ class Missed(AlertCase):
     def test_new_job_never_succeeds_and_is_always_running(self) -> None:
         [daemon] = self.fleet(1)
         self.run_job(daemon, 1)
-        self.firing_at(75, FAILED)
+        self.firing_at(77, FAILED)
         self.until(120)
         self.job(daemon).expect("started")
         self.firing_at(125, MISSED)
@@ -211,18 +229,20 @@ class Missed(AlertCase):
 
     def test_cron_no_longer_starts_the_job(self) -> None:
         self.tick(self.fleet(2)[0])
-        self.quiet_until(180)
+        self.quiet_until(150)
+        self.firing_at(152, FAILED)
         self.firing_at(185, MISSED)
         self.firing_at(300, MISSED)
         self.evaluate()
 
     def test_next_success_does_not_hide_a_missed_period(self) -> None:
+        self.period = "hour"
         first, second = self.fleet(2)
         self.tick(first)
         self.quiet_until(180)
         self.tick(second)
         self.firing_at(185, MISSED)
-        self.firing_at(191)
+        self.firing_at(196)
         self.evaluate()
 
     def test_redis_is_down_for_the_whole_period(self) -> None:
@@ -234,15 +254,35 @@ class Missed(AlertCase):
         for daemon in hosts:
             self.job(daemon)
             self.await_waiters(daemon, 1)
-        self.quiet_until(180)
+        self.firing_at(137, FAILED)
         self.firing_at(185, MISSED)
+        self.evaluate()
+
+    def test_job_hangs(self) -> None:
+        self.period = "*/5 * * * *"
+        self.job(self.fleet(2)[0], *LONG_LEASE).expect("started")
+        self.quiet_until(95)
+        self.firing_at(97, MISSED)
+        self.evaluate()
+
+    def test_success_on_another_server_with_the_same_url_does_not_count(self) -> None:
+        production, staging = self.fleet(2)
+        self.run_job(production, 1)
+        self.until(61)
+        production.stop()
+        self.redis.ask("FLUSHALL")  # stands for the other server
+        self.run_job(staging)
+        self.until(62)
+        self.redis.kill()
+        production.start()
+        self.firing_at(78, FAILED)
         self.evaluate()
 
     def test_success_in_staging_does_not_count_for_production(self) -> None:
         staging = self.host(settings=f"[mutex a]\nurl = {URL}\nkey = staging:a")
         self.run_job(self.host(), 1)
         self.run_job(staging)
-        self.firing_at(75, FAILED)
+        self.firing_at(77, FAILED)
         self.firing_at(125, MISSED)
         self.evaluate()
 
@@ -258,8 +298,7 @@ class Missed(AlertCase):
         second.start()
         self.quiet_until(240)
         self.run_job(first)  # the job is back, but only once
-        self.firing_at(251)
-        self.quiet_until(360)
+        self.quiet_until(330)
         self.firing_at(365, MISSED)
         self.evaluate()
 
@@ -293,7 +332,30 @@ class Leaders(AlertCase):
         self.until(80)
         second.kill()
         self.quiet_until(85)
-        self.firing_at(87, ("RedmutexdNoLeader", "leader"))
+        self.firing_at(87, NO_LEADER)
+        self.evaluate()
+
+    def test_leader_keeps_crashing(self) -> None:
+        [daemon] = self.fleet(1, LEADER)
+        for minute in range(61, 69):
+            self.advance(30)
+            with self.connect(daemon, f"ACQUIRE leader wait=forever {FOR_YEARS}") as leader:
+                leader.hear()
+                self.until(minute)
+        self.firing_at(68, NO_LEADER)
+        self.evaluate()
+
+    def test_leader_has_lost_its_lock_and_keeps_it(self) -> None:
+        first, second = self.fleet(2, LEADER + "announce = yes\n")
+        leader = self.connect(first, "HELLO outlast=yes")
+        leader.hear()
+        leader.ok("ACQUIRE leader ttl=3600000 renew=yes")
+        self.quiet_until(70)
+        self.redis.kill()
+        self.redis.start()
+        with Connection(second.path) as client:
+            world.until("the loss", lambda: self.advance(0.1) or " lost=yes" in client.ask("INFO leader"))
+        self.firing_at(78, NO_LEADER)
         self.evaluate()
 
     def hang_beside_a_leader(self, settings: str) -> None:
@@ -304,6 +366,7 @@ class Leaders(AlertCase):
             world.until("the standby", lambda: "waiters=1" in client.ok("INFO leader"))
         self.advance(21 * DAY)
         self.zero_s += 21 * DAY
+        self.period = "day"
         self.job(first, *LONG_LEASE).expect("started")
 
     def test_job_hangs_beside_a_leader_with_a_section(self) -> None:
