@@ -105,6 +105,34 @@ START_TEST(taken_key_is_tried_for_three_seconds)
 }
 END_TEST
 
+START_TEST(time_in_which_the_store_refuses_does_not_count)
+{
+	hold(true);
+	lose_key(true);
+	world_pass_ms(5000);
+	answer_restore(STORE_REFUSED);
+	world_pass_ms(100);
+	answer_restore(STORE_HELD);
+	world_pass_ms(100);
+	answer_restore(STORE_OK);
+}
+END_TEST
+
+/* 0: the server may have started before the lock's last confirmation; 1: it has started later */
+START_TEST(start_of_the_server_explains_a_loss)
+{
+	struct store_watch *watch;
+
+	hold(true);
+	watch = &world_mutex()->listener->watch;
+	watch->message(watch, STORE_MESSAGE_FORGOTTEN);
+	world_pass_ms(0);
+	world_expect(STORE_CHECK)->started_us = world_mutex()->first_slot.claim.confirmed_us + _i;
+	world_reply(STORE_CHECK, STORE_GONE);
+	ck_assert_int_eq(mutex_lock(world_mutex()) != NULL, _i);
+}
+END_TEST
+
 START_TEST(restore_without_an_answer_is_not_repeated_after_a_break)
 {
 	struct store_watch *watch;
@@ -144,6 +172,8 @@ int main(void)
 	tcase_add_test(tc, restored_lock_cannot_be_extended_even_after_an_upgrade);
 	tcase_add_loop_test(tc, other_losses_end_the_lock, 0, 2);
 	tcase_add_test(tc, taken_key_is_tried_for_three_seconds);
+	tcase_add_test(tc, time_in_which_the_store_refuses_does_not_count);
+	tcase_add_loop_test(tc, start_of_the_server_explains_a_loss, 0, 2);
 	tcase_add_test(tc, restore_without_an_answer_is_not_repeated_after_a_break);
 	tcase_add_test(tc, waiter_offers_the_key_only_during_a_grace_period);
 	suite_add_tcase(suite, tc);
