@@ -145,6 +145,32 @@ static void take_offered_key(struct world *world, int index)
 	server_set(&world->server, index, value, random_of(world, 10, 3000), true);
 }
 
+static void break_restored_key(struct world *world, struct event *event)
+{
+	struct daemon *daemon = event->daemon;
+	struct client *client = TAILQ_FIRST(&daemon->clients);
+
+	if (world->calm || !daemon->up || daemon->stopping || !client->session_open ||
+	    client->is_unaware)
+		return;
+	for (int mutex = 0; mutex < N_EXACT; mutex++)
+		if (daemon_key(daemon, mutex) == world->losses.restored_key)
+			client_break(client, mutex);
+}
+
+/* Another host breaks the lock at once, so its daemon may hear of that instead of the answer. */
+static void plan_break(struct world *world, const struct server_call *restore)
+{
+	struct event *event = &world->losses.breaker;
+
+	if (event->location != EVENT_NOWHERE)
+		return;
+	world->losses.restored_key = restore->key;
+	event->daemon = &world->daemons[(restore->daemon + 1) % world->traits.n_daemons];
+	event->run = break_restored_key;
+	event_set(world, event, world->now_us);
+}
+
 void losses_note_command(struct world *world, const struct server_call *call)
 {
 	const bool is_removal = call->verb == STORE_BREAK || call->foreign;
@@ -154,6 +180,9 @@ void losses_note_command(struct world *world, const struct server_call *call)
 	oracle_work_note_command(world, call);
 	if (chance(world, 500))
 		save_snapshot(world);
+	if (call->restores && call->status == STORE_OK && world->traits.cut &&
+	    world->traits.breaks && chance(world, 3000))
+		plan_break(world, call);
 	if (call->verb == STORE_OFFER && world->traits.rude && !world->calm && chance(world, 3000))
 		take_offered_key(world, call->key);
 	/* The holder's daemon then hears of the removal, but its comparison meets the next server.
@@ -184,5 +213,6 @@ void losses_begin(struct world *world)
 void losses_end(struct world *world)
 {
 	event_cancel(world, &world->losses.crash);
+	event_cancel(world, &world->losses.breaker);
 	oracle_work_free_all(world);
 }
