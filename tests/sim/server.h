@@ -13,7 +13,7 @@ struct server_call {
 	int daemon;    /* the sender */
 	unsigned born; /* its process */
 	int64_t submitted_us;
-	char value[TOKEN_SIZE], next[TOKEN_SIZE], announce[16];
+	char value[TOKEN_SIZE], next[TOKEN_SIZE], announce[24];
 	int64_t ttl_ms, floor, writer_ms, released_fence, only_period;
 	bool fenced, plain, want, quiet, proposed, shared, foreign, seeks_listener, keeps_flag,
 		arms, restores, unannounced, repeated;
@@ -36,7 +36,7 @@ struct server_call {
 	unsigned slot;
 	uint64_t taken, cooling;
 	struct store_slot found[MAX_SLOTS]; /* `holder` points into `holders` */
-	char holders[MAX_SLOTS][16];
+	char holders[MAX_SLOTS][24];
 };
 
 /* Copies the command, since it may outlive the op. The caller adds the sender. */
