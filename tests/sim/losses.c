@@ -25,6 +25,10 @@ void losses_choose_traits(struct world *world)
 		traits->slow = traits->cut = traits->outsiders = 0;
 		traits->freezes = traits->crashes = traits->stops = traits->resumes = false;
 		traits->reloads = traits->upgrades = traits->foreign = traits->rude = false;
+	} else if (traits->shares) {
+		/* A writer's late daemon then finds readers that have been granted the lock. */
+		traits->shares = 5000;
+		traits->freezes = true;
 	}
 }
 
@@ -67,9 +71,12 @@ static void delay_a_daemon(struct world *world)
 {
 	struct daemon *daemon =
 		&world->daemons[random_below(&world->random, world->traits.n_daemons)];
+	/* Half of the delays end just after the grace period. */
+	const int64_t us = chance(world, 5000) ? random_of(world, 3100 * MS, 3500 * MS)
+					       : random_of(world, 0, 6 * SECOND);
 
 	if (daemon->up && !daemon->stopping && !daemon->frozen)
-		daemon_freeze(daemon, random_of(world, 0, 6 * SECOND));
+		daemon_freeze(daemon, us);
 }
 
 static void crash(struct world *world, struct event *event);

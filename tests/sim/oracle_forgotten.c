@@ -441,6 +441,9 @@ void oracle_work_granted(const struct sim_lock *held)
 		if (work->at_key == held->at_key && !held->vanished &&
 		    !(work->is_shared && held->shared))
 			check_alone(work, held);
+	if (lock_claim(held->lock)->missing_us)
+		world_fail(world, "d%d: grants k%d, although it knows that the server lacks it",
+			   held->daemon->index, held->at_key);
 	/* This holds even if the server's clock is behind the one before. */
 	if (held->fence && !held->vanished &&
 	    held->fence <= world->losses.restored_fences[held->at_key])
