@@ -52,7 +52,8 @@ bool new_sections_check(const struct conf *conf, const struct table *table, conf
 		const struct section *old = table_covers(table, mutex->name, strlen(mutex->name));
 		char *lines, *text;
 
-		if (!old || strcmp(old->name, mutex->name) == 0)
+		/* Locks that have been local so far have no key in Redis to stay at. */
+		if (!old || old->store->in_process || strcmp(old->name, mutex->name) == 0)
 			continue;
 		/* Compare with the pattern's new settings: the same edit may have changed them. */
 		if (old != previous)

@@ -54,6 +54,7 @@ class Service(UrlCase):
             (pattern, f"{pattern}{LEADER}url = local:\n"),
             (pattern, f"[defaults]\nurl = {URL}/1\n{KEY}\n[mutex *]\n{LEADER}"),
             (f"{pattern}url = local:\n", f"{pattern}url = local:\n{LEADER}"),
+            (f"{pattern}url = local:\n", f"{pattern}{LEADER}"),  # a new host gets the file of the others
             (f"{pattern}{LEADER}", f"{pattern}{LEADER}announce = yes\n"),
         ):
             with self.subTest(after):
