@@ -38,13 +38,22 @@ static bool is_changing_server(const struct mutex *mutex)
 	       strcmp(old->name, next->store->name) != 0;
 }
 
+/*
+ * If both urls lead to the same server, its crash has also removed the claim. A mirror would then
+ * keep the claim from being restored, or take the next daemon's offer for a rival: see forgotten.h.
+ */
+static bool awaits_confirmation(const struct slot *slot)
+{
+	return slot->mutex->next_key_set->store->changed_us > slot->claim.confirmed_us;
+}
+
 static bool is_mirror_of(const struct task *task, const struct slot *slot)
 {
 	char value[TOKEN_SIZE];
 
 	if (task->kind != TASK_MIRROR || task->op.verb != STORE_ACQUIRE ||
 	    slot->state == MUTEX_FREE || !slot->mutex->next_key_set ||
-	    !key_set_equal(task->key_set, slot->mutex->next_key_set))
+	    !key_set_equal(task->key_set, slot->mutex->next_key_set) || awaits_confirmation(slot))
 		return false;
 	mirror_value(&slot->claim, value);
 	return token_equal(value, task->op.value);
@@ -65,7 +74,8 @@ static bool lacks_mirror(const struct slot *slot)
 {
 	const struct task *task;
 
-	if (slot->n_locks == 0 || slot->claim.slot_no > slot->mutex->next_key_set->n_keys)
+	if (slot->n_locks == 0 || slot->claim.slot_no > slot->mutex->next_key_set->n_keys ||
+	    awaits_confirmation(slot))
 		return false;
 	TAILQ_FOREACH (task, &slot->mutex->pending->tasks, entry)
 		if (is_mirror_of(task, slot))

@@ -97,6 +97,24 @@ class ReloadedUrl(RestartCase):
         self.assertRegex(ask(self.host, "ACQUIRE later"), "^OK")
         self.assert_held(clients)
 
+    def test_another_name_of_the_same_server_lets_a_forgotten_lock_be_restored(self) -> None:
+        clock, link = self.control_clock(), f"{self.redis.path}.link"
+        os.symlink(self.redis.path, link)
+        self.reload(self.host, f"{self.redis.url}.link")
+        holders = [self.take(f"{mode} mode={mode}") for mode in ("exclusive", "shared")]
+        self.reload(self.host, self.redis.url)
+        self.take("later")
+        self.redis.kill()
+        os.remove(link)  # so the daemon comes back by the new name first
+        clock.advance(11)
+        self.assertRegex(ask(self.host, "ACQUIRE down"), "^ERR unavailable")
+        self.redis.start()
+        self.take("up wait=forever")
+        os.symlink(self.redis.path, link)
+        world.until("the restored key", lambda: self.redis.ask("GET", "lock:exclusive") == holders[0].token.encode())
+        self.reload(self.other, self.redis.url)
+        self.assert_kept("exclusive", "shared")
+
     def test_a_mistyped_url_causes_no_loss(self) -> None:
         clients = self.hold_each_kind()
         self.reload(self.host, f"{self.new.url}.mistyped")
