@@ -7,6 +7,7 @@ which any release has stored. See CONTRIBUTING.md.
 import difflib
 import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -146,6 +147,12 @@ def is_same_line(new: str, old: str) -> bool:
         return False
 
 
+def without_added_metrics(lines: list[str], expected: list[str]) -> list[str]:
+    """Leave out the lines that begin with a metric which the release's output does not have at all."""
+    known = {line.partition(" ")[0] for line in expected}
+    return [line for line in lines if not re.match(r"redmutexd_\w+ ", line) or line.partition(" ")[0] in known]
+
+
 def reap() -> None:
     """End whatever the program has left, and remove its files."""
     own_machine.end_all()
@@ -203,6 +210,7 @@ def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) ->
     if RECORDS and setup == SETUPS["own_release"] and output.stat().st_size == 0:
         output.write_text("".join(f"{line}\n" for line in lines), "utf-8")
     expected = output.read_text("utf-8").splitlines()
+    lines = without_added_metrics(lines, expected)
     if status != 0 or len(lines) != len(expected) or not all(map(is_same_line, lines, expected)):
         difference = "\n".join(difflib.unified_diff(expected, lines, "released", "now", lineterm=""))
         test.fail(f"{'no end' if status is None else f'status {status}'}\n{difference}\nstandard error:\n{complaints}")
