@@ -126,8 +126,9 @@ static struct job_command *command_new(struct job_group *group, enum store_verb 
 	struct job_command *command = xcalloc(1, sizeof(*command));
 
 	*command = (struct job_command){.group = group, .key = key, .text = text};
-	command->op = (struct store_op){
-		.verb = verb, .key = key->keys, .fails_fast = true, .done = command_done};
+	command->op = (struct store_op){.verb = verb, .key = key->keys, .done = command_done};
+	command->op.fails_fast =
+		!group->query->session; /* a client waits for the next connection */
 	group->query->n_commands++;
 	return command;
 }
