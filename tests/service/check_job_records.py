@@ -306,6 +306,8 @@ class Stores(RecordsCase):
         self.expire_mark(daemon)
         self.run_job(url, 1)
         self.assert_state(daemon, "ok")
+        for key in source.ask("CLUSTER", "GETKEYSINSLOT", slot, 10):  # the shared history
+            source.ask("MIGRATE", "127.0.0.1", PORT + 2, key, 0, 60000)
         for node in target, source:
             node.ask("CLUSTER", "SETSLOT", slot, "NODE", target_id)
         self.assert_state(daemon, "failed", "04:50")
