@@ -59,12 +59,13 @@ class Side:
         self.redis = stack.enter_context(certificates.TlsRedis(certificates.make_signed(ca, "server")))
         port = start_relay(stack, int(self.redis.address.split(":")[1]), round_trip_us)
         interpreter = world.python_with("redis") if row.language == "py" else "node"
-        program = f"{tree.source}/bench/load/application.{row.language}"
+        program = f"{world.SRCDIR}/bench/load/application.{row.language}"
         argv = [interpreter, program, library, row.work, str(row.callers), f"127.0.0.1:{port}", str(ca)]
         variables = {
             "PATH": f"{tree.build}/client:{os.environ['PATH']}",
             "PYTHONPATH": ":".join(filter(None, [f"{tree.source}/client/python", os.environ.get("PYTHONPATH")])),
             "NODE_PATH": str(results.NODE_MODULES),
+            "CLIENT_DIRECTORY": f"{tree.source}/client/node",
         }
         self.workers = [start(stack, *argv, **variables) for _ in range(row.processes)]
         self.warm_up()
