@@ -8,7 +8,7 @@ const { HeldLock } = require("./lock.js");
 const { reportLoss } = require("./losses.js");
 const { OUTCOME, checkFinished, warnOfInnerDone } = require("./once.js");
 const { hasCode } = require("./protocol.js");
-const { keepAlive } = require("./time.js");
+const { ref, unref } = require("./time.js");
 
 /** @import { Client, Lock, LockOptions, Locks } from "../index.js" */
 
@@ -22,12 +22,15 @@ async function runBlock(locks, work) {
     /** @type {unknown[]} */
     const errors = [];
     let result;
+    ref();
     try {
         locks.forEach(throwIfLost);
-        result = await keepAlive(runEnclosed(locks.flatMap((lock) => HeldLock.behindCopy(lock) ?? []), work));
+        result = await runEnclosed(locks.map(HeldLock.behindCopy).filter((lock) => lock !== undefined), work);
     } catch (error) {
         errors.push(error);
         locks.forEach((lock) => HeldLock.of(lock)?.markFailed());
+    } finally {
+        unref();
     }
     for (const released of locks.map((lock) => release(lock, errors))) {
         await released;

@@ -4,12 +4,13 @@
 "use strict";
 
 const { now } = require("./clock.js");
+const { List } = require("./list.js");
 const { Table } = require("./table.js");
 const { alarm } = require("./time.js");
 
 const LONG_WAIT_MS = 10_000;
 
-/** @type {Table<string, Set<{ socket: string, number: number, warned: boolean }>>} All clients' locks, by name. */
+/** @type {Table<string, List<{ socket: string, number: number, warned: boolean }>>} All clients' locks, by name. */
 const held = new Table();
 let lastNumber = 0;
 
@@ -17,7 +18,7 @@ let lastNumber = 0;
  * @param {string} socket
  * @param {string} name
  */
-const oldestLock = (socket, name) => held.get(name)?.values().find((lock) => lock.socket === socket);
+const oldestLock = (socket, name) => held.get(name)?.find((lock) => lock.socket === socket);
 
 /**
  * Records a lock. Returns a function to call when it has ended.
@@ -25,11 +26,11 @@ const oldestLock = (socket, name) => held.get(name)?.values().find((lock) => loc
  * @param {string} name
  */
 function addHeldLock(socket, name) {
-    const lock = { socket, number: ++lastNumber, warned: false };
-    const locks = held.get(name) ?? new Set();
-    held.set(name, locks.add(lock));
+    const locks = held.get(name) ?? new List();
+    const entry = locks.add({ socket, number: ++lastNumber, warned: false });
+    held.set(name, locks);
     return () => {
-        if (locks.delete(lock) && locks.size === 0) {
+        if (entry.remove() && locks.isEmpty) {
             held.delete(name);
         }
     };

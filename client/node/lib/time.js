@@ -3,16 +3,15 @@
 "use strict";
 
 const { now } = require("./clock.js");
-const { Table } = require("./table.js");
+const { List } = require("./list.js");
 // Not the globals: test runners replace those with fake timers, and jsdom with a browser's.
 const { clearTimeout, setImmediate, setTimeout } = require("./builtins.js").timers;
 
 const TICK_MS = 1000; // timers stop while the machine sleeps, so alarms check the clock this often
 const LATE_MS = 100; // a timer that is this late was held up by a blocked event loop, or by sleep
 
-/** @type {Table<number, { time: number, callback: () => void, postponeMs: number }>} */
-const alarms = new Table();
-let lastAlarmId = 0;
+/** @type {List<{ time: number, callback: () => void, postponeMs: number }>} */
+const alarms = new List();
 /** @type {NodeJS.Timeout | undefined} It is left running when an alarm is cancelled, so the next alarm can use it. */
 let timer;
 let timerDue = Infinity;
@@ -35,19 +34,20 @@ function startTimer(time) {
 function ring() {
     const time = now();
     let next = Infinity;
-    for (const [id, entry] of alarms) {
-        if (entry.postponeMs > 0 && time > entry.time + LATE_MS) {
-            entry.time = time + entry.postponeMs;
-            entry.postponeMs = 0;
+    for (const entry of alarms.entries()) {
+        const due = entry.value;
+        if (due.postponeMs > 0 && time > due.time + LATE_MS) {
+            due.time = time + due.postponeMs;
+            due.postponeMs = 0;
         }
-        if (time < entry.time) {
-            next = Math.min(next, entry.time);
+        if (time < due.time) {
+            next = Math.min(next, due.time);
         } else {
-            setImmediate(() => alarms.delete(id) && entry.callback());
+            setImmediate(() => entry.remove() && due.callback());
         }
     }
     timer = undefined;
-    if (alarms.size > 0 || nKeepingAlive > 0) {
+    if (!alarms.isEmpty || nKeepingAlive > 0) {
         startTimer(next);
     }
 }
@@ -59,10 +59,9 @@ function ring() {
  * @param {number} postponeMs If the alarm is late, postpone it once by this much: the daemon had no chance to answer.
  */
 function alarm(time, callback, postponeMs = 0) {
-    const id = ++lastAlarmId;
-    alarms.set(id, { time, callback, postponeMs });
+    const entry = alarms.add({ time, callback, postponeMs });
     startTimer(time);
-    return () => void alarms.delete(id);
+    return () => void entry.remove();
 }
 
 /**
