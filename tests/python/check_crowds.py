@@ -102,6 +102,14 @@ class Service(unittest.TestCase):
 
             self.assert_constant(hold)
 
+    def test_entry_of_a_list_costs_nothing_for_its_unknown_fields(self) -> None:
+        async def cost_of_list() -> int:
+            async with self.client.lock_all(*map(str, range(CROWD))):
+                await self.client.list()  # imports its module
+                return await count_calls(self.client.list())
+
+        self.assertLess(asyncio.run(cost_of_list()) / CROWD, 200)
+
     def test_task_in_a_crowd_still_finds_its_own_deadlock(self) -> None:
         def share() -> Any:
             return self.client.lock("a", shared=True)

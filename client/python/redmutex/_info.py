@@ -65,22 +65,28 @@ READERS: dict[Any, Callable[[Reply, str], Any]] = {
     "Optional[float]": Reply.seconds,
     "Optional[str]": Reply.decoded,
 }
+# Most fields are named after an option, and their type selects the reader.
+OPTION_READERS = {field.name: READERS[field.type] for field in fields(Info) if field.type in READERS}
+UNKNOWN = vars(Info(name="", locked=None, holder=None, waiters=None))
 
 
 def info_of(name: str, reply: Reply, places: Sequence[Info] = ()) -> Info:
-    """Convert a reply. Most fields are named after an option, and their type selects the parser."""
-    values = {field.name: READERS[field.type](reply, field.name) for field in fields(Info) if field.type in READERS}
-    return Info(
+    """Convert a reply. A list can have many thousands, and each has only a few of the fields."""
+    options = reply.options
+    info = object.__new__(Info)  # the constructor of a frozen class makes a call for each field
+    vars(info).update(
+        UNKNOWN,
         name=name,
-        locked={"true": True, "false": False}.get(reply.options.get("locked", "")),
-        shared=reply.options.get("mode") == "shared",
-        family=reply.options.get("family") == "yes",
-        done=reply.options.get("done") == "yes",
-        lost=reply.options.get("lost") == "yes",
+        locked={"true": True, "false": False}.get(options.get("locked", "")),
+        shared=options.get("mode") == "shared",
+        family=options.get("family") == "yes",
+        done=options.get("done") == "yes",
+        lost=options.get("lost") == "yes",
         places=tuple(places),
         slot_list=reply.slot_list(),
-        **values,
     )
+    vars(info).update({key: OPTION_READERS[key](reply, key) for key in options if key in OPTION_READERS})
+    return info
 
 
 def merge_waiters(here: Sequence[Info], elsewhere: Sequence[Info]) -> list[Info]:

@@ -31,6 +31,8 @@ def encode_name(name: str) -> str:
 
 
 def percent_decode(text: str) -> str:
+    if "%" not in text and text.isascii():
+        return text
     raw = re.sub(rb"%([0-9A-Fa-f]{2})", lambda match: bytes([int(match[1], 16)]), text.encode("ascii", "replace"))
     return raw.decode("utf-8", "replace")
 
