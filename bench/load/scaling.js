@@ -35,6 +35,21 @@ const abortedWaits = (n) => redmutex.lockAll(names(n), async () => {
 
 const lose = (name) => assert.rejects(redmutex.lock(name, { ttl: 500, renew: false }, ({ signal }) => once(signal, "abort")));
 
+async function countLocked(n) {
+    let nLocked = 0;
+    for (const name of names(n)) {
+        nLocked += Number((await redmutex.info(name)).locked);
+    }
+    return nLocked;
+}
+
+// These inspect what another client has set up.
+const INSPECTIONS = {
+    "list()": async (n) => assert.strictEqual((await redmutex.list("m*")).length, n),
+    "queue()": async (n) => assert.strictEqual((await redmutex.queue("m")).length, n - 1),
+    "info()": async (n) => assert.strictEqual(await countLocked(n), n),
+};
+
 const JOBS = {
     "one lock after another": oneAfterAnother,
     "lockAll()": (n) => redmutex.lockAll(names(n), () => undefined),
@@ -53,7 +68,7 @@ async function main(job, size) {
         return;
     }
     const start = process.cpuUsage();
-    await JOBS[job](Number(size));
+    await (JOBS[job] ?? INSPECTIONS[job])(Number(size));
     const { user, system } = process.cpuUsage(start);
     console.log((user + system) / 1e6);
 }

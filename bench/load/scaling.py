@@ -106,11 +106,16 @@ JOBS: dict[str, tuple[int, Callable[[int], object]]] = {
     "a task for each name": (10_000, lambda n: asyncio.run(gather(map(hold, names(n))))),
     "tasks that hold at once": (10_000, lambda n: asyncio.run(hold_together(names(n), cancel=True))),
     "tasks for one name": (10_000, lambda n: asyncio.run(gather(map(hold, ["m"] * n)))),
-    # Each request looks for a deadlock among the process's locks of its name, up to max_locks_per_client.
-    "tasks that share a lock": (1_000, lambda n: asyncio.run(hold_together(["m"] * n, shared=True))),
+    "tasks that share a lock": (7_000, lambda n: asyncio.run(hold_together(["m"] * n, shared=True))),
     "waits that end": (10_000, lambda n: asyncio.run(waits_that_end(n))),
     "cancelled waits": (10_000, lambda n: asyncio.run(cancelled_waits(n))),
     "losses": (10_000, lambda n: asyncio.run(losses(n))),
+}
+# These inspect what another client has set up, and return how many entries they have seen.
+INSPECTIONS: dict[str, Callable[[int], int]] = {
+    "list()": lambda _: len(redmutex.list("m*")),
+    "queue()": lambda _: 1 + len(redmutex.queue("m")),
+    "info()": lambda n: sum(bool(redmutex.info(name).locked) for name in names(n)),
 }
 
 
@@ -119,7 +124,11 @@ def main() -> None:
         print(*(f"{size} {name}" for name, (size, _) in JOBS.items()), sep="\n")
         return
     start = time.process_time()
-    JOBS[sys.argv[1]][1](int(sys.argv[2]))
+    name, size = sys.argv[1], int(sys.argv[2])
+    if name in INSPECTIONS:
+        assert INSPECTIONS[name](size) == size
+    else:
+        JOBS[name][1](size)
     print(time.process_time() - start)
 
 
