@@ -30,7 +30,8 @@ def skip_if_running(name):
         return f"{name} must be queued again"
 
 
-def main():
+def lead():
+    """A loss must end this block. After a crash of Redis, no standby takes over before that."""
     with redmutex.lock("leader") as leader:
         with multiprocessing.get_context("fork").Pool(3) as workers:
             for line in workers.map(write_report, range(6)):
@@ -42,6 +43,14 @@ def main():
             workers.join()
         leader.check()
         print("still the leader")
+
+
+def main():
+    try:
+        lead()
+    except redmutex.LockLost as error:
+        print(error, file=sys.stderr)
+        return 76
     return 0
 
 
