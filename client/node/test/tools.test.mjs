@@ -50,7 +50,8 @@ for (const [name, module, api, args] of [
 }
 
 test("prom-client counts the events", () => {
-    const output = run({ "app.mjs": `${examplesOf("client/node/index.d.ts").find((code) => code.includes("prom-client"))}
+    const example = examplesOf("client/node/index.d.ts").find((code) => code.includes("prom-client"));
+    const output = run({ "app.mjs": `${example}
         import { register } from "prom-client";
         import { lock } from "redmutex";
         await lock("a", () => lock("a", { wait: 0 }, () => 0).catch(() => 0));
