@@ -317,6 +317,18 @@ START_TEST(placeholder_is_no_replica_and_no_tool)
 }
 END_TEST
 
+START_TEST(locks_share_a_census_if_only_the_judges_show_the_replica)
+{
+	const struct replica_counts none = {0};
+	struct replica_rule rule;
+
+	replica_rule_init(&rule, REPLICAS_JUDGED, &none, 1, 100 * SECOND_US);
+	replica_rule_take_wait(&rule, 1, MS_US, 101 * SECOND_US);
+	ck_assert_uint_eq(replica_rule_n_required(&rule), 1);
+	ck_assert(!replica_rule_doubts_counts(&rule));
+}
+END_TEST
+
 /* _i: the number of replicas that confirm */
 START_TEST(hidden_replica_counts_once_a_short_try_has_succeeded)
 {
@@ -550,6 +562,7 @@ int main(void)
 	tcase_add_test(tcase, only_a_large_cluster_ignores_a_few_judges);
 	tcase_add_test(tcase, without_judges_a_slow_replica_is_tried_briefly_and_rarely);
 	tcase_add_test(tcase, placeholder_is_no_replica_and_no_tool);
+	tcase_add_test(tcase, locks_share_a_census_if_only_the_judges_show_the_replica);
 	tcase_add_loop_test(tcase, hidden_replica_counts_once_a_short_try_has_succeeded, 0, 2);
 	tcase_add_test(tcase, idle_daemon_stops_counting_and_needs_a_new_verdict);
 	tcase_add_test(tcase, verdict_lasts_for_ten_seconds);

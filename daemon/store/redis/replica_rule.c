@@ -189,9 +189,12 @@ bool replica_rule_doubts_counts(const struct replica_rule *rule)
 {
 	/* If the next WAIT succeeds nevertheless, it may have counted a newcomer. */
 	const bool lacks_one = rule->is_short || rule->counts.n_in_step < rule->n_needed;
+	/* A proxy may hide the replicas that the judges know. Then no count would show more. */
+	const bool lists_any = rule->seen.n > 0;
 
 	return rule->mode == REPLICAS_JUDGED &&
-	       (replica_rule_misses_replicas(rule) || lacks_one || rule->counts.n_excused > 0);
+	       (replica_rule_misses_replicas(rule) || (lacks_one && lists_any) ||
+		rule->counts.n_excused > 0);
 }
 
 bool replica_rule_begin_probe(struct replica_rule *rule, int64_t now_us)
