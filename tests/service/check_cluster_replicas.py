@@ -261,6 +261,13 @@ class Outages(ClusterCase):
         for host in hosts_of_each_kind(self.network, self.store.url):
             self.assert_grants_soon(host)
         self.assert_try_succeeds(self.host(PATIENT))
+        self.master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 600)
+        self.master.ask("CONFIG", "SET", "repl-backlog-size", 16384)
+        for _ in range(5):  # so that the replicas need a full copy
+            self.master.ask("SET", TAG, "x" * 16384)
+        self.replica.ask("CONFIG", "SET", "masteruser", "default")
+        world.until("one of them to copy", lambda: b"state=wait_bgsave" in self.master.replication())
+        self.assert_try_succeeds(self.host(PATIENT))
 
     def test_other_masters_are_needed_only_if_the_replica_is_down(self) -> None:
         host = self.working_host()

@@ -406,7 +406,7 @@ unsigned cluster_settle_count(unsigned *counts, unsigned n, unsigned n_needed)
 static bool cluster_vouch(void *arg, int64_t since_us, const struct replica_counts *listed,
 			  unsigned *n_alive)
 {
-	const unsigned n_listed = listed->n_listed;
+	const unsigned n_listed = listed->n_listed, n_unexcused = n_listed - listed->n_excused;
 	struct node *node = arg, *other;
 	const int64_t now_us = cluster_now_us(node->cluster);
 	unsigned counts[NODES_MAX], n_others = 0, n_for = 0, n_awaited = 0, n_needed, n_unlinked;
@@ -440,7 +440,7 @@ static bool cluster_vouch(void *arg, int64_t since_us, const struct replica_coun
 	/* The master may list a replica that the map still lacks. */
 	if (n_unlinked > 0)
 		*n_alive = (unsigned)min_i64(*n_alive,
-					     max_i64(node->n_replicas - n_unlinked, n_listed));
+					     max_i64(node->n_replicas - n_unlinked, n_unexcused));
 	if (node->cluster->refuses_views)
 		*n_alive = (unsigned)max_i64(*n_alive, n_listed);
 	return true;
