@@ -113,7 +113,7 @@ class Newcomers(SentinelCase):
         self.assertRegex(host.ask(f"ACQUIRE {next(self.names)}"), NOT_CONFIRMED)
         self.join(newcomer)
         self.assert_grants_nothing(host)
-        self.assertRegex(host.ask(f"EXTEND job {token}"), NOT_CONFIRMED)
+        self.assertRegex(host.ask(f"EXTEND job {token}"), f"{NOT_CONFIRMED}.*{self.replica.address} is not connected")
 
     def test_replacement_needs_the_sentinels_but_a_restart_does_not(self) -> None:
         hosts = [self.host(), self.host(url_of(Relay(*self.sentinels)))]

@@ -138,7 +138,7 @@ void census_read(struct census *census, const char *info)
 	}
 }
 
-static bool census_names(const struct census *census, const char *address)
+bool census_names(const struct census *census, const char *address)
 {
 	for (unsigned i = 0; i < census->n_named; i++) {
 		if (strcmp(census->named[i].address, address) == 0)

@@ -31,6 +31,7 @@ struct census {
 void census_read(struct census *census, const char *info);
 /* The hashes in struct replica_counts are sums of these. */
 uint64_t census_hash_address(const char *host, size_t len, int64_t port);
+bool census_names(const struct census *census, const char *address);
 /* Return: the address of a replica that @before lists and @after does not, or NULL. */
 const char *census_find_departed(const struct census *before, const struct census *after);
 /*

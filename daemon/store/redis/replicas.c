@@ -170,7 +170,7 @@ static void replicas_keep_census(struct replicas *replicas, const struct census 
 
 	if (departed)
 		snprintf(replicas->departed, sizeof(replicas->departed), "%s", departed);
-	else if (census->counts.n_listed > replicas->census.counts.n_listed)
+	else if (census_names(census, replicas->departed))
 		replicas->departed[0] = '\0';
 	replicas->census = *census;
 	replicas->has_seen_any |= census->counts.n_listed > 0;
