@@ -18,6 +18,7 @@ local lock_key, counter_key, offer_key, offers_key, members_key, last_key = unpa
 local value, ttl_ms, marker, channel, fence, counter_ttl_ms, announcement, is_shared = unpack(ARGV)
 fence, is_shared = tonumber(fence), is_shared == '1'
 
+--include members
 --include read_lock
 local current, refusal = read_lock(lock_key)
 if refusal then return refusal end
@@ -31,10 +32,10 @@ local now_ms = time[1] * 1000 + math.floor(time[2] / 1000)
 local writer_waits = is_shared and type(redis.pcall('GET', last_key)) == 'string'
 
 local function have_all_members_offered()
-  local members = redis.call('ZREVRANGE', members_key, 0, -1, 'WITHSCORES')
-  for i = 1, #members, 2 do
-    local has_offered = tonumber(redis.call('ZSCORE', offers_key, members[i]) or 0) > 0
-    if tonumber(members[i + 1]) > now_ms and not has_offered then return false end
+  local members = redis.call('ZREVRANGE', members_key, 0, -1)
+  for _, member in ipairs(members) do
+    local has_offered = tonumber(redis.call('ZSCORE', offers_key, member) or 0) > 0
+    if not has_offered and is_member(members_key, member, now_ms) then return false end
   end
   return #members > 0
 end
@@ -53,11 +54,12 @@ count = math.max(is_shared and count + 1 or count, fence, time[1] * 1000000 + ti
 redis.call('DEL', offer_key)
 redis.call('SET', counter_key, ARMED_PREFIX .. string.format('%.0f', count), 'PX', counter_ttl_ms)
 redis.call('SET', lock_key, is_shared and marker or value, 'PX', ttl_ms)
+-- Members remain only if the lock was shared and stays so.
 if is_shared ~= (current == marker) then redis.call('DEL', members_key) end
 local n_subscribers = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or UNKNOWN_COUNT
 if is_shared then
   --include last_expiry
-  --include members
+  remove_expired(members_key, now_ms)
   redis.call('ZADD', members_key, string.format('%.0f', now_ms + ttl_ms), value)
   expire_shared_lock(lock_key, members_key, last_expiry(members_key) - now_ms)
   return {SCRIPT_DONE, n_subscribers, writer_waits and 1 or 0, count}
