@@ -255,8 +255,7 @@ class Schedules(VerdictCase):
         world.until("the records", lambda: "too many" in self.shell("redmutex jobs >/dev/null"))
         self.assertIn("too many", self.check(UNKNOWN))
         self.check(OK, "a")
-        self.check(UNKNOWN, "backup")
-        self.check(OK, "--max-held 1h backup")
+        self.assertIn("too many", self.check(OK, "backup"))
 
     def test_records_that_cannot_be_read_spoil_no_check_of_a_limit(self) -> None:
         service = self.host()
@@ -331,9 +330,9 @@ class LastRelease(VerdictCase):
         daemon.program = f"{releases.prefix(releases.last())}/sbin/redmutexd"
         daemon.start()
         self.call("0 3 * * *", status=4, daemon=daemon)
-        for arguments in "", "a", "'a*'":
-            self.assertIn("too old", self.check(UNKNOWN, arguments, daemon))
-        self.assertIn("too old to check scheduled jobs", self.check(OK, "--max-held 1h a", daemon))
+        self.assertIn("too old", self.check(UNKNOWN, daemon=daemon))
+        for arguments in "a", "'a*'", "--max-held 1h a":
+            self.assertIn("too old to check scheduled jobs", self.check(OK, arguments, daemon))
         self.assertIn("too old", self.shell("redmutex jobs", 70, daemon))
         for options, output in ("--late 1h", "ran\n"), ("", ""), ("-n", ""):
             self.assertEqual(self.call("0 3 * * *", options=options, daemon=daemon), output)

@@ -306,16 +306,25 @@ static void judge_job(redmutex_t *, const struct redmutex_job *job, void *arg)
 	findings_add(findings, verdict);
 }
 
+static bool has_limits(const struct check_limits *limits)
+{
+	return limits->held_ms != INT64_MAX || limits->waiters != INT64_MAX ||
+	       limits->age_ms != INT64_MAX || limits->needs_leader;
+}
+
 /*
  * Adds the verdicts on the jobs that match. @pattern: NULL for all
- * Return: why some jobs may be unchecked; "": none is.
+ * Return: why some jobs may be unchecked, and the status that this calls for.
  */
-static struct text add_jobs(redmutex_t *rm, const char *pattern, const struct check_limits *limits,
-			    struct verdict *verdict)
+static struct verdict add_jobs(redmutex_t *rm, const char *pattern,
+			       const struct check_limits *limits, struct verdict *verdict)
 {
 	struct findings findings = {.limits = limits, .is_all_jobs = pattern == NULL};
 	const int result = jobs_find(rm, pattern, judge_job, &findings);
 	const bool is_exact = pattern != NULL && !is_pattern(pattern);
+	/* Most locks have no job, and their checks must not fail for as long as such a gap lasts.
+	 */
+	const enum check_status gap = pattern == NULL ? CHECK_UNKNOWN : CHECK_OK;
 
 	if (pattern == NULL && findings.n_judged > 0)
 		verdict->text = text_of("%zu scheduled", findings.n_judged);
@@ -323,15 +332,18 @@ static struct text add_jobs(redmutex_t *rm, const char *pattern, const struct ch
 		verdict->status = CHECK_CRITICAL;
 	findings_report(&findings, verdict);
 	if (result == REDMUTEX_EUNKNOWN_COMMAND)
-		return text_of("redmutexd is too old to check scheduled jobs");
+		return (struct verdict){gap,
+					text_of("redmutexd is too old to check scheduled jobs")};
 	/* A lock that is critical or unknown has usually failed for the same reason. */
 	if (result < 0 && (pattern == NULL || verdict->status <= CHECK_WARNING))
-		return verdict_of_error(is_exact ? pattern : "*", result).text;
+		return (struct verdict){has_limits(limits) ? gap : CHECK_UNKNOWN,
+					verdict_of_error(is_exact ? pattern : "*", result).text};
 	if (result > 0 && !(is_exact && findings.n_judged > 0))
-		return text_of("there are too many jobs to record them all");
+		return (struct verdict){gap, text_of("there are too many jobs to check them all")};
 	if (pattern == NULL && findings.n_judged == 0)
-		return text_of("no job has been started with 'run --once-per'");
-	return (struct text){""};
+		return (struct verdict){CHECK_UNKNOWN,
+					text_of("no job has been started with 'run --once-per'")};
+	return (struct verdict){CHECK_OK};
 }
 
 /* ---- the command ---- */
@@ -352,12 +364,6 @@ static void note_drain(redmutex_t *, const char *key, const char *value, void *a
 			    .s);
 }
 
-static bool has_limits(const struct check_limits *limits)
-{
-	return limits->held_ms != INT64_MAX || limits->waiters != INT64_MAX ||
-	       limits->age_ms != INT64_MAX || limits->needs_leader;
-}
-
 /* Not connection_open(), since every failure is a verdict on standard output. */
 static struct verdict connect_and_check(struct connection *conn, const char *name,
 					const struct check_limits *limits)
@@ -365,7 +371,7 @@ static struct verdict connect_and_check(struct connection *conn, const char *nam
 	const int error = connection_try(conn);
 	struct verdict verdict = {.status = CHECK_OK};
 	const struct exchange *ping;
-	struct text unchecked;
+	struct verdict unchecked;
 
 	/* The daemon for a URL starts only if it can log in, so this is how an outage shows. */
 	if (error == REDMUTEX_ECONNECT && conn->url != NULL)
@@ -381,13 +387,11 @@ static struct verdict connect_and_check(struct connection *conn, const char *nam
 	else if (name != NULL)
 		verdict = check_lock(conn, name, limits);
 	unchecked = add_jobs(conn->rm, name, limits, &verdict);
-	verdict_add(&verdict, CHECK_OK, unchecked.s);
+	verdict_add(&verdict, CHECK_OK, unchecked.text.s);
 	if (conn->url == NULL)
 		redmutex_status(conn->rm, note_drain, &verdict);
-	/* With a name and an option, the user's question has been answered all the same. */
-	if (unchecked.s[0] != '\0' && verdict.status == CHECK_OK &&
-	    (name == NULL || !has_limits(limits)))
-		verdict.status = CHECK_UNKNOWN;
+	if (verdict.status == CHECK_OK)
+		verdict.status = unchecked.status;
 	return verdict;
 }
 
