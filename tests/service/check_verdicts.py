@@ -172,6 +172,12 @@ class Guide(VerdictCase):
             self.check(CRITICAL, daemon=service)
             self.check(CRITICAL, daemon=f"{URL}?connect_timeout_ms=100&command_timeout_ms=100")
 
+    def test_redis_accepts_no_locks(self) -> None:
+        self.assert_succeeds_once()
+        self.redis.ask("CONFIG", "SET", "maxmemory", "1")
+        self.addCleanup(self.redis.ask, "CONFIG", "SET", "maxmemory", "0")
+        self.assertIn("out of memory", self.check(CRITICAL, daemon=self.host()))
+
 
 class Schedules(VerdictCase):
     daily, weekly = "0 3 * * *", "0 3 * * mon"

@@ -76,6 +76,7 @@ struct findings {
 	size_t n_judged, n_problems;
 	struct verdict worst[PROBLEMS_SHOWN]; /* the worst first */
 	bool may_be_false_alarm;
+	struct text a_job; /* the name of any one that was judged */
 };
 
 static bool is_shown_before(const struct verdict *a, const struct verdict *b)
@@ -294,6 +295,7 @@ static void judge_job(redmutex_t *, const struct redmutex_job *job, void *arg)
 								       : CHECK_WARNING};
 
 	findings->n_judged++;
+	findings->a_job = text_of("%s", job->name);
 	findings->may_be_false_alarm |= job_may_be_false_alarm(job);
 	if (findings->is_all_jobs && job->held_ms > findings->limits->held_ms)
 		verdict = (struct verdict){CHECK_CRITICAL, text_of("%s: running for %s", job->name,
@@ -304,6 +306,15 @@ static void judge_job(redmutex_t *, const struct redmutex_job *job, void *arg)
 	else
 		return;
 	findings_add(findings, verdict);
+}
+
+/* The records can still be read from a store that is full or read-only, where no job can start. */
+static void add_store(redmutex_t *rm, const char *job_name, struct verdict *verdict)
+{
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+
+	if (redmutex_info(rm, job_name, &info) == 0 && store_trouble(&info).s[0] != '\0')
+		verdict_add(verdict, CHECK_CRITICAL, store_trouble(&info).s);
 }
 
 static bool has_limits(const struct check_limits *limits)
@@ -326,8 +337,10 @@ static struct verdict add_jobs(redmutex_t *rm, const char *pattern,
 	 */
 	const enum check_status gap = pattern == NULL ? CHECK_UNKNOWN : CHECK_OK;
 
-	if (pattern == NULL && findings.n_judged > 0)
+	if (pattern == NULL && findings.n_judged > 0) {
 		verdict->text = text_of("%zu scheduled", findings.n_judged);
+		add_store(rm, findings.a_job.s, verdict);
+	}
 	if (pattern == NULL && result == REDMUTEX_EUNAVAILABLE)
 		verdict->status = CHECK_CRITICAL;
 	findings_report(&findings, verdict);
