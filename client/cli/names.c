@@ -79,7 +79,7 @@ void names_warn_if_pattern(const char *name)
 {
 	if (strchr(name, '*') != NULL)
 		print_notice("warning: '%s' was taken literally, as the name of one lock" HINT
-			     "only 'redmutex list' matches patterns",
+			     "to match a pattern, use 'redmutex list'",
 			     name);
 }
 

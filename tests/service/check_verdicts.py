@@ -298,6 +298,11 @@ class Locks(VerdictCase):
         with self.outage():
             self.check(CRITICAL, "'a*'", service)
 
+    def test_name_with_a_star_is_checked_on_other_hosts_too(self) -> None:
+        self.hold("cert:*.example.org")
+        service = self.host(settings="announce = yes")
+        self.assertIn("held longer than", self.check(CRITICAL, "--max-held 0 'cert:*.example.org'", service))
+
     def test_leader_counts_after_a_minute(self) -> None:
         self.assertIn("there is no leader", self.check(CRITICAL, "--leader a"))
         for _ in range(2):

@@ -266,18 +266,19 @@ static struct verdict check_pattern(struct connection *conn, const char *pattern
 	struct findings findings = {.limits = limits};
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
 	struct verdict verdict = {.status = CHECK_OK};
-	/* Taken as a name, the pattern shows the state of the store, even if no lock is in use. */
+	/* As a name, the pattern shows the state of the store, and of a lock that has this name. */
 	const int name_error = redmutex_info(conn->rm, pattern, &info);
-	const struct verdict unusable = verdict_of_error(pattern, name_error);
+	const struct verdict literal = name_error < 0 ? verdict_of_error(pattern, name_error)
+						      : judge_lock(limits, &info, NULL, 0);
 	int error;
 
-	if (name_error == 0 && store_trouble(&info).s[0] != '\0')
-		return (struct verdict){CHECK_CRITICAL, store_trouble(&info)};
+	if (literal.status == CHECK_CRITICAL)
+		return literal;
 	error = redmutex_list_with(conn->rm, pattern, flags, judge_listed_lock, &findings, NULL);
 	if (error < 0)
 		return verdict_of_error(pattern, error);
 	if (name_error < 0 && findings.n_listed == 0)
-		return unusable;
+		return literal;
 	verdict.text = text_of("%zu matching %s in use%s", findings.n_judged,
 			       findings.n_judged == 1 ? "lock" : "locks",
 			       conn->url != NULL ? "" : " on this host");
