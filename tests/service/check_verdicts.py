@@ -294,7 +294,9 @@ class Locks(VerdictCase):
         self.check(UNKNOWN, "'bakc*'", exact)
         service = self.host(settings="announce = no")
         self.hold("a", service)
-        self.assertIn("hold time unknown", self.check(UNKNOWN, "--max-held 1h 'a*'"))
+        for name in "a", "'a*'":
+            self.assertIn("hold time unknown", self.check(UNKNOWN, f"--max-held 1h {name}"))
+        self.check(OK, "a")
         with self.outage():
             self.check(CRITICAL, "'a*'", service)
 

@@ -30,7 +30,6 @@ struct check_limits {
 	int64_t held_ms, waiters, age_ms;
 	bool counts_all_hosts; /* for `waiters` */
 	bool needs_leader;
-	bool needs_hold_time; /* a holder that does not tell its age makes the status UNKNOWN */
 };
 
 static bool is_pattern(const char *name)
@@ -167,8 +166,10 @@ static struct verdict judge_lock(const struct check_limits *limits,
 	else if (status == CHECK_WARNING)
 		text_add(&text, "; more than %jd waiting", limits->waiters);
 	else if (untimed && !info_in_cooldown(info) && limits->held_ms != INT64_MAX)
-		return (struct verdict){limits->needs_hold_time ? CHECK_UNKNOWN : CHECK_OK,
-					text_of("%s; hold time unknown", text.s)};
+		return (struct verdict){CHECK_UNKNOWN,
+					text_of("%s; hold time unknown, since the holder's host "
+						"lacks 'announce = yes'",
+						text.s)};
 	return (struct verdict){status, text};
 }
 
@@ -444,8 +445,6 @@ static int check_main(struct invocation *inv)
 			    limits.needs_leader ? "--leader" : "--max-age");
 	/* With a URL, this command usually has a daemon of its own, where nobody waits. */
 	limits.counts_all_hosts = inv->conn.url != NULL;
-	/* That line speaks for all hosts. Otherwise the holder's own host is left to check it. */
-	limits.needs_hold_time = inv->conn.url != NULL && is_pattern(inv->name);
 	time_zone_enter(NULL);
 	verdict = connect_and_check(&inv->conn, inv->name, &limits);
 	return print_verdict(verdict.status, inv->name != NULL ? inv->name : "jobs",
