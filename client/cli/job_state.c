@@ -3,9 +3,10 @@
 
 #include "client/cli/job_state.h"
 
-#include <fnmatch.h>
 #include <string.h>
 #include <time.h>
+
+#include "common/input.h"
 
 static bool is(const struct redmutex_job *job, const char *state)
 {
@@ -49,7 +50,7 @@ bool job_may_be_false_alarm(const struct redmutex_job *job)
 }
 
 struct job_filter {
-	struct text glob; /* for fnmatch(3) */
+	const char *pattern;
 	redmutex_job_fn *fn;
 	void *arg;
 };
@@ -58,17 +59,15 @@ static void filter_job(redmutex_t *rm, const struct redmutex_job *job, void *arg
 {
 	const struct job_filter *filter = arg;
 
-	if (fnmatch(filter->glob.s, job->name, 0) == 0)
+	if (name_matches(job->name, filter->pattern))
 		filter->fn(rm, job, filter->arg);
 }
 
 int jobs_find(redmutex_t *rm, const char *pattern, redmutex_job_fn *fn, void *arg)
 {
-	struct job_filter filter = {.fn = fn, .arg = arg};
+	struct job_filter filter = {pattern, fn, arg};
 
 	if (pattern == NULL || strchr(pattern, '*') == NULL)
 		return redmutex_jobs(rm, pattern, fn, arg);
-	for (const char *c = pattern; *c != '\0'; c++)
-		text_add(&filter.glob, "%s%c", strchr("?[\\", *c) != NULL ? "\\" : "", *c);
 	return redmutex_jobs(rm, NULL, filter_job, &filter);
 }
