@@ -17,6 +17,8 @@
  * - Otherwise the mark is *outdated*: it would block the request's whole period, and is removed.
  *   But the request's own schedule can leave such a mark too, on a host with another time zone. So
  *   only a mark that is longer than longest= is outdated.
+ * - A request that has waited for a holder is refused instead of removing the mark. That success
+ *   came after the request arrived, and the work would run twice in a row.
  */
 #include "core/state.h"
 
@@ -26,6 +28,8 @@ void once_note_end(struct lock *lock, const struct lock_request *release);
 void once_refuse_waiters(struct mutex *mutex, int64_t period);
 /* The same for parked waiters. @looked_us: when the LOOK was sent that has found the mark */
 void once_refuse_parked(struct mutex *mutex, int64_t period, int64_t looked_us);
+/* Called if an attempt has found another daemon's lock. */
+void once_note_holder(struct mutex *mutex);
 /* Called for each attempt that the store has denied. break_done() handles the removal's answer. */
 void once_remove_outdated_mark(struct mutex *mutex, const struct store_op *denied);
 bool once_has_waiters(const struct mutex *mutex);

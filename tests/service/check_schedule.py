@@ -141,6 +141,20 @@ class ChangedSchedule(ScheduleCase):
             self.assertEqual((job.process.returncode, job.errors()), (0, ""))
         self.assertEqual(sorted(job.reply() for job in jobs), ["", "", "ran"])
 
+    def test_a_call_does_not_repeat_the_run_that_it_has_waited_for(self) -> None:
+        """Both hosts call every day, and one still wants a success a week."""
+        old, new = self.host(), self.host()
+        self.advance_to("2037-01-07 03:00")
+        weekly = self.job(old, "--once-per", "week")
+        weekly.expect("started")
+        daily = self.job(new, work=["echo", "ran"])
+        self.await_waiters(new, 1)
+        self.finish(weekly)
+        self.await_exit(daily)
+        self.assert_fails(daily, 1, "succeeded under another schedule")
+        self.advance_to("2037-01-08 03:00")
+        self.assertEqual(self.outcome(new, self.daily), (True, 0))
+
     def test_a_removed_local_mark_stays_away_after_a_crash(self) -> None:
         daemon = self.host("local:")
         self.assertEqual(self.outcome(daemon, self.weekly), (True, 0))
