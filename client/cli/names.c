@@ -4,8 +4,10 @@
 
 #include "client/cli/names.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/cli/message.h"
 #include "common/input.h"
@@ -48,6 +50,13 @@ struct text names_escape(const char *name)
 	for (; *name != '\0'; name++)
 		text_add(&text, "%s%c", *name == ',' ? "\\" : "", *name);
 	return text;
+}
+
+void names_print(const char *name)
+{
+	const struct text escaped = names_escape(name);
+
+	puts(isatty(STDOUT_FILENO) ? visible(escaped.s).s : escaped.s);
 }
 
 void names_warn_if_misleading(const char *name)

@@ -22,6 +22,9 @@ struct text names_escape(const char *name);
 /* names_warn_if_misleading - warn of a name that looks like the name of another lock */
 void names_warn_if_misleading(const char *name);
 
+/* names_print - print @name on a line of its own, as the other subcommands read it */
+void names_print(const char *name);
+
 /* names_warn_if_pattern - explain why nothing was found, if @name looks like a pattern */
 void names_warn_if_pattern(const char *name);
 

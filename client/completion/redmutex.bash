@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Completion of redmutex(1) for bash.
 
-# Offers the lock names that start with cur. The arguments are the program and its global options.
+# Offers the lock names that start with cur. The arguments are the command that lists them.
 # Other users choose these names, so they are quoted, and never pass through compgen, which expands words.
 _redmutex_locks()
 {
@@ -17,7 +17,7 @@ _redmutex_locks()
 			continue # it would need other quotes
 		fi
 		[[ $name == "$typed"* ]] && COMPREPLY+=("$name")
-	done < <("$@" list --all --names 2>/dev/null)
+	done < <("$@" --names 2>/dev/null)
 }
 
 # Readline splits words at "=" and ":", and replaces only the part after the last of them.
@@ -135,8 +135,10 @@ _redmutex_words()
 		COMPREPLY=($(compgen -W "$options --help" -- "$cur"))
 		return
 	fi
-	if [[ ${help%%$'\n'*} == *@(NAME|PATTERN)* ]]; then
-		_redmutex_locks "${words[0]}" "${socket[@]}"
+	if [[ $command == @(forget|jobs) ]]; then
+		_redmutex_locks "${words[0]}" "${socket[@]}" jobs
+	elif [[ ${help%%$'\n'*} == *@(NAME|PATTERN)* ]]; then
+		_redmutex_locks "${words[0]}" "${socket[@]}" list --all
 	fi
 }
 

@@ -5,9 +5,12 @@
 function __redmutex_locks
     argparse -s s/socket= url= user -- (commandline -opc)[2..] 2>/dev/null
     set -l daemon --socket=$_flag_socket --url=$_flag_url $_flag_user
+    set -l lister list --all
+    contains -- "$argv[1]" forget jobs
+    and set lister jobs
     # Global options may also follow the subcommand, where -s can mean --shared.
     argparse -i socket= url= user -- (string match -rv '^-[^-]' -- $argv) 2>/dev/null
-    redmutex $daemon --socket=$_flag_socket --url=$_flag_url $_flag_user list --all --names 2>/dev/null
+    redmutex $daemon --socket=$_flag_socket --url=$_flag_url $_flag_user $lister --names 2>/dev/null
 end
 
 # Prints the words of COMMAND in `redmutex run NAME -- COMMAND`. Fails while NAME is not complete.

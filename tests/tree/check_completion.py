@@ -206,6 +206,11 @@ class Completion(unittest.TestCase):
         for typed, offered in CASES:
             check(self.zsh, typed, offered)
 
+    def test_job_that_has_no_lock_any_more(self):
+        terminal.redmutex("run", "--once-per", "day", "family-job", "false")
+        for command in "forget", "jobs":
+            check(self.zsh, f"redmutex {command} fam", {"family-job"})
+
     def acquire(self, name):
         terminal.redmutex("acquire", "--detach", name)
         self.addCleanup(terminal.redmutex, "break", name)

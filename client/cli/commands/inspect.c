@@ -65,14 +65,6 @@ static int compare_names(const void *a, const void *b)
 	return strcmp(x->lock.name, y->lock.name);
 }
 
-/* Prints a name as the other subcommands read it. */
-static void print_name(const char *name)
-{
-	const struct text escaped = names_escape(name);
-
-	puts(isatty(STDOUT_FILENO) ? visible(escaped.s).s : escaped.s);
-}
-
 /* Sorts, prints and empties the batch. */
 static void print_batch(struct listing *listing)
 {
@@ -81,7 +73,7 @@ static void print_batch(struct listing *listing)
 	qsort(batch->entries, batch->n, sizeof(*batch->entries), compare_names);
 	for (size_t i = 0; i < batch->n; i++) {
 		if (listing->names_only)
-			print_name(batch->entries[i].lock.name);
+			names_print(batch->entries[i].lock.name);
 		else
 			lock_table_add_lock(&listing->table, &batch->entries[i], DETAIL_ACTIVITY);
 	}

@@ -12,6 +12,7 @@
 #include "client/cli/job_state.h"
 #include "client/cli/json.h"
 #include "client/cli/message.h"
+#include "client/cli/names.h"
 #include "client/cli/table.h"
 #include "client/cli/terminal.h"
 #include "client/cli/time_zone.h"
@@ -91,6 +92,12 @@ static void print_table(const struct job_list *list)
 		puts("hint: " JOB_REMOVED_HINT ";\n      " JOB_SLOWER_HINT);
 }
 
+static void print_names(const struct job_list *list)
+{
+	for (size_t i = 0; i < list->n; i++)
+		names_print(list->jobs[i].name);
+}
+
 static void print_json(const struct job_list *list)
 {
 	struct json_array array = {0};
@@ -114,19 +121,26 @@ static void print_json(const struct job_list *list)
 
 static int jobs_main(struct invocation *inv)
 {
-	bool json = false;
-	const struct option_spec specs[] = {OPT_JSON(&json)};
+	bool json = false, names_only = false;
+	const struct option_spec specs[] = {
+		OPT_BOOL(0, "names", &names_only, "Print only the names"),
+		OPT_JSON(&json),
+	};
 	struct job_list list = {0};
 	int result;
 
 	subcommand_parse(inv, specs, ARRAY_SIZE(specs));
+	if (json && names_only)
+		usage_error(inv, "--names and --json cannot be used together");
 	connection_open_checked(&inv->conn);
 	time_zone_enter(NULL);
 	result = jobs_find(inv->conn.rm, inv->name, collect_job, &list);
 	if (list.n > 0)
 		qsort(list.jobs, list.n, sizeof(*list.jobs), compare_jobs);
 	/* If one store has failed, people still get to see the jobs of the others. */
-	if (!json && list.n > 0)
+	if (names_only)
+		print_names(&list);
+	else if (!json && list.n > 0)
 		print_table(&list);
 	else if (json && result >= 0)
 		print_json(&list);
@@ -148,7 +162,7 @@ const struct subcommand jobs_subcommand = {
 	.name = "jobs",
 	.main = jobs_main,
 	.max_args = 1,
-	.usage = "[--json] [PATTERN]",
+	.usage = "[OPTIONS] [PATTERN]",
 	.summary = "Show whether each scheduled job has run, on any host",
 	.notes = "Lists the jobs of 'run --once-per', with the problems first. In PATTERN,\n"
 		 "* matches any text. To get an alert, use 'redmutex check'.\n",
