@@ -92,6 +92,15 @@ class Ends(KeptCase):
             self.assertEqual(keeper.ask(name.removesuffix("_plain")), "lost")
             self.assert_freed(name)
 
+    def test_lock_ends_when_an_extension_has_crossed_the_loss(self) -> None:
+        keeper = self.keepers("plain")["plain"]
+        with self.paused(keeper.process.pid):
+            keeper.send("extend")
+            self.crash_redis()
+            world.until("the restored key", lambda: self.is_held("plain"))
+        keeper.expect("lost")
+        self.assert_freed("plain")
+
     def test_lock_ends_when_a_callback_is_told_of_the_loss(self) -> None:
         forms = ["listening_plain", *(["copied_plain"] if self.client == "node" else [])]
         self.keepers(*forms)
