@@ -129,6 +129,13 @@ class Callers(KeptCase):
     def test_another_thread_or_task_stays_out(self) -> None:
         self.assertEqual(self.lost("plain")["plain"].ask("other"), "busy")
 
+    def test_holder_can_ask_again_before_the_daemon_has_noticed_the_loss(self) -> None:
+        keeper = self.keepers("plain")["plain"]
+        keeper.send("again")
+        self.await_waiter("plain")
+        self.crash_redis()
+        keeper.expect("ok")
+
 
 @for_clients(["python", "aio", "node"])
 @not_with("url", "sidecar", because="as with the service, the connection owns the lock")
