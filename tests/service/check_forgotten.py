@@ -413,7 +413,7 @@ class LateReplicas(ForgottenCase):
         self.replica = self.server(7002, "--replicaof", "127.0.0.1", str(PORT))
         self.redis.arguments += ("--min-replicas-to-write", "1", "--repl-diskless-sync-delay", "0")
         self.daemon, self.rival = host(), self.connect(host())
-        self.holder = self.take(self.daemon)
+        self.owner = self.take(self.daemon)
 
     def test_grace_period_begins_when_the_master_accepts_writes(self) -> None:
         with world.paused(self.daemon.process.pid):
@@ -425,20 +425,20 @@ class LateReplicas(ForgottenCase):
             world.until("the offer", lambda: self.redis.ask("EXISTS", OFFER))
         self.await_restored()
         self.await_waiting_hosts(1)  # its grace period is over
-        self.holder.close()
+        self.owner.close()
         self.assertRegex(self.rival.hear(), "^OK")
 
     def test_holder_is_patient_when_the_master_accepts_writes(self) -> None:
         with world.paused(self.replica.process.pid):
             self.crash_redis()
-            self.assertRegex(self.holder.read_line(), "^EVENT CAUSE a .*restart")
+            self.assertRegex(self.owner.read_line(), "^EVENT CAUSE a .*restart")
             time.sleep(3.1)  # longer than a daemon tries to restore a key
             self.daemon.signal(signal.SIGSTOP)
         world.until("the replica", lambda: b"min_slaves_good_slaves:1" in self.redis.ask("INFO", "replication"))
         self.redis.ask("SET", KEY, "a value that is not offered yet", "PX", 1500)
         self.daemon.signal(signal.SIGCONT)
         self.await_restored()
-        self.assert_kept_until_released(self.holder, self.rival)
+        self.assert_kept_until_released(self.owner, self.rival)
 
 
 class Readers(ForgottenCase):
