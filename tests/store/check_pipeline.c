@@ -120,6 +120,11 @@ static void pass_answer(void *, struct store_op *op)
 	op->done(op);
 }
 
+static unsigned remember_one(void *)
+{
+	return 1;
+}
+
 static unsigned know_one(void *, unsigned)
 {
 	return 1;
@@ -146,7 +151,7 @@ static void setup(void)
 	};
 	const struct redis_owner owner = {
 		.done = pass_answer,
-		.judges = {know_one, never_vouch, never_object, &fake},
+		.judges = {remember_one, know_one, never_vouch, never_object, &fake},
 		.failover_risk = &risk,
 	};
 	struct url url;
