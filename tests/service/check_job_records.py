@@ -207,6 +207,26 @@ class Hosts(RecordsCase):
         self.run_job(daemon, 1)
         self.assert_state(URL, "ok")
 
+    def test_job_that_was_forgotten_with_the_last_release_stays_so(self) -> None:
+        hosts = [self.host(), self.host()]
+        program = hosts[0].program
+        for daemon in hosts:
+            daemon.stop()
+            daemon.program = f"{releases.prefix(releases.last())}/sbin/redmutexd"
+            daemon.start()
+            self.run_job(daemon, 1)
+        self.advance_to("2037-01-05 03:10")
+        self.at(hosts[0], "forget", "a")
+        self.advance_to("2037-01-05 06:00")
+        for daemon in hosts:
+            daemon.stop()
+            daemon.program = program
+            daemon.start()
+        for daemon in 2 * hosts:
+            self.assert_state(daemon, "none")
+        for daemon in hosts:  # that release's alerts need this metric
+            self.assertIn("redmutexd_job_forgotten_timestamp_seconds{", self.page(daemon))
+
     def test_clone_of_a_host_gets_another_id_in_another_store(self) -> None:
         production, staging = self.host(), self.host(f"{URL}/1")
         self.run_job(production)

@@ -69,9 +69,9 @@ char *job_watch_scope(const struct server *server, const struct section *section
 }
 
 /* If the store has an id already, that one is older, and wins. */
-static struct job_fact new_id(const struct server *server, int64_t now_ms)
+static struct job_fact new_id(const struct server *server, int64_t at_ms)
 {
-	struct job_fact fact = {.at_ms = now_ms};
+	struct job_fact fact = {.at_ms = at_ms};
 
 	server->env.entropy->fill(server->env.entropy, &fact.id, sizeof(fact.id));
 	fact.id &= ID_MASK;
@@ -84,13 +84,16 @@ static bool enter_scope(const struct server *server, struct job_state *job)
 	const struct section *section = section_of(server, job);
 	char *scope = section ? job_watch_scope(server, section, job->name) : NULL;
 	const int64_t hash = scope ? text_hash(scope) : job->scope_hash;
+	struct job_fact *facts = job->record.facts;
 
 	free(scope);
 	if (hash == job->scope_hash)
 		return false;
 	job->scope_hash = hash;
+	/* The id is as old as the last call, so that a FORGET since then voids it too. */
 	if (job_record_is_watched(&job->record))
-		job->record.facts[JOB_ID] = new_id(server, history_now_ms());
+		facts[JOB_ID] =
+			new_id(server, max_i64(facts[JOB_DONE].at_ms, facts[JOB_CALLED].at_ms));
 	return true;
 }
 
