@@ -256,6 +256,15 @@ class Stores(RecordsCase):
             client.ok(f"SCHEDULE a {self.ticks()}")
         self.assert_state(URL, "failed", "03:20")
 
+    def test_host_that_may_not_use_the_records_sees_a_take_over(self) -> None:
+        self.redis.ask("ACL", "SETUSER", "narrow", "on", ">secret", "+@all", f"~{key_of('a')}", f"~{{{key_of('a')}}}:*")
+        hosts = [self.host(f"redis://narrow:secret@127.0.0.1:{PORT}") for _ in range(2)]
+        self.run_job(hosts[0], 1)
+        self.run_job(hosts[1])
+        [warning_s] = (value for name, value in self.scrape(hosts[0]).items() if "job_warning" in name)
+        self.assertEqual(warning_s, unix_ns("2037-01-05 04:30") // 10**9)
+        self.assertIn("Access rules", self.at(hosts[0], "jobs", status=69).stderr)
+
     def test_locks_without_a_schedule_leave_no_record(self) -> None:
         daemon = self.host(settings=f"[mutex own]\nurl = {URL}\nkey = {key_of('{name}')}\n")
         for words in ("a",), ("own",), ("--once", "1h", "b"):

@@ -257,6 +257,8 @@ static void command_done(struct store_op *op)
 		query->failure = xstrdup(op->text);
 	if (is_needed && op_is_answered(op))
 		(op->verb == STORE_HISTORY ? take_records : take_look)(command);
+	else if (is_needed && op->verb == STORE_HISTORY && op->lasting && !query->session)
+		look_at_locks(command->group); /* an ACL rule may allow only those */
 	key_set_unref(command->key);
 	free(command->text);
 	free(command);

@@ -87,8 +87,11 @@ void link_op_error(struct link *link, struct store_op *op, const struct error_re
 	/* Locks may work although these commands don't, so the store has not failed. */
 	if ((op->verb == STORE_HISTORY || op->is_glance) && class != SERVER_ERROR_REPLICA &&
 	    class != SERVER_ERROR_LOGIN) {
-		link_answer_failure(link, op, STORE_REFUSED, class != SERVER_ERROR_BUSY,
-				    error->shown);
+		message_format(text, sizeof(text), "%s%s", error->shown,
+			       op->verb == STORE_HISTORY && server_error_is_about_keys(error->raw)
+				       ? "; hint: see \"Access rules\" in redmutexd(8)"
+				       : "");
+		link_answer_failure(link, op, STORE_REFUSED, class != SERVER_ERROR_BUSY, text);
 		return;
 	}
 	link->setup->stats->errors++;
