@@ -486,6 +486,16 @@ class Readers(ForgottenCase):
         self.assertGreater(int(new_fence.removeprefix("fence=")), fence)
         reader.ok(f"RELEASE a {token}")
 
+    def test_reader_of_another_host_joins_without_a_grace_period(self) -> None:
+        other = self.connect(host())
+        self.share(host())
+        self.crash_redis()
+        self.await_members(1)
+        other.ok("ACQUIRE b wait=forever")  # the grace period of the restart is over
+        world.until("the subscription", lambda: self.redis.ask("PUBSUB", "CHANNELS", f"*{KEY}*"))
+        other.ok("ACQUIRE a mode=shared wait=forever")
+        self.assertFalse(self.redis.ask("EXISTS", OFFER))  # each grace period begins with an offer
+
     def test_reader_that_asks_to_write_does_not_wait_for_itself(self) -> None:
         first, _ = self.share(daemon := host())
         second, _ = self.share(daemon)

@@ -934,7 +934,7 @@ static void acquire_shared(struct sim_server *server, struct server_call *call, 
 		answer_not_first(server, call);
 		return;
 	}
-	call->has_listener &= !(call->fence_is_new && is_shared);
+	call->has_listener &= call->was_flagged || !is_shared;
 	if (!is_shared)
 		claim(server, call, call->key, STORE_MARKER);
 	take(server, call, call->key);

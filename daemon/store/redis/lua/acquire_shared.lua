@@ -84,8 +84,9 @@ end
 -- The next host may be a reader, too, or a writer that has to close the lock.
 leave_queue(queue, 'turn', has_turn)
 local granted = fence.is_new and -fence.value or fence.value
--- After a flush, the lock is not shared. If it is, its holders have only outlasted the counter.
-if fence.has_listener and not (fence.is_new and is_shared) then
+-- Without a flag, the listeners of a shared lock are its own holders: they have outlasted the
+-- counter, or armed it when they restored the lock.
+if fence.has_listener and (fence.is_flagged or not is_shared) then
   --include start_grace
   --include with_notes
   granted = with_notes(granted, start_grace(fence, counter_key, loss_channel))
