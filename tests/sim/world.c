@@ -468,8 +468,12 @@ static void come_to_rest(struct world *world)
 		until += 35 * SECOND;
 	/* For a minute, a command of the previous process or of a lost connection may arrive. */
 	if (traits->upgrades || traits->crashes || traits->stops || traits->n_nodes ||
-	    traits->forbids_kill || world->has_losses || (world->stops && !traits->faultless))
+	    traits->forbids_kill || (world->stops && !traits->faultless))
 		until += 70 * SECOND;
+	/* With --losses, a daemon can be upgraded without that trait. */
+	for (int i = 0; i < traits->n_daemons; i++)
+		if (world->daemons[i].upgraded_us)
+			until = max_i64(until, world->daemons[i].upgraded_us + 70 * SECOND);
 	while (world->now_us < look || !oracle_at_rest(world, &why) || !jobs_at_rest(world)) {
 		if (world->now_us >= until)
 			world_fail(world, "does not come to rest: %s", why);
