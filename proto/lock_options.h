@@ -19,7 +19,8 @@ struct lock_options {
 	int64_t hold_ms;
 	int64_t once_ms; /* how long the work counts as done after a success; 0: not at all */
 	int64_t period;	 /* identifies a period that ends once_ms after the request; 0: none */
-	/* With period: no period of the same schedule is longer, see core/once.h; 0: not known. */
+	/* With period: no period of the same schedule is longer, see core/grants/once.h; 0: not
+	 * known. */
 	int64_t longest_ms;
 	int64_t newest;	  /* only the waiter with the highest number keeps waiting; 0: not used */
 	int64_t priority; /* 0 to LOCK_PRIORITY_MAX: the highest is served first */

@@ -10,7 +10,7 @@
 #include "proto/name.h"
 #include "proto/proto.h"
 
-#include "core/store.h"
+#include "core/data/store.h"
 
 #include "store/open.h"
 #include "store/url.h"

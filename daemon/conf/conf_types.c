@@ -19,7 +19,7 @@
 #include "proto/number.h"
 
 #include "conf/conf.h"
-#include "store/redis/login.h"
+#include "store/redis/conn/login.h"
 #include "util/alloc.h"
 #include "util/text.h"
 

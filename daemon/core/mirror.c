@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "core/acquire.h"
-#include "core/lock_end.h"
+#include "core/grants/lock_end.h"
+#include "core/verbs/acquire.h"
 
 constexpr int64_t RENEW_US = 10 * SECOND_US;
 /* From any moment between two renewals, this outlasts the usual host timeout and its margin. */

@@ -10,7 +10,7 @@
  * the journal nor in the records of an upgrade: it soon expires, and its value follows from the
  * claim's, so the next program can renew it.
  */
-#include "core/task.h"
+#include "core/slot/task.h"
 
 /* Starts the mirrors that the mutex's claims lack, and removes those that are no longer needed. */
 void mirror_update(struct mutex *mutex);

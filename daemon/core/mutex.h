@@ -5,9 +5,9 @@
  * A mutex has a name, clients that hold or want it, and keys in a store. This code knows no
  * sockets, no Redis and no protocol: it reaches the clock and the stores through interfaces.
  */
-#include "core/lock_request.h"
-#include "core/section.h"
-#include "core/view.h"
+#include "core/data/lock_request.h"
+#include "core/data/section.h"
+#include "core/state/view.h"
 
 struct mutex_event;
 struct table;

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/cleanup.h"
+#include "core/slot/cleanup.h"
 #include "core/table.h"
 #include "proto/basics.h"
 

@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_CORE_RELEASE_AGAIN_H
 #define REDMUTEXD_CORE_RELEASE_AGAIN_H
 /* A failover may bring back the values in released.h, so they are removed once more. */
-#include "core/goodbye.h"
-#include "core/store.h"
+#include "core/data/store.h"
+#include "core/verbs/goodbye.h"
 
 struct table;
 

@@ -14,7 +14,7 @@
  */
 
 #include "core/adopt.h"
-#include "core/env.h"
+#include "core/state/env.h"
 #include "core/table.h"
 #include "journal/journal_space.h"
 

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "core/absent.h"
-#include "core/clock.h"
+#include "core/data/absent.h"
+#include "core/data/clock.h"
 #include "proto/basics.h"
 #include "proto/name.h"
 #include "proto/proto.h"

@@ -11,8 +11,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "core/holder.h"
-#include "core/lease.h"
+#include "core/data/holder.h"
+#include "core/data/lease.h"
 #include "core/mutex.h"
 
 enum {

@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_PROCESS_RANDOM_H
 #define REDMUTEXD_PROCESS_RANDOM_H
 /* Random bytes from getrandom(2). */
-#include "core/clock.h"
+#include "core/data/clock.h"
 
 /* The source of tokens. It aborts the program if the kernel has no random bytes. */
 struct entropy *kernel_entropy(void);

@@ -11,7 +11,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#include "core/ledger.h"
+#include "core/data/ledger.h"
 #include "serve/cooldowns.h"
 #include "util/keyed_hash.h"
 

@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/cleanup.h"
-#include "core/placeholder.h"
-#include "core/sections.h"
+#include "core/data/sections.h"
+#include "core/slot/cleanup.h"
+#include "core/slot/placeholder.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
 #include "serve/call.h"

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#include "core/timer.h"
+#include "core/data/timer.h"
 
 struct conf;
 struct record;

@@ -3,9 +3,9 @@
 
 #include "serve/drain.h"
 
-#include "core/drain.h"
-#include "core/drain_locks.h"
-#include "core/park.h"
+#include "core/slot/drain_locks.h"
+#include "core/table_drain.h"
+#include "core/verbs/park.h"
 #include "serve/admission.h"
 #include "serve/report/drain_time.h"
 #include "serve/session_output.h"

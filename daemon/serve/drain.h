@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_DRAIN_H
 #define REDMUTEXD_SERVE_DRAIN_H
-/* The course of a drain, and what it means for each client. core/drain.h has the rule. */
+/* The course of a drain, and what it means for each client. core/table_drain.h has the rule. */
 #include "serve/holders/lineage.h"
 #include "serve/state.h"
 

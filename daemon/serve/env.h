@@ -3,8 +3,8 @@
 #define REDMUTEXD_SERVE_ENV_H
 /* The clock, stores, sockets and hooks that the main program gives to the server. */
 #include "common/user_files.h"
-#include "core/clock.h"
-#include "core/store.h"
+#include "core/data/clock.h"
+#include "core/data/store.h"
 #include "store/env.h"
 #include "store/settings.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/input.h"
-#include "core/goodbye.h"
+#include "core/verbs/goodbye.h"
 #include "proto/basics.h"
 #include "proto/percent.h"
 #include "serve/report/shared_history.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/goodbye.h"
 #include "core/release_again.h"
+#include "core/verbs/goodbye.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 

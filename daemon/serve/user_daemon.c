@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/user_socket.h"
-#include "core/view.h"
+#include "core/state/view.h"
 #include "serve/report/gauges.h"
 #include "serve/report/status.h"
 #include "serve/session_output.h"

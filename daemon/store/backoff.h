@@ -5,7 +5,7 @@
 #include <event2/event.h>
 #include <stdint.h>
 
-#include "core/clock.h"
+#include "core/data/clock.h"
 #include "proto/basics.h"
 
 /* Return: a random time from 0 to @max_ms. @max_ms must be less than a minute. */

@@ -3,7 +3,7 @@
 #define REDMUTEXD_STORE_ENV_H
 /* Shared by all stores of a process: the event loop, the clock, random numbers. */
 
-#include "core/clock.h"
+#include "core/data/clock.h"
 
 /* The hint in the message of a server that has no free connection. */
 #define STORE_HINT_MAXCLIENTS "raise the server's connection limit (maxclients)"

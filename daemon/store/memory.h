@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_STORE_MEMORY_H
 #define REDMUTEXD_STORE_MEMORY_H
 /* The store of the url `local:`: locks of one host, in the daemon's memory. */
-#include "core/store.h"
+#include "core/data/store.h"
 #include "store/env.h"
 
 /* Uses only the clock of @env. */

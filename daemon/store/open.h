@@ -4,7 +4,7 @@
 /* Makes a store from a url and its settings. */
 #include <stddef.h>
 
-#include "core/store.h"
+#include "core/data/store.h"
 #include "store/env.h"
 #include "store/settings.h"
 

@@ -36,7 +36,7 @@ struct store_settings {
 /* The members as fields of a record. The value of `url` may contain a password. */
 extern const struct record_row store_settings_rows[];
 
-/* Is wait_replicas "auto"? Then the store finds the number, see redis/replica_rule.h. */
+/* Is wait_replicas "auto"? Then the store finds the number, see redis/replicas/replica_rule.h. */
 static inline bool store_settings_is_auto(const struct store_settings *settings)
 {
 	return settings->wait_replicas == 0 && !settings->never_waits;

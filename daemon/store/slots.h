@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_STORE_SLOTS_H
 #define REDMUTEXD_STORE_SLOTS_H
 /* The rules about slots that all stores share. To a store, a single key is one slot. */
-#include "core/store.h"
+#include "core/data/store.h"
 
 /* Return: the slots that the op concerns. They begin at op->key. */
 static inline struct store_slots slots_of(const struct store_op *op)

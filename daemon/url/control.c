@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/user_socket.h"
-#include "core/view.h"
+#include "core/state/view.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
 #include "url/first_login.h"

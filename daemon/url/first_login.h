@@ -8,7 +8,7 @@
 #include <event2/event_struct.h>
 
 #include "common/url_control.h"
-#include "core/store.h"
+#include "core/data/store.h"
 
 struct server;
 

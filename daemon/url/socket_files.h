@@ -5,7 +5,7 @@
 #include <sys/types.h>
 
 #include "common/url_control.h"
-#include "core/clock.h"
+#include "core/data/clock.h"
 
 struct socket_files {
 	char control[URL_DAEMON_PATH_SIZE]; /* empty: removed */

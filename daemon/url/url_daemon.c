@@ -14,8 +14,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "core/goodbye.h"
-#include "core/view.h"
+#include "core/state/view.h"
+#include "core/verbs/goodbye.h"
 #include "process/background.h"
 #include "process/clock.h"
 #include "process/core_dumps.h"

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "common/input.h"
-#include "core/keys.h"
-#include "core/sections.h"
+#include "core/data/keys.h"
+#include "core/data/sections.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
 #include "proto/proto.h"

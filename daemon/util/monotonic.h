@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_UTIL_MONOTONIC_H
 #define REDMUTEXD_UTIL_MONOTONIC_H
-/* CLOCK_MONOTONIC, for waits outside the event loop. Leases use the clock of core/clock.h. */
+/* CLOCK_MONOTONIC, for waits outside the event loop. Leases use the clock of core/data/clock.h. */
 #include <stdint.h>
 #include <time.h>
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Mutexes whose loading is put off after an upgrade (core/backlog.h). */
+/* Mutexes whose loading is put off after an upgrade (core/data/backlog.h). */
 #include "config.h"
 
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "core/backlog.h"
+#include "core/data/backlog.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

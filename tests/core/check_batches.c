@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "core/adopt.h"
-#include "core/backlog.h"
+#include "core/data/backlog.h"
 #include "core/release_again.h"
 #include "core_world.h"
 #include "tests/support/suite.h"

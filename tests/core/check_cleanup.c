@@ -2,7 +2,7 @@
 /* Which commands a cleanup sends, when it ends, and whom it wakes (promise 5). */
 #include "config.h"
 
-#include "core/cleanup.h"
+#include "core/slot/cleanup.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

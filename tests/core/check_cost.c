@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/placeholder.h"
+#include "core/slot/placeholder.h"
 #include "core_world.h"
 #include "proto/basics.h"
 #include "tests/support/suite.h"

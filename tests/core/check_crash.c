@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "core/adopt.h"
-#include "core/cleanup.h"
-#include "core/state.h"
+#include "core/slot/cleanup.h"
+#include "core/state/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -2,8 +2,8 @@
 /* Tests what a drain does to waiters, holders and claims (promise 13). */
 #include "config.h"
 
-#include "core/drain.h"
-#include "core/placeholder.h"
+#include "core/slot/placeholder.h"
+#include "core/table_drain.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -2,8 +2,8 @@
 /* Locks that the store forgets in a crash, and that keep others out until their holders end. */
 #include "config.h"
 
-#include "core/listen.h"
 #include "core/release_again.h"
+#include "core/slot/listen.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

@@ -2,8 +2,8 @@
 /* Tests which values stay in the store if the daemon ends together with its client. */
 #include "config.h"
 
-#include "core/goodbye.h"
 #include "core/release_again.h"
+#include "core/verbs/goodbye.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -4,7 +4,7 @@
 
 #include <check.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/cleanup.h"
-#include "core/task.h"
+#include "core/slot/cleanup.h"
+#include "core/slot/task.h"
 #include "core/upgrade/saved_fields.h"
 #include "core_upgrade.h"
 #include "proto/basics.h"

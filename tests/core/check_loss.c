@@ -2,8 +2,8 @@
 /* Holders that listen for a loss, the grace period after one, and locks that may be gone. */
 #include "config.h"
 
-#include "core/listen.h"
 #include "core/release_again.h"
+#include "core/slot/listen.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

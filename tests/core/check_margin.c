@@ -2,8 +2,8 @@
 /* The margin by which the key of a renewed lock outlasts its lease. */
 #include "config.h"
 
-#include "core/goodbye.h"
-#include "core/margin.h"
+#include "core/slot/margin.h"
+#include "core/verbs/goodbye.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -4,10 +4,10 @@
 
 #include <string.h>
 
-#include "core/goodbye.h"
-#include "core/job.h"
-#include "core/nest.h"
+#include "core/grants/job.h"
+#include "core/grants/nest.h"
 #include "core/resume.h"
+#include "core/verbs/goodbye.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "core/next_action.h"
-#include "core/queue.h"
+#include "core/grants/next_action.h"
+#include "core/slot/queue.h"
 #include "proto/basics.h"
 #include "tests/support/suite.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/placeholder.h"
+#include "core/slot/placeholder.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/claim.h"
-#include "core/lease.h"
-#include "core/store.h"
-#include "core/timer.h"
-#include "core/token.h"
+#include "core/data/claim.h"
+#include "core/data/lease.h"
+#include "core/data/store.h"
+#include "core/data/timer.h"
+#include "core/data/token.h"
 #include "proto/basics.h"
 #include "tests/support/suite.h"
 

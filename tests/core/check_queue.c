@@ -5,8 +5,8 @@
 #include <check.h>
 #include <string.h>
 
-#include "core/queue.h"
-#include "core/state.h"
+#include "core/slot/queue.h"
+#include "core/state/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 #include "core_world.h"
 #include "tests/sim/sim_journal.h"
 #include "tests/support/suite.h"

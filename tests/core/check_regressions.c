@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "core/release_again.h"
-#include "core/state.h"
+#include "core/state/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

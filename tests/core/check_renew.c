@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "core/adopt.h"
-#include "core/goodbye.h"
-#include "core/renew.h"
-#include "core/slot.h"
+#include "core/grants/renew.h"
+#include "core/slot/slot.h"
+#include "core/verbs/goodbye.h"
 #include "core_world.h"
 #include "proto/basics.h"
 #include "tests/support/suite.h"

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "core/listen.h"
 #include "core/release_again.h"
+#include "core/slot/listen.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

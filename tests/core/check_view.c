@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 #include "util/alloc.h"

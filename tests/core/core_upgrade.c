@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/backlog.h"
+#include "core/data/backlog.h"
 #include "util/alloc.h"
 
 /* The clients and requests of one process. An upgrade copies them for the next. */

@@ -424,7 +424,7 @@ static const char *const outcome_names[N_OUTCOMES] = {
 #pragma push_macro("OUTCOME")
 #undef OUTCOME
 #define OUTCOME(id) #id,
-#include "core/outcomes.def"
+#include "core/data/outcomes.def"
 #pragma pop_macro("OUTCOME")
 };
 

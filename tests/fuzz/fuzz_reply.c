@@ -9,10 +9,10 @@
 
 #include "serve/report/elsewhere.h"
 #include "store/cluster/cluster.h"
-#include "store/redis/script.h"
-#include "store/redis/sentinel_opinion.h"
-#include "store/redis/server_error.h"
-#include "store/redis/topology.h"
+#include "store/redis/commands/script.h"
+#include "store/redis/conn/server_error.h"
+#include "store/redis/replicas/topology.h"
+#include "store/redis/sentinel/sentinel_opinion.h"
 
 static char own[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 

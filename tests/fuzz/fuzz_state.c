@@ -6,7 +6,7 @@
  */
 #include "config.h"
 
-#include "core/backlog.h"
+#include "core/data/backlog.h"
 #include "fuzz.h"
 #include "fuzz_world.h"
 

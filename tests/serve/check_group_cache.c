@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "core/sections.h"
+#include "core/data/sections.h"
 #include "process/clock.h"
 #include "process/random.h"
 #include "serve/session.h"

@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 #include "journal/journal.h"
 #include "journal/journal_space.h"
 #include "journal/state_file.h"

@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "core/store.h"
+#include "core/data/store.h"
 #include "core/table.h"
 #include "serve/holders/owner.h"
 #include "serve/report/metrics.h"

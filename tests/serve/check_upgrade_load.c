@@ -307,7 +307,7 @@ START_TEST(many_clients_keep_their_locks_and_requests)
 }
 END_TEST
 
-/* Locks to which nothing happens are taken over after the others: see core/backlog.h. */
+/* Locks to which nothing happens are taken over after the others: see core/data/backlog.h. */
 START_TEST(many_holders_keep_their_locks_until_they_release_or_exit)
 {
 	const int n = many_clients() / 3 * 3;

@@ -2,10 +2,10 @@
 #ifndef REDMUTEXD_TESTS_SIM_FAILOVER_H
 #define REDMUTEXD_TESTS_SIM_FAILOVER_H
 /* The world of failover.c: a master, its replicas, the judges and some daemons. */
-#include "core/clock.h"
-#include "store/redis/census.h"
-#include "store/redis/sentinel_choice.h"
-#include "store/redis/sentinel_opinion.h"
+#include "core/data/clock.h"
+#include "store/redis/replicas/census.h"
+#include "store/redis/sentinel/sentinel_choice.h"
+#include "store/redis/sentinel/sentinel_opinion.h"
 #include "tests/sim/random.h"
 
 enum { REPLICAS_MAX = 4, SENTINELS_MAX = 7, N_DAEMONS = 3, CONTACTS_MAX = 40 };

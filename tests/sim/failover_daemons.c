@@ -8,7 +8,7 @@
 #include "tests/sim/failover.h"
 
 #include "proto/basics.h"
-#include "store/redis/sentinel_vouch.h"
+#include "store/redis/sentinel/sentinel_vouch.h"
 
 constexpr int64_t TIMEOUT_US = SECOND_US; /* command_timeout_ms and connect_timeout_ms */
 constexpr int64_t ASK_US = 2 * SECOND_US;

@@ -4,7 +4,7 @@
 /*
  * With --losses, the server often crashes, and returns empty or with older data. Most holders have
  * outlasts_loss, and continue their work after a loss. losses.c causes the crashes, and
- * oracle_forgotten.c checks the promises of core/forgotten.h.
+ * oracle_forgotten.c checks the promises of core/grants/forgotten.h.
  */
 #include "server.h"
 

@@ -6,7 +6,7 @@
  * that compete for the slots of one mutex with take=, priorities, turns and kept places. The daemon
  * is reloaded, upgraded and killed meanwhile. The seed decides everything, so it repeats a run.
  */
-#include "core/placeholder.h"
+#include "core/slot/placeholder.h"
 #include "core/table.h"
 #include "journal/journal.h"
 #include "random.h"

@@ -9,9 +9,9 @@
 
 #include <limits.h>
 
-#include "core/drain.h"
-#include "core/state.h"
-#include "core/task.h"
+#include "core/slot/task.h"
+#include "core/state/state.h"
+#include "core/table_drain.h"
 #include "jobs.h"
 #include "oracle.h"
 

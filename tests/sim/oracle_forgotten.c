@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/state.h"
-#include "core/task.h"
+#include "core/slot/task.h"
+#include "core/state/state.h"
 #include "oracle.h"
 #include "proto/basics.h"
 #include "util/alloc.h"

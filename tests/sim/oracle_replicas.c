@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/listen.h"
+#include "core/slot/listen.h"
 
 /* The value that the command stores for a new holder; NULL: it is no such command. */
 static const char *new_value(const struct store_op *op)

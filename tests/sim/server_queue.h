@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_TESTS_SIM_SERVER_QUEUE_H
 #define REDMUTEXD_TESTS_SIM_SERVER_QUEUE_H
 /*
- * The queue of hosts of a simulated server, as daemon/store/redis/lua/functions/queue.lua keeps it.
- * For a command without queuing.on, these functions behave as if the queue were empty.
+ * The queue of hosts of a simulated server, as daemon/store/redis/lua/functions/queue/queue.lua
+ * keeps it. For a command without queuing.on, these functions behave as if the queue were empty.
  */
 #include "server.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 #include "core/upgrade/table_presave.h"
 #include "jobs.h"
 #include "nodes.h"

@@ -7,7 +7,7 @@
 
 #include "proto/basics.h"
 #include "store/cluster/internal.h"
-#include "store/redis/census.h"
+#include "store/redis/replicas/census.h"
 #include "tests/support/suite.h"
 
 #define A "slave0:ip=10.0.0.1,port=1,"

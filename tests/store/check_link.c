@@ -9,9 +9,9 @@
 
 #include "fake_redis.h"
 #include "proto/basics.h"
-#include "store/redis/log_throttle.h"
-#include "store/redis/script.h"
-#include "store/redis/server_error.h"
+#include "store/redis/commands/script.h"
+#include "store/redis/conn/log_throttle.h"
+#include "store/redis/conn/server_error.h"
 #include "store_fixture.h"
 #include "tests/support/stopwatch.h"
 #include "tests/support/suite.h"

@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/clock.h"
+#include "core/data/clock.h"
 #include "proto/basics.h"
-#include "store/redis/patience.h"
+#include "store/redis/conn/patience.h"
 #include "tests/support/suite.h"
 
 enum {

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "proto/basics.h"
-#include "store/redis/counters.h"
+#include "store/redis/link/counters.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"

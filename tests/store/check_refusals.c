@@ -11,8 +11,8 @@
 
 #include "fake_redis.h"
 #include "proto/basics.h"
+#include "store/redis/link/watch.h"
 #include "store/redis/redis.h"
-#include "store/redis/watch.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"

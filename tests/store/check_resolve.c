@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "fake_redis.h"
-#include "store/redis/resolve.h"
+#include "store/redis/conn/resolve.h"
 #include "store_fixture.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/suite.h"

@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/clock.h"
+#include "core/data/clock.h"
 #include "proto/basics.h"
-#include "store/redis/sentinel_choice.h"
-#include "store/redis/sentinel_vouch.h"
+#include "store/redis/sentinel/sentinel_choice.h"
+#include "store/redis/sentinel/sentinel_vouch.h"
 #include "tests/support/suite.h"
 
 enum { NONE, A, B }; /* masters, by their ports */

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "proto/basics.h"
-#include "store/redis/tls.h"
+#include "store/redis/conn/tls.h"
 #include "store_fixture.h"
 #include "tests/support/directory.h"
 #include "tests/support/redis_server.h"

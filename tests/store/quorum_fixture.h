@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/store.h"
+#include "core/data/store.h"
 #include "store/quorum/quorum.h"
 #include "tests/support/failure.h"
 #include "util/alloc.h"

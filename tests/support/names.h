@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_TESTS_SUPPORT_NAMES_H
 #define REDMUTEXD_TESTS_SUPPORT_NAMES_H
 /* Names of the stores' verbs and statuses, for failure messages. -Wswitch finds a missing one. */
-#include "core/store.h"
+#include "core/data/store.h"
 
 #define NAME_CASE(name)                                                                            \
 	case STORE_##name:                                                                         \

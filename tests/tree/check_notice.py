@@ -26,7 +26,7 @@ class Copy(NamedTuple):
 
 PYTHON = "client/python/redmutex"
 COPIES = (
-    Copy("daemon/core/lease.h", "5 * SECOND_US", r"(\d+) \* SECOND_US\);", unit_ms=1000),
+    Copy("daemon/core/data/lease.h", "5 * SECOND_US", r"(\d+) \* SECOND_US\);", unit_ms=1000),
     Copy("client/cli/run/lease_watch.c", "MARGIN_MS", r"\tMARGIN_MS = (\d+),"),
     Copy("client/lib/lease.c", "NOTICE_MS * 1000", r"\tNOTICE_MS = (\d+),"),
     Copy("client/node/lib/lock.js", "MAX_NOTICE_MS", r"MAX_NOTICE_MS = (\d+);"),

@@ -90,7 +90,7 @@ options=$(awk '
 			print
 		}
 		above = 0
-	}' daemon/core/lock_request.h)
+	}' daemon/core/data/lock_request.h)
 n=0
 for option in $options; do
 	n=$((n + 1))

@@ -7,7 +7,7 @@
  * backlog of the next process. When a mutex or key changes, its entry is outdated, and its records
  * are written again.
  */
-#include "core/backlog.h"
+#include "core/data/backlog.h"
 #include "util/record.h"
 
 struct presave {

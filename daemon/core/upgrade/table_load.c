@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/backlog.h"
-#include "core/drain.h"
-#include "core/state.h"
+#include "core/data/backlog.h"
+#include "core/state/state.h"
+#include "core/table_drain.h"
 #include "core/upgrade/mutex_load.h"
 #include "core/upgrade/saved_fields.h"
 #include "core/upgrade/table_save.h"

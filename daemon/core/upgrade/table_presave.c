@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 #include "util/alloc.h"
 
 /*

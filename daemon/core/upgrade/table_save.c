@@ -9,11 +9,11 @@
 
 #include <assert.h>
 
-#include "core/cleanup.h"
-#include "core/placeholder.h"
-#include "core/queue.h"
-#include "core/slot.h"
-#include "core/task.h"
+#include "core/slot/cleanup.h"
+#include "core/slot/placeholder.h"
+#include "core/slot/queue.h"
+#include "core/slot/slot.h"
+#include "core/slot/task.h"
 #include "core/upgrade/saved_fields.h"
 #include "proto/basics.h"
 #include "util/alloc.h"

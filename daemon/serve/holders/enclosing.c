@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "core/goodbye.h"
 #include "core/resume.h"
+#include "core/verbs/goodbye.h"
 #include "serve/holders/lineage.h"
 
 /* The next lock of the mutex, children last; NULL: none. @after: NULL: the first */

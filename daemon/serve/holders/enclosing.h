@@ -3,7 +3,7 @@
 #define REDMUTEXD_SERVE_HOLDERS_ENCLOSING_H
 /*
  * Finds the locks that a client runs inside of: those that its request names in parent=, and those
- * that its ancestors hold. The core decides what follows from them, see core/nest.h.
+ * that its ancestors hold. The core decides what follows from them, see core/grants/nest.h.
  *
  * A library call from a detached process is not inside the lock of the job that started it.
  */
@@ -22,7 +22,8 @@ const struct lock *enclosing_locks_find(struct call *call, const struct request 
 /* True if an ancestor of the client holds the mutex, and could release it at any time. */
 bool session_has_holding_ancestor(const struct session *session, const struct mutex *mutex);
 
-/* Ends a forgotten lock (core/forgotten.h) if this ACQUIRE or WAIT comes from its own holder. */
+/* Ends a forgotten lock (core/grants/forgotten.h) if this ACQUIRE or WAIT comes from its own
+ * holder. */
 void enclosing_end_forgotten(const struct call *call, const struct request *request);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "core/job.h"
+#include "core/grants/job.h"
 #include "serve/holders/peer.h"
 
 void lineage_read(struct lineage *lineage, pid_t pid)

@@ -10,7 +10,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#include "core/holder.h"
+#include "core/data/holder.h"
 #include "proto/proto.h"
 #include "util/keyed_hash.h"
 

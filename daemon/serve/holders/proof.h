@@ -12,8 +12,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "core/absent.h"
-#include "core/clock.h"
+#include "core/data/absent.h"
+#include "core/data/clock.h"
 
 /* Return: the directory of the proofs that belong to this state file; to be freed. */
 [[nodiscard]] char *proof_directory(const char *state_file);

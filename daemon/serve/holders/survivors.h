@@ -8,7 +8,7 @@
  * A system container shows the host's boot ID. After the container has rebooted, a dead owner
  * therefore looks like a live one in another container, and keeps its lock for one lease.
  */
-#include "core/absent.h"
+#include "core/data/absent.h"
 
 struct survivors {
 	struct life_probe probe; /* the interface for the core */

@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 
 #include "common/process.h"
-#include "core/cleanup.h"
-#include "core/grace.h"
-#include "core/placeholder.h"
-#include "core/take.h"
+#include "core/slot/cleanup.h"
+#include "core/slot/grace.h"
+#include "core/slot/placeholder.h"
+#include "core/slot/take.h"
 #include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/number.h"

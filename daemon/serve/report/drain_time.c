@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "core/drain.h"
+#include "core/table_drain.h"
 #include "proto/error_texts.h"
 
 int64_t drain_left_ms(const struct server *server)

@@ -3,7 +3,7 @@
 
 #include "serve/report/elsewhere.h"
 
-#include "core/clock.h"
+#include "core/data/clock.h"
 #include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/number.h"

@@ -5,7 +5,7 @@
  * The waiters on other hosts, as the store reports them: see store_look.hosts. The text comes from
  * other daemons and is not trusted.
  */
-#include "core/store.h"
+#include "core/data/store.h"
 #include "proto/span.h"
 
 /* The waiters of one other host. */

@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-#include "core/placeholder.h"
+#include "core/slot/placeholder.h"
 #include "proto/basics.h"
 #include "serve/report/describe.h"
 

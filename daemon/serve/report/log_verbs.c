@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/secrets.h"
-#include "core/job.h"
+#include "core/grants/job.h"
 #include "history/history.h"
 #include "history/shared_entries.h"
 #include "proto/percent.h"

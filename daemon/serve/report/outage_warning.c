@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "common/input.h"
-#include "core/view.h"
+#include "core/state/view.h"
 #include "serve/session_output.h"
 #include "serve/state.h"
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 #include "proto/error_texts.h"
 #include "proto/line.h"
 #include "proto/number.h"

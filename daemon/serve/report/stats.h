@@ -4,7 +4,7 @@
 /* The metrics of the daemon, for STATS and for Prometheus. */
 #include <stddef.h>
 
-#include "core/lock_request.h"
+#include "core/data/lock_request.h"
 #include "proto/proto.h"
 
 struct job_query;

@@ -12,9 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/redis/tls.h"
-#include "store/redis/topology.h"
-#include "store/redis/warnings.h"
+#include "store/redis/conn/tls.h"
+#include "store/redis/link/warnings.h"
+#include "store/redis/replicas/topology.h"
 
 static struct cluster *cluster_of(struct store *store)
 {

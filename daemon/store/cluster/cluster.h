@@ -6,7 +6,7 @@
  * (https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/): a store for each
  * master, and a map from hash slots to masters.
  */
-#include "core/store.h"
+#include "core/data/store.h"
 #include "store/env.h"
 #include "store/settings.h"
 

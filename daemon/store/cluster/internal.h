@@ -11,10 +11,10 @@
  */
 #include "store/cluster/cluster.h"
 
-#include "store/redis/log_throttle.h"
+#include "store/redis/conn/log_throttle.h"
+#include "store/redis/link/watch.h"
 #include "store/redis/redis.h"
-#include "store/redis/topology.h"
-#include "store/redis/watch.h"
+#include "store/redis/replicas/topology.h"
 #include "store/url.h"
 #include "util/alloc.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Asks a cluster's masters whether they vouch for one of them; see redis/replica_rule.h. The map
- * omits a failing replica only after the node timeout. But each master loses its connection to a
- * stopped replica at once, and shows that in CLUSTER NODES.
+ * Asks a cluster's masters whether they vouch for one of them; see redis/replicas/replica_rule.h.
+ * The map omits a failing replica only after the node timeout. But each master loses its connection
+ * to a stopped replica at once, and shows that in CLUSTER NODES.
  *
  * All masters that a verdict needs are asked at the same time. Each gets a connection for that,
  * since a WAIT may block its links. The connection is closed when the questions have stopped.

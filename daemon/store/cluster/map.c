@@ -14,7 +14,7 @@
 
 #include "proto/basics.h"
 #include "store/message.h"
-#include "store/redis/topology.h"
+#include "store/redis/replicas/topology.h"
 
 /*
  * While a node is down, each daemon asks up to ten times a second. With hundreds of daemons, a new

@@ -4,9 +4,9 @@
 /*
  * Several independent stores as one: a lock is held if a majority of them has it. This is Redlock
  * (https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/#the-redlock-algorithm)
- * with fences. A quorum uses only core/store.h, so its members may be stores of any kind.
+ * with fences. A quorum uses only core/data/store.h, so its members may be stores of any kind.
  *
- * A quorum differs from a single store as core/store.h describes it:
+ * A quorum differs from a single store as core/data/store.h describes it:
  *
  *	ACQUIRE		If too few members answer, the lock is not acquired. So the answer is
  *			REFUSED; it is UNKNOWN only if the quorum is freed meanwhile.
@@ -15,8 +15,8 @@
  *	leftover	Members may still have a value that is no lock. The caller removes it.
  *	settled		An answer is settled if a majority of the members gave settled answers.
  */
-#include "core/clock.h"
-#include "core/store.h"
+#include "core/data/clock.h"
+#include "core/data/store.h"
 
 /* The clock and the timer that the owner of a quorum provides. */
 struct quorum_env {

@@ -3,8 +3,8 @@
 #define REDMUTEXD_STORE_REDIS_REDIS_H
 /* One Redis server, or the master that Sentinel names: links for commands, and a watcher. */
 #include "store/message.h"
-#include "store/redis/error_reply.h"
-#include "store/redis/link.h"
+#include "store/redis/conn/error_reply.h"
+#include "store/redis/link/link.h"
 #include "store/settings.h"
 
 struct url;

@@ -9,10 +9,10 @@
  */
 #include "store/redis/redis.h"
 
-#include "store/redis/log_throttle.h"
-#include "store/redis/replicas.h"
-#include "store/redis/restart.h"
-#include "store/redis/watch.h"
+#include "store/redis/conn/log_throttle.h"
+#include "store/redis/link/restart.h"
+#include "store/redis/link/watch.h"
+#include "store/redis/replicas/replicas.h"
 #include "store/url.h"
 #include "util/alloc.h"
 

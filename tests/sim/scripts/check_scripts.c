@@ -94,7 +94,7 @@ static void print_slots(FILE *out, const struct store_op *op)
 	}
 }
 
-/* Prints the members that core/store.h defines for this verb and status. */
+/* Prints the members that core/data/store.h defines for this verb and status. */
 static void print_answer(FILE *out, const struct store_op *op)
 {
 	static const char *const statuses[] = {"OK", "HELD", "GONE", "REFUSED", "UNKNOWN"};

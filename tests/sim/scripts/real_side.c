@@ -9,8 +9,8 @@
 
 #include "proto/basics.h"
 #include "side.h"
-#include "store/redis/counters.h"
-#include "store/redis/script.h"
+#include "store/redis/commands/script.h"
+#include "store/redis/link/counters.h"
 #include "tests/support/failure.h"
 #include "tests/support/redis_server.h"
 

@@ -21,9 +21,9 @@ local value, ttl_ms, marker, fence_floor, counter_ttl_ms, announcement, loss_cha
   message, queue_flags, queue_key, daemon_id, waited_us, details = unpack(ARGV)
 
 --include fence
---include may_take
+--include queue/may_take
 --include members
---include queue
+--include queue/queue
 --include read_clock
 --include read_rival
 local fence, failure = next_fence(counter_key, fence_floor, counter_ttl_ms, loss_channel)
@@ -49,8 +49,8 @@ else
 end
 
 if not may_join then
-  --include enter_or_publish
-  --include give_turns
+  --include queue/enter_or_publish
+  --include queue/give_turns
   --include held_reply
   local left_ms = redis.call('PTTL', current and lock_key or wish_key)
   local n_receivers = enter_or_publish(queue, message)
@@ -62,7 +62,7 @@ if not may_join then
 end
 
 --include last_expiry
---include leave_queue
+--include queue/leave_queue
 redis.call('SET', lock_key, marker, 'PX', ttl_ms)
 if not is_shared then redis.call('DEL', members_key) end
 redis.call('ZADD', members_key, string.format('%.0f', now_ms + ttl_ms), value)

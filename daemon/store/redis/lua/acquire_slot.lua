@@ -23,9 +23,9 @@ local counter_key = KEYS[n_slots + 1]
 
 --include fence
 --include free_slots
---include give_turns
---include may_take
---include queue
+--include queue/give_turns
+--include queue/may_take
+--include queue/queue
 --include read_slots
 --include with_notes
 
@@ -67,7 +67,7 @@ end
 
 if slot_no then
   --include announce
-  --include leave_queue
+  --include queue/leave_queue
   local holder_key = KEYS[n_slots + 1 + slot_no]
   redis.call('SET', KEYS[slot_no], value, 'PX', ttl_ms)
   save_fence(fence, counter_key, counter_ttl_ms)
@@ -109,7 +109,7 @@ if n_taken > 0 and n_cooldowns == n_taken then prefix = '~' end
 -- A mutex that a reload has reduced to one slot can have a mark.
 if string.find(tostring(values[1]), '^~done%.') then prefix = values[1] end
 
---include enter_or_publish
+--include queue/enter_or_publish
 --include held_reply
 local n_receivers = enter_or_publish(queue, message)
 give_turns(queue, free_slots(values, mask, limit))

@@ -71,12 +71,12 @@ if current == marker then
   if all_expired then current = false end
 end
 
---include may_take
---include queue
+--include queue/may_take
+--include queue/queue
 --include with_notes
 local queue = open_queue(channel, queue_flags, queue_key, daemon_id, waited_us, details)
 if current == value or may_take(queue, current) then
-  --include leave_queue
+  --include queue/leave_queue
   redis.call('SET', lock_key, value, 'PX', ttl_ms)
   if has_wish then redis.call('DEL', wish_key) end
   save_fence(fence, counter_key, counter_ttl_ms)
@@ -92,8 +92,8 @@ if current == value or may_take(queue, current) then
   return with_queue(queue, with_notes(granted, has_listener))
 end
 
---include enter_or_publish
---include give_turns
+--include queue/enter_or_publish
+--include queue/give_turns
 --include held_reply
 -- The gap is over if somebody has used it.
 if current and is_in_gap(queue) then move_gap(queue, queue.now_us() + GAP_EVERY_US) end

@@ -16,9 +16,9 @@ local lock_key, holder_key, counter_key = unpack(KEYS)
 local value, new_value, ttl_ms, channel, message, queue_flags, queue_key, daemon_id, waited_us,
   details = unpack(ARGV)
 
---include has_flag
+--include queue/has_flag
 --include publish
---include queue
+--include queue/queue
 --include read_lock
 local current, refusal = read_lock(lock_key)
 if refusal then return refusal end

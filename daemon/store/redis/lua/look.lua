@@ -21,7 +21,7 @@ local IS_DATA = true -- the server turns this into an integer
 
 --include count_taken
 --include describe_holder
---include describe_queue
+--include queue/describe_queue
 --include describe_sharer
 --include find_data
 --include new_clock

@@ -36,12 +36,12 @@ local removed_both =
 if not removed_both then
   if holder_key then redis.pcall('DEL', holder_key) end
   if queue_flags == 'expected,' and not waited_us then
-    --include hand_over
+    --include queue/hand_over
     local turn_ms = hand_over(lock_key, channel, queue_key, daemon_id)
     if turn_ms then return -turn_ms end
   end
   redis.call('DEL', lock_key)
 end
 
---include pass_on
+--include queue/pass_on
 return pass_on(lock_key, channel, message, queue_flags, queue_key, daemon_id, waited_us, details)

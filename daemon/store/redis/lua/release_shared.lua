@@ -39,14 +39,14 @@ if last_expiry_ms > now_ms then
   if not must_wait then return n_subscribers end
 
   -- The last member may leave before this daemon's next attempt, and give a later host the turn.
-  --include enter_queue
-  --include queue
+  --include queue/enter_queue
+  --include queue/queue
   local queue = open_queue(channel, queue_flags, queue_key, daemon_id, waited_us, details)
   enter_queue(queue)
   return with_queue(queue, n_subscribers)
 end
 
---include pass_on
+--include queue/pass_on
 redis.call('DEL', members_key)
 redis.call('DEL', lock_key)
 redis.pcall('PEXPIRE', wish_key, STORE_WRITER_LEFT_MS)

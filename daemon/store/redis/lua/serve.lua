@@ -13,16 +13,16 @@ local n_slots, mask, limit, channel, message, queue_flags, queue_key, daemon_id,
 n_slots, limit = tonumber(n_slots), tonumber(limit)
 
 if queue_flags == 'list,' then
-  --include list_waiters
+  --include queue/list_waiters
   list_waiters(queue_key, daemon_id, details)
   return {SCRIPT_DONE}
 end
 
 --include free_slots
---include give_turns
---include has_flag
---include leave_queue
---include queue
+--include queue/give_turns
+--include queue/has_flag
+--include queue/leave_queue
+--include queue/queue
 --include read_slots
 local values, unreadable = read_slots(n_slots)
 if unreadable then return unreadable end

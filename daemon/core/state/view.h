@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_STATE_VIEW_H
+#define REDMUTEXD_CORE_STATE_VIEW_H
+/* Read access to a mutex and its locks. */
+#include <stdint.h>
+
+#include "core/data/claim.h"
+#include "core/data/holder.h"
+#include "core/data/store.h"
+
+struct lock_request;
+struct slot;
+struct section;
+
+/*
+ * The states of a mutex and its slots. Only slot_set_state() and mutex_set_waiting() change them.
+ *
+ *	FREE -> ACQUIRING -> HELD -> HANDING_ON -> HELD ...	local waiters
+ *		|	     |  \-> RELEASING -> FREE		no local waiter
+ *		|	     \----> LINGERING -> HELD | RELEASING
+ *		\-> ELSEWHERE -> ACQUIRING ...			another host holds it
+ *	RELEASING -> YIELDING -> ACQUIRING			other hosts had the first chance
+ *	ACQUIRING, HANDING_ON -> SETTLING -> ...		a command was not answered
+ */
+enum mutex_state {
+	MUTEX_FREE,	 /* no claim, and no client waits */
+	MUTEX_ACQUIRING, /* an ACQUIRE is open */
+	MUTEX_HELD,	 /* a client of this daemon holds it */
+	/* A REPLACE is open: the lock goes from one local client to the next. */
+	MUTEX_HANDING_ON,
+	MUTEX_RELEASING, /* a RELEASE is open, or will be sent again */
+	/*
+	 * No client holds the claim. Either the next local client gets it without a command
+	 * (slot_lingers_freely()), or it waits for its last holder to stop (slot_is_blocked()).
+	 */
+	MUTEX_LINGERING,
+	MUTEX_ELSEWHERE, /* clients wait; another host holds it, or the store does not answer */
+	MUTEX_YIELDING,	 /* clients wait, but other daemons have the first chance */
+	MUTEX_SETTLING,	 /* an ACQUIRE or REPLACE was not answered and is sent again */
+	N_MUTEX_STATES
+};
+
+const char *mutex_state_word(enum mutex_state state);
+
+const char *mutex_name(const struct mutex *mutex);
+const struct section *mutex_section(const struct mutex *mutex);
+enum mutex_state mutex_state(const struct mutex *mutex);
+/* The first valid lock of this daemon's clients; NULL: none. */
+const struct lock *mutex_lock(const struct mutex *mutex);
+/* The next valid lock of this daemon's clients; NULL: none. @after: NULL: the first */
+const struct lock *mutex_next_lock(const struct mutex *mutex, const struct lock *after);
+/* The number of locks of this daemon's clients. */
+unsigned mutex_n_locks(const struct mutex *mutex);
+/* The valid lock with that token, unless it has ended for its holder; NULL: none. */
+const struct lock *mutex_find_lock(const struct mutex *mutex, const char *token);
+/* The process that holds the lock; 0 or less: there is none, or the daemon can't see it. */
+pid_t lock_holder_pid(const struct lock *lock);
+/* Has the client acquired the lock for another process, as `redmutex acquire --pid` does? */
+bool lock_is_for_other_process(const struct lock *lock);
+/* When the lock ends: with its own lease, or earlier with its parent or its claim. */
+int64_t lock_end_us(const struct lock *lock);
+/* How many locks enclose this one; 0: it is not nested. */
+unsigned lock_depth(const struct lock *lock);
+/* The number of locks inside this one, at any depth, that have not ended. */
+unsigned lock_n_children(const struct lock *lock);
+/* The lock itself, or if it has ended, the outermost lock in it that has not. */
+const struct lock *lock_outermost_holder(const struct lock *lock);
+/* The next child lock at any depth, parents first; NULL: none. @after: NULL: the first */
+struct lock *mutex_child_after(const struct mutex *mutex, const struct lock *after);
+/* True if a lock of the mutex was acquired with job=yes. */
+bool mutex_has_jobs(const struct mutex *mutex);
+/* Microseconds for which the holder can still rely on the lock; 0: it is over. */
+int64_t lock_left_us(const struct lock *lock);
+/* Time left of the lock that mutex_lock() returns; 0: none. */
+int64_t mutex_lock_left_us(const struct mutex *mutex);
+unsigned mutex_n_waiters(const struct mutex *mutex);
+/* Is the mutex cooling down, after a client of this daemon released it? */
+bool mutex_is_cooling_down(const struct mutex *mutex);
+/* When the oldest waiter arrived; CLOCK_NEVER: there is none. */
+int64_t mutex_waiting_since_us(const struct mutex *mutex);
+/* Why the store fails to renew the mutex's locks or to serve its waiters; NULL: it does not. */
+const char *mutex_failure(const struct mutex *mutex);
+/* Like mutex_failure(), but also for requests of WAIT, and for a key that holds other data. */
+const char *mutex_wait_failure(const struct mutex *mutex);
+struct store *mutex_store(const struct mutex *mutex);
+const struct store_key *mutex_key(const struct mutex *mutex);
+/* Number of keys at which a lock may be stored; after a reload to fewer slots, the old number. */
+unsigned mutex_n_keys(const struct mutex *mutex);
+/* The claim in the store under which the lock was granted. */
+const struct claim *lock_claim(const struct lock *lock);
+
+/* The slots that the lock holds; bit 0 is slot 1. 0: the mutex has no slots. */
+static inline uint64_t lock_slot_mask(const struct lock *lock)
+{
+	return claim_slot_mask(lock_claim(lock));
+}
+
+static inline unsigned lock_n_slots(const struct lock *lock)
+{
+	return claim_n_slots(lock_claim(lock));
+}
+
+/* ------------------------------------------------------------------ for the core */
+/* How many slots this daemon may use. It is 1 while the mutex moves to another key. */
+unsigned mutex_slot_limit(const struct mutex *mutex);
+/* Is every slot held, lingering, or being handed on to a request other than `request`? */
+bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request);
+/* The slot that has this value as its claim's value or as `next`; NULL: none. */
+struct slot *mutex_find_slot(const struct mutex *mutex, const char *value);
+/* The next lock in any slot, valid or not; NULL: none. @after: NULL: the first */
+struct lock *mutex_lock_after(const struct mutex *mutex, const struct lock *after);
+/* The lock with that token, valid or not; NULL: none. */
+struct lock *mutex_lock_of(const struct mutex *mutex, const char *token);
+
+#endif
