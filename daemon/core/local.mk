@@ -54,5 +54,7 @@ core_sources = \
 	daemon/core/verbs/goodbye.c \
 	daemon/core/verbs/inspect.c \
 	daemon/core/verbs/park.c \
-	daemon/core/verbs/wait.c
+	daemon/core/verbs/subscription.c \
+	daemon/core/verbs/wait.c \
+	daemon/core/verbs/waiter.c
 daemon_core_libcore_a_SOURCES = $(core_sources)

@@ -14,13 +14,6 @@
 /* How much time a daemon has to give up a lingering claim that another daemon asks for. */
 constexpr int64_t GIVE_UP_US = 20 * MS_US;
 
-void watch_stop(struct mutex *mutex);
-/* Subscribes to the mutex's channel if its messages are needed, or plans to unsubscribe. */
-void watch_update(struct mutex *mutex);
-/* When to end a subscription that nobody needs; CLOCK_NEVER: not planned. */
-int64_t watch_due_us(const struct mutex *mutex);
-/* Ends the subscription if that is due. */
-void watch_run(struct mutex *mutex, int64_t now_us);
 /* Starts an attempt to get the mutex from the store. No other attempt may be open. */
 void mutex_start_attempt(struct mutex *mutex);
 /* Handles the answer to the ACQUIRE of a slot. */
@@ -39,18 +32,5 @@ void mutex_hear_free(struct mutex *mutex);
 void mutex_look_within(struct mutex *mutex, int64_t within_us);
 /* Starts an attempt if clients wait and a slot is free. */
 void mutex_acquire_next(struct mutex *mutex);
-/* Handles an ACQUIRE whose waiting time is over. */
-void waiter_timed_out(struct lock_request *request);
-/* Queues a waiter of the previous process again. @round: its request->round in that process */
-void mutex_restore_waiter(struct mutex *mutex, struct lock_request *request, uint32_t round,
-			  int64_t due_us);
-/* Initializes the core's members of a new request. From now on the core owes it an answer. */
-void request_init(struct mutex *mutex, struct lock_request *request, enum request_kind kind);
-/* Handles an ACQUIRE: answers it at once if that is possible, or puts it into the queue. */
-void mutex_enqueue(struct mutex *mutex, struct lock_request *request);
-/* Handles request_hang_up() for an ACQUIRE. */
-void waiter_hung_up(struct lock_request *request);
-/* Answers the queued tries for which the locks of local clients leave no slot. */
-void mutex_refuse_hopeless_tries(struct mutex *mutex);
 
 #endif

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_VERBS_SUBSCRIPTION_H
+#define REDMUTEXD_CORE_VERBS_SUBSCRIPTION_H
+/* The subscription to a mutex's channel, on which other daemons announce releases and turns. */
+#include "core/state/state.h"
+
+/* Subscribes, unless the mutex is subscribed already. */
+void watch_start(struct mutex *mutex);
+void watch_stop(struct mutex *mutex);
+/* Subscribes to the mutex's channel if its messages are needed, or plans to unsubscribe. */
+void watch_update(struct mutex *mutex);
+/* When to end a subscription that nobody needs; CLOCK_NEVER: not planned. */
+int64_t watch_due_us(const struct mutex *mutex);
+/* Ends the subscription if that is due. */
+void watch_run(struct mutex *mutex, int64_t now_us);
+
+#endif
