@@ -30,6 +30,7 @@ core_sources = \
 	daemon/core/slot/grace.c \
 	daemon/core/slot/host_queue.c \
 	daemon/core/slot/listen.c \
+	daemon/core/slot/lock.c \
 	daemon/core/slot/margin.c \
 	daemon/core/slot/order.c \
 	daemon/core/slot/placeholder.c \

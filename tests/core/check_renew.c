@@ -6,6 +6,7 @@
 
 #include "core/adopt.h"
 #include "core/grants/renew.h"
+#include "core/slot/lock.h"
 #include "core/slot/slot.h"
 #include "core/verbs/goodbye.h"
 #include "core_world.h"

@@ -7,6 +7,7 @@
 #include "core/grants/nest.h"
 #include "core/slot/grace.h"
 #include "core/slot/listen.h"
+#include "core/slot/lock.h"
 #include "core/slot/slot.h"
 #include "core/slot/task.h"
 #include "proto/basics.h"

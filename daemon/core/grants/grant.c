@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/slot/lock.h"
 #include "core/slot/margin.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"

@@ -4,7 +4,7 @@
 #include "core/grants/job.h"
 
 #include "core/slot/listen.h"
-#include "core/slot/slot.h"
+#include "core/slot/lock.h"
 
 void holder_set_command(const struct holder *session, pid_t pid)
 {

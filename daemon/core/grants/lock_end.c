@@ -11,6 +11,7 @@
 #include "core/grants/next_action.h"
 #include "core/grants/once.h"
 #include "core/slot/cleanup.h"
+#include "core/slot/lock.h"
 #include "core/slot/margin.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "core/slot/drain_locks.h"
+#include "core/slot/lock.h"
 #include "core/slot/queue.h"
-#include "core/slot/slot.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 #include "util/histogram.h"

@@ -4,8 +4,8 @@
 
 #include "core/grants/once.h"
 
+#include "core/slot/lock.h"
 #include "core/slot/queue.h"
-#include "core/slot/slot.h"
 #include "core/slot/task.h"
 #include "proto/basics.h"
 #include "proto/error_texts.h"

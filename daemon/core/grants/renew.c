@@ -13,6 +13,7 @@
 #include "core/slot/grace.h"
 #include "core/slot/host_queue.h"
 #include "core/slot/listen.h"
+#include "core/slot/lock.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
 #include "proto/basics.h"

@@ -13,6 +13,7 @@
 #include "core/grants/nest.h"
 #include "core/resume.h"
 #include "core/slot/cleanup.h"
+#include "core/slot/lock.h"
 #include "core/slot/placeholder.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"

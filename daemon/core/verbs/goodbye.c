@@ -7,6 +7,7 @@
 
 #include "core/grants/nest.h"
 #include "core/grants/renew.h"
+#include "core/slot/lock.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
 #include "proto/basics.h"
