@@ -41,6 +41,7 @@ core_sources = \
 	daemon/core/slot/task.c \
 	daemon/core/state/released.c \
 	daemon/core/state/state.c \
+	daemon/core/state/view.c \
 	daemon/core/table.c \
 	daemon/core/table_drain.c \
 	daemon/core/upgrade/mutex_load.c \

@@ -4,6 +4,7 @@
 #include "core/table_drain.h"
 
 #include "core/slot/drain_locks.h"
+#include "core/state/view.h"
 #include "core/table.h"
 #include "core/verbs/park.h"
 

@@ -10,6 +10,7 @@
 
 #include "core/data/absent.h"
 #include "core/data/clock.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "proto/name.h"
 #include "proto/proto.h"

@@ -10,6 +10,7 @@
 #include "core/data/sections.h"
 #include "core/slot/cleanup.h"
 #include "core/slot/placeholder.h"
+#include "core/state/view.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
 #include "serve/call.h"

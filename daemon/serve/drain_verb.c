@@ -4,6 +4,7 @@
 #include "serve/drain_verb.h"
 
 #include "core/slot/drain_locks.h"
+#include "core/state/view.h"
 #include "core/table_drain.h"
 #include "core/verbs/park.h"
 #include "serve/admission.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/release_again.h"
+#include "core/state/view.h"
 #include "core/verbs/goodbye.h"
 #include "proto/basics.h"
 #include "util/alloc.h"

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/state/view.h"
 #include "serve/call.h"
 #include "serve/holders/lineage.h"
 #include "serve/report/describe.h"

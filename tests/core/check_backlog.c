@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/data/backlog.h"
+#include "core/state/view.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

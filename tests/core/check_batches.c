@@ -9,6 +9,7 @@
 #include "core/adopt.h"
 #include "core/data/backlog.h"
 #include "core/release_again.h"
+#include "core/state/view.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

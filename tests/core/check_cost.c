@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "core/slot/placeholder.h"
+#include "core/state/view.h"
 #include "core_world.h"
 #include "proto/basics.h"
 #include "tests/support/suite.h"

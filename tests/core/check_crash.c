@@ -10,6 +10,7 @@
 #include "core/adopt.h"
 #include "core/slot/cleanup.h"
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "core/slot/placeholder.h"
+#include "core/state/view.h"
 #include "core/table_drain.h"
 #include "core_world.h"
 #include "tests/support/suite.h"

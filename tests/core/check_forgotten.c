@@ -4,6 +4,7 @@
 
 #include "core/release_again.h"
 #include "core/slot/listen.h"
+#include "core/state/view.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

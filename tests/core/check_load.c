@@ -10,6 +10,7 @@
 
 #include "core/slot/cleanup.h"
 #include "core/slot/task.h"
+#include "core/state/view.h"
 #include "core/upgrade/saved_fields.h"
 #include "core_upgrade.h"
 #include "proto/basics.h"

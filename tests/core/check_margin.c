@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "core/slot/margin.h"
+#include "core/state/view.h"
 #include "core/verbs/goodbye.h"
 #include "core_world.h"
 #include "tests/support/suite.h"

@@ -7,6 +7,7 @@
 #include "core/grants/job.h"
 #include "core/grants/nest.h"
 #include "core/resume.h"
+#include "core/state/view.h"
 #include "core/verbs/goodbye.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"

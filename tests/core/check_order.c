@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/slot/placeholder.h"
+#include "core/state/view.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"
 

@@ -7,6 +7,7 @@
 
 #include "core/slot/queue.h"
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/state/view.h"
 #include "core_world.h"
 #include "tests/support/suite.h"
 

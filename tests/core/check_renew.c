@@ -8,6 +8,7 @@
 #include "core/grants/renew.h"
 #include "core/slot/lock.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "core/verbs/goodbye.h"
 #include "core_world.h"
 #include "proto/basics.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/adopt.h"
+#include "core/state/view.h"
 #include "core/upgrade/table_save.h"
 #include "core_upgrade.h"
 #include "tests/support/suite.h"

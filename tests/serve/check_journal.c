@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "journal/journal.h"
 #include "journal/journal_space.h"
 #include "journal/state_file.h"

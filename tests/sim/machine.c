@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "core/resume.h"
+#include "core/state/view.h"
 #include "core/upgrade/table_save.h"
 #include "proto/basics.h"
 #include "replay.h"

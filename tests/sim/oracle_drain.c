@@ -11,6 +11,7 @@
 
 #include "core/slot/task.h"
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "core/table_drain.h"
 #include "jobs.h"
 #include "oracle.h"

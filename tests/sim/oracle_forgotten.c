@@ -10,6 +10,7 @@
 
 #include "core/slot/task.h"
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "oracle.h"
 #include "proto/basics.h"
 #include "util/alloc.h"

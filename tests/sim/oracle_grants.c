@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "drain.h"
 #include "nodes.h"
 #include "proto/basics.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 
 /* A third of the lease, at most 5 s, less what the clocks may drift. */

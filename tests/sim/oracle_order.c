@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/slot/placeholder.h"
+#include "core/state/view.h"
 #include "drain.h"
 
 /* A daemon with a fast clock may give up a kept place this much too early. */

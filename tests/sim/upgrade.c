@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "core/upgrade/table_presave.h"
 #include "jobs.h"
 #include "nodes.h"

@@ -10,6 +10,7 @@
 #include "core/slot/margin.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "util/histogram.h"
 
 /* How long a shared lock stays closed to new clients, so that other hosts can get the mutex. */

@@ -5,6 +5,7 @@
 
 #include "core/slot/listen.h"
 #include "core/slot/lock.h"
+#include "core/state/view.h"
 
 void holder_set_command(const struct holder *session, pid_t pid)
 {

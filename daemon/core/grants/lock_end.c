@@ -15,6 +15,7 @@
 #include "core/slot/margin.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 
 void slot_release_lock(struct lock *lock, struct lock_request *request)

@@ -10,6 +10,7 @@
 #include "core/slot/drain_locks.h"
 #include "core/slot/lock.h"
 #include "core/slot/queue.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 #include "util/histogram.h"

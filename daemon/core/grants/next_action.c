@@ -9,6 +9,7 @@
 #include "core/grants/grant.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 
 /* How long a claim is kept for a client that sends ACQUIRE directly after its RELEASE. */
 constexpr int64_t RETURN_US = MS_US;

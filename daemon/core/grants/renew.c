@@ -16,6 +16,7 @@
 #include "core/slot/lock.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 
 /* A held claim is compared with the store at least this often. */

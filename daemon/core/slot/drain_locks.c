@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/state/view.h"
 #include "util/alloc.h"
 
 /* Stands for the process of a lock without an owner, and sorts after all pids. */

@@ -9,6 +9,7 @@
 #include "core/slot/drain_locks.h"
 #include "core/slot/placeholder.h"
 #include "core/slot/queue.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 #include "util/histogram.h"

@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 

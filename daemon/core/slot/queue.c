@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "core/slot/placeholder.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 

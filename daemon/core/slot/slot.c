@@ -15,6 +15,7 @@
 #include "core/slot/lock.h"
 #include "core/slot/margin.h"
 #include "core/slot/queue.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 

@@ -5,6 +5,7 @@
 #include "core/slot/take.h"
 
 #include "core/slot/queue.h"
+#include "core/state/view.h"
 
 unsigned take_n_to_acquire(const struct lock_request *request)
 {

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/slot/queue.h"
+#include "core/state/view.h"
 #include "util/alloc.h"
 
 static void replied(struct store_op *op)

@@ -6,7 +6,7 @@
 #include "core/data/clock.h"
 #include "core/data/holder.h"
 #include "core/data/ledger.h"
-#include "core/state/view.h"
+#include "core/state/mutex_state.h"
 
 /*
  * The journal is a file that survives a crash. The core notes each value there before it sends a

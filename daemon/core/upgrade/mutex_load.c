@@ -17,6 +17,7 @@
 #include "core/slot/placeholder.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "core/upgrade/saved_fields.h"
 #include "core/upgrade/table_save.h"
 #include "core/verbs/wait.h"

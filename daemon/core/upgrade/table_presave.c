@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "util/alloc.h"
 
 /*

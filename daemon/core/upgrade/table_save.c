@@ -14,6 +14,7 @@
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
 #include "core/slot/task.h"
+#include "core/state/view.h"
 #include "core/upgrade/saved_fields.h"
 #include "proto/basics.h"
 #include "util/alloc.h"

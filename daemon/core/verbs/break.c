@@ -12,6 +12,7 @@
 #include "core/slot/listen.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "core/verbs/acquire.h"
 
 /*

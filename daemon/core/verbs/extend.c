@@ -9,6 +9,7 @@
 #include "core/slot/lock.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 
 static int64_t requested_ttl_ms(const struct lock *lock, const struct lock_request *request)

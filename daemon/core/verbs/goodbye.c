@@ -10,6 +10,7 @@
 #include "core/slot/lock.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 
 /* ------------------------------------------------------------------ locks */

@@ -11,6 +11,7 @@
 #include "core/grants/renew.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "core/verbs/acquire.h"
 #include "proto/basics.h"
 #include "util/alloc.h"

@@ -7,6 +7,7 @@
 #include "core/grants/next_action.h"
 #include "core/slot/queue.h"
 #include "core/slot/slot.h"
+#include "core/state/view.h"
 #include "core/verbs/acquire.h"
 #include "core/verbs/inspect.h"
 #include "proto/basics.h"

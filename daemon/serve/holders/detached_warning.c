@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "core/state/view.h"
 #include "proto/error_texts.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"

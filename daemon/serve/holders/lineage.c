@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "core/grants/job.h"
+#include "core/state/view.h"
 #include "serve/holders/peer.h"
 
 void lineage_read(struct lineage *lineage, pid_t pid)

@@ -9,6 +9,7 @@
 
 #include "common/secrets.h"
 #include "common/suggest.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "proto/chars.h"
 #include "proto/line.h"

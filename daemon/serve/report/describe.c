@@ -14,6 +14,7 @@
 #include "core/slot/grace.h"
 #include "core/slot/placeholder.h"
 #include "core/slot/take.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "proto/line.h"
 #include "proto/number.h"

@@ -7,6 +7,7 @@
 #include <limits.h>
 
 #include "core/slot/placeholder.h"
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "serve/report/describe.h"
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/state/view.h"
 #include "history/work_result.h"
 #include "proto/basics.h"
 #include "serve/report/shared_history.h"

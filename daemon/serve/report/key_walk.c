@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/state/view.h"
 #include "proto/basics.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/state/view.h"
 #include "core/table.h"
 #include "proto/name.h"
 #include "proto/request.h"

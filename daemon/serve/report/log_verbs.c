@@ -10,6 +10,7 @@
 
 #include "common/secrets.h"
 #include "core/grants/job.h"
+#include "core/state/view.h"
 #include "history/history.h"
 #include "history/shared_entries.h"
 #include "proto/percent.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/state/state.h"
+#include "core/state/view.h"
 #include "proto/error_texts.h"
 #include "proto/line.h"
 #include "proto/number.h"
