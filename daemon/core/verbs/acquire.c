@@ -518,7 +518,7 @@ void mutex_acquire_next(struct mutex *mutex)
 	}
 	if (fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex))) {
 		mutex_set_waiting(mutex, MUTEX_YIELDING);
-		watch_start(mutex);
+		subscription_start(mutex);
 		return;
 	}
 	mutex_start_attempt(mutex);

@@ -28,7 +28,7 @@ static void heard(struct store_watch *watch, enum store_message message)
 	mutex_report(mutex, (struct mutex_event){EVENT_MESSAGE, .message = message});
 }
 
-void watch_start(struct mutex *mutex)
+void subscription_start(struct mutex *mutex)
 {
 	struct subscription *subscription;
 
@@ -47,7 +47,7 @@ void watch_start(struct mutex *mutex)
 	store_watch(mutex->key_set->store, &subscription->watch);
 }
 
-void watch_stop(struct mutex *mutex)
+void subscription_stop(struct mutex *mutex)
 {
 	struct subscription *subscription = mutex->subscription;
 
@@ -59,7 +59,7 @@ void watch_stop(struct mutex *mutex)
 	free(subscription);
 }
 
-static bool watch_is_needed(const struct mutex *mutex)
+static bool subscription_is_needed(const struct mutex *mutex)
 {
 	const struct mutex_settings *settings = &mutex->section->settings;
 	const struct slot *slot;
@@ -82,13 +82,13 @@ static bool watch_is_needed(const struct mutex *mutex)
 	return mutex->subscription && mutex->pending->queue.n > 0;
 }
 
-void watch_update(struct mutex *mutex)
+void subscription_update(struct mutex *mutex)
 {
-	if (watch_is_needed(mutex)) {
-		watch_start(mutex);
+	if (subscription_is_needed(mutex)) {
+		subscription_start(mutex);
 		mutex->subscription->unwatch_us = CLOCK_NEVER;
 	} else if (mutex->leaving && mutex_state(mutex) == MUTEX_FREE) {
-		watch_stop(mutex);
+		subscription_stop(mutex);
 	} else if (mutex->subscription && mutex->subscription->unwatch_us == CLOCK_NEVER) {
 		mutex->subscription->unwatch_us =
 			mutex_now_us(mutex) +
@@ -96,16 +96,16 @@ void watch_update(struct mutex *mutex)
 	}
 }
 
-int64_t watch_due_us(const struct mutex *mutex)
+int64_t subscription_due_us(const struct mutex *mutex)
 {
 	return mutex->subscription ? mutex->subscription->unwatch_us : CLOCK_NEVER;
 }
 
-void watch_run(struct mutex *mutex, int64_t now_us)
+void subscription_run(struct mutex *mutex, int64_t now_us)
 {
-	if (now_us < watch_due_us(mutex))
+	if (now_us < subscription_due_us(mutex))
 		return;
 	mutex->subscription->unwatch_us = CLOCK_NEVER;
-	if (!watch_is_needed(mutex))
-		watch_stop(mutex);
+	if (!subscription_is_needed(mutex))
+		subscription_stop(mutex);
 }

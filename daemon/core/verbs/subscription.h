@@ -5,13 +5,13 @@
 #include "core/state/state.h"
 
 /* Subscribes, unless the mutex is subscribed already. */
-void watch_start(struct mutex *mutex);
-void watch_stop(struct mutex *mutex);
+void subscription_start(struct mutex *mutex);
+void subscription_stop(struct mutex *mutex);
 /* Subscribes to the mutex's channel if its messages are needed, or plans to unsubscribe. */
-void watch_update(struct mutex *mutex);
+void subscription_update(struct mutex *mutex);
 /* When to end a subscription that nobody needs; CLOCK_NEVER: not planned. */
-int64_t watch_due_us(const struct mutex *mutex);
+int64_t subscription_due_us(const struct mutex *mutex);
 /* Ends the subscription if that is due. */
-void watch_run(struct mutex *mutex, int64_t now_us);
+void subscription_run(struct mutex *mutex, int64_t now_us);
 
 #endif
