@@ -16,9 +16,9 @@ static void drain_due(struct timer *timer)
 /* Counts at once, so that the progress is exact before the walk has reached all mutexes. */
 static void count_mutex(struct mutex *mutex)
 {
-	for (struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
+	for (struct lock *lock = NULL; (lock = view_next_any_lock(mutex, lock));)
 		drain_locks_add(lock);
-	for (struct lock *child = NULL; (child = mutex_child_after(mutex, child));)
+	for (struct lock *child = NULL; (child = view_next_child(mutex, child));)
 		drain_locks_add(child);
 	park_count(mutex);
 }

@@ -119,15 +119,15 @@ uint64_t journal_grant_sum(const struct journal_grant *grant, uint64_t claim_com
 void journal_claim_make(struct journal_claim *claim, char *text, const struct mutex *mutex,
 			const char *value, bool shared)
 {
-	const char *name = mutex_name(mutex), *key = mutex_key(mutex)->key;
+	const char *name = view_name(mutex), *key = view_key(mutex)->key;
 	const size_t name_len = strlen(name), key_len = strlen(key);
 	const bool fits =
 		key_len <= JOURNAL_KEY_MAX && name_len + key_len <= JOURNAL_CLAIM_TEXT_MAX;
 	const uint64_t key_hash = fits ? 0 : journal_hash(key);
-	const unsigned n_keys = mutex_n_keys(mutex);
+	const unsigned n_keys = view_n_keys(mutex);
 
 	assert(name_len <= JOURNAL_NAME_MAX);
-	claim->store_hash = journal_hash(mutex_store(mutex)->name);
+	claim->store_hash = journal_hash(view_store(mutex)->name);
 	memcpy(claim->value, value, sizeof(claim->value));
 	claim->name_bits = (uint16_t)(name_len | (shared ? JOURNAL_SHARED : 0) |
 				      (n_keys > 1 ? n_keys << JOURNAL_SLOTS_SHIFT : 0));
@@ -189,7 +189,7 @@ static enum holder_kind recorded_kind(const struct lock *lock, const struct hold
 void journal_grant_make(struct journal_grant *grant, char *text, const struct journal_now *now,
 			const struct lock *lock, int64_t late_ttl_ms)
 {
-	const struct claim *stands = lock_claim(lock);
+	const struct claim *stands = view_lock_claim(lock);
 	const struct absent *absent = holder_absence(lock->owner);
 	const struct holder_id id = absent ? absent->id : process_id(lock->owner, now);
 	const enum holder_kind kind = recorded_kind(lock, &id);
@@ -200,7 +200,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 			   (lock->parent && lock->shared ? JOURNAL_SHARED_CHILD : 0),
 		.job_pid = lock->job_pid,
 		.command_pid = lock->command_pid,
-		.extra_slots = lock_claim(lock)->extra_slots,
+		.extra_slots = view_lock_claim(lock)->extra_slots,
 		.waited_s = (uint32_t)(lock->waited_ms / 1000),
 		.pid_namespace = id.pid_namespace,
 		.proof = lock->proof,
@@ -237,7 +237,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.told_slot = (uint8_t)(2 * lock->slot_no + lock->expiring_sent),
 		.note_len = lock->note ? (uint32_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
 	};
-	if (store_is_quorum(mutex_store(lock->mutex)))
+	if (store_is_quorum(view_store(lock->mutex)))
 		grant->unsettled |= JOURNAL_AT_QUORUM;
 	/* In the extra, an id costs a second cell. A job has an extra anyway. */
 	if (lock->owner->kind == HOLDER_CONNECTION && !lock->job) {

@@ -74,7 +74,7 @@ struct mutex *verb_mutex(struct session *session, const struct request *request)
 	mutex = table_peek(table, request->name.at, request->name.len);
 	if (!mutex)
 		family = table_section(table, request->name.at, request->name.len);
-	section = mutex ? mutex_section(mutex) : family;
+	section = mutex ? view_section(mutex) : family;
 	if (!section) {
 		session_error(session, request->tag, PROTO_E_UNKNOWN_MUTEX,
 			      why_excluded(table, request->name));
@@ -112,7 +112,7 @@ const struct lock *verb_named_lock(const struct mutex *mutex, const struct reque
 	if (request->token.len != TOKEN_LEN)
 		return NULL;
 	memcpy(token, request->token.at, TOKEN_LEN);
-	return mutex_find_lock(mutex, token);
+	return view_find_lock(mutex, token);
 }
 
 /*
@@ -161,12 +161,12 @@ static bool would_add_cooldown(const struct request *request, const struct mutex
 {
 	/* A duplicate gets already_done. Behind a hold, one cooldown only follows another. */
 	if (request->options.once_ms)
-		return !mutex_is_cooling_down(mutex) && !cleanup_has_cooldown(mutex);
+		return !view_is_cooling_down(mutex) && !cleanup_has_cooldown(mutex);
 	if (request->options.shared)
 		return false;
 	if (request_has(request, OPTION_HOLD))
 		return request->options.hold_ms > 0;
-	return mutex_section(mutex)->settings.hold_ms > 0;
+	return view_section(mutex)->settings.hold_ms > 0;
 }
 
 /* Checks the user's limit for cooldowns. Return: false when the request was refused. */
@@ -178,7 +178,7 @@ static bool check_cooldowns(struct session *session, const struct request *reque
 	if (!would_add_cooldown(request, mutex))
 		return true;
 	if (!cooldowns_refuse(&session->server->accounts.cooldowns, session->peer.uid,
-			      mutex_store(mutex)->in_process, why, sizeof(why)))
+			      view_store(mutex)->in_process, why, sizeof(why)))
 		return true;
 	return verb_refuse(session, request, PROTO_E_LIMIT, "%s", why);
 }
@@ -233,9 +233,9 @@ void verb_check_access(struct session *session)
 		if (!call->open || !verb_may_wait(call->verb))
 			continue;
 		/* table_peek() applies the reload to the mutex, so its section is the new one. */
-		name = mutex_name(call->mutex);
+		name = view_name(call->mutex);
 		mutex = table_peek(session->server->table, name, strlen(name));
-		if (server_allows(mutex_section(mutex), session))
+		if (server_allows(view_section(mutex), session))
 			continue;
 		call->request.options.keep_ms = 0; /* a denied waiter leaves no kept place */
 		call_refuse(call, PROTO_E_DENIED, not_named);

@@ -88,7 +88,7 @@ static bool completes_stall(const struct drain_reply *reply, unsigned index)
 
 	for (unsigned i = 0; i <= index; i++)
 		n += reply->stalled[i]->mutex == mutex && !reply->stalled[i]->parent;
-	return !reply->stalled[index]->parent && n == mutex_n_locks(mutex);
+	return !reply->stalled[index]->parent && n == view_n_locks(mutex);
 }
 
 static void add_stalled_waiters(struct drain_reply *reply, const struct mutex *mutex)
@@ -128,7 +128,7 @@ static bool is_awaited(const struct drain_reply *reply, const struct lock_reques
 
 	if (drain_phase_of(mutex) == DRAIN_DONE && !waiter->parent)
 		return park_awaits(waiter);
-	for (const struct lock *lock = NULL; (lock = mutex_next_lock(mutex, lock));)
+	for (const struct lock *lock = NULL; (lock = view_next_lock(mutex, lock));)
 		if (lock->owner->kind != HOLDER_NOBODY && !blocker_of(reply, lock))
 			return true;
 	return waiter->parent || park_awaits(waiter);
@@ -156,7 +156,7 @@ static void write_locks(struct drain_reply *reply, unsigned first, unsigned n)
 		const char *blocker;
 		struct reply_writer w;
 
-		if (!item_begin(reply, &w, mutex_section(lock->mutex), mutex_name(lock->mutex)))
+		if (!item_begin(reply, &w, view_section(lock->mutex), view_name(lock->mutex)))
 			continue;
 		reply_member(&w, MEMBER_LOCKED, "true");
 		reply_member(&w, MEMBER_HOLDER, "here");
@@ -184,11 +184,11 @@ static void write_waiter(struct drain_reply *reply, const struct lock_request *w
 	const struct mutex *mutex = waiter->mutex;
 	struct reply_writer w;
 
-	if (!item_begin(reply, &w, mutex_section(mutex), mutex_name(mutex)))
+	if (!item_begin(reply, &w, view_section(mutex), view_name(mutex)))
 		return;
 	describe_waiter(reply->session, &w, waiter);
-	if (mutex_failure(mutex))
-		reply_member(&w, MEMBER_FAILURE, mutex_failure(mutex));
+	if (view_failure(mutex))
+		reply_member(&w, MEMBER_FAILURE, view_failure(mutex));
 	if (!is_awaited(reply, waiter))
 		reply_member(&w, MEMBER_BLOCKER, "drain");
 	session_line_end(reply->session, &w);

@@ -19,9 +19,9 @@ static void note(void *arg, const struct mutex *mutex, const char *value, int64_
 
 	HASH_FIND_STR(goodbye->unconfirmed, value, entry);
 	if (!entry) {
-		entry = xcalloc(1, sizeof(*entry) + strlen(mutex_name(mutex)) + 1);
+		entry = xcalloc(1, sizeof(*entry) + strlen(view_name(mutex)) + 1);
 		strcpy(entry->value, value);
-		strcpy(entry->name, mutex_name(mutex));
+		strcpy(entry->name, view_name(mutex));
 		HASH_ADD_STR(goodbye->unconfirmed, value, entry);
 	}
 	entry->until_us = max_i64(entry->until_us, until_us);
@@ -47,7 +47,7 @@ void unconfirmed_track_answer(const struct call *call)
 void unconfirmed_track_lock(struct session *session, const struct lock *lock)
 {
 	if (session->server->env.is_for_url)
-		note(&session->goodbye, lock->mutex, lock_claim(lock)->value,
+		note(&session->goodbye, lock->mutex, view_lock_claim(lock)->value,
 		     lock_stays_until_us(lock));
 }
 

@@ -117,7 +117,7 @@ static struct usage count_usage(struct server *server)
 		gauges_count_kept(&gauges, mutex);
 		n_kept = gauges.kept_locks + gauges.kept_waiters;
 		usage.n_kept += n_kept;
-		if (mutex_n_locks(mutex) + mutex_n_waiters(mutex) > n_kept)
+		if (view_n_locks(mutex) + view_n_waiters(mutex) > n_kept)
 			usage.n_in_use++;
 		else if (n_kept > 0)
 			usage.n_only_kept++;

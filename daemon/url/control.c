@@ -87,8 +87,8 @@ static bool is_in_job(struct server *server, const char *held)
 
 	table_cursor_open(server->table, &cursor);
 	while (*held && !is_inside && (mutex = table_cursor_next(&cursor)))
-		for (const struct lock *lock = mutex_lock(mutex); lock && !is_inside;
-		     lock = mutex_next_lock(mutex, lock))
+		for (const struct lock *lock = view_first_lock(mutex); lock && !is_inside;
+		     lock = view_next_lock(mutex, lock))
 			is_inside = lock->job && strstr(held, lock->token);
 	table_cursor_close(&cursor);
 	return is_inside;

@@ -27,7 +27,7 @@ struct inquiry {
 static bool waits_for_other_daemon(const struct call *call)
 {
 	return call->open && verb_may_wait(call->verb) && call->request.wait_us != 0 &&
-	       call->request.state == REQUEST_WAITING && mutex_n_locks(call->mutex) == 0;
+	       call->request.state == REQUEST_WAITING && view_n_locks(call->mutex) == 0;
 }
 
 /* A job's command may look like a service, as under nohup(1). It is its guard's oldest child. */
@@ -70,7 +70,7 @@ static bool is_inside(const struct lineage *lineage, const char *announcement)
 /* @found: the answer to the inquiry */
 static bool is_deadlocked(const struct call *call, const struct lock_request *found)
 {
-	const unsigned n_slots = mutex_section(call->mutex)->settings.n_slots;
+	const unsigned n_slots = view_section(call->mutex)->settings.n_slots;
 	struct lineage lineage;
 	unsigned n_inside = 0;
 

@@ -64,7 +64,7 @@ static bool has_locks(struct server *server)
 
 	table_cursor_open(server->table, &cursor);
 	while (!has_any && (mutex = table_cursor_next(&cursor)))
-		has_any = mutex_state(mutex) != MUTEX_FREE || mutex_n_waiters(mutex) > 0;
+		has_any = view_state(mutex) != MUTEX_FREE || view_n_waiters(mutex) > 0;
 	table_cursor_close(&cursor);
 	return has_any;
 }

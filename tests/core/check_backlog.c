@@ -116,7 +116,7 @@ static void end(void)
 
 static bool is_held(void)
 {
-	const struct lock *lock = mutex_lock(world_mutex());
+	const struct lock *lock = view_first_lock(world_mutex());
 
 	return lock && lock->owner == &client_of(0)->holder &&
 	       strcmp(lock->token, call_of(0)->token) == 0;
@@ -156,7 +156,7 @@ START_TEST(quiet_lock_is_released_when_its_holder_ends)
 	replace_holding(60000);
 	table_drop_holder(table, &client_of(0)->holder);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 	end();
 }
 END_TEST
@@ -170,7 +170,7 @@ START_TEST(a_walk_sees_mutexes_that_are_not_loaded_yet)
 	table_cursor_open(table, &cursor);
 	mutex = table_cursor_next(&cursor);
 	ck_assert_ptr_nonnull(mutex);
-	ck_assert_ptr_nonnull(mutex_lock(mutex));
+	ck_assert_ptr_nonnull(view_first_lock(mutex));
 	table_cursor_close(&cursor);
 	end();
 }
@@ -386,7 +386,7 @@ START_TEST(released_lock_is_gone_with_or_without_the_index)
 		ck_assert(load_indexed());
 	else
 		upgrade_load_later(writer.data, writer.len);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 	ck_assert_int_eq(world_charged[CHARGE_LOCK], 0);
 	end();
 }
@@ -401,7 +401,7 @@ START_TEST(waiter_that_arrived_after_the_index_is_kept)
 	call_of(1)->done = false; /* the old table has answered it when it was abandoned */
 	ck_assert(load_indexed());
 	ck_assert(!is_written_ahead());
-	ck_assert_uint_eq(mutex_n_waiters(world_mutex()), 1);
+	ck_assert_uint_eq(view_n_waiters(world_mutex()), 1);
 	ck_assert(is_held());
 	request_cancel(&call_of(1)->request);
 	end();

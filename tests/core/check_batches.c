@@ -115,9 +115,9 @@ START_TEST(a_lock_that_a_client_names_is_released_at_once)
 	table_drop_holder(table, &a.holder);
 	answer_releases();
 	last = member(MANY - 1);
-	ck_assert_ptr_null(mutex_lock(last));
+	ck_assert_ptr_null(view_first_lock(last));
 	ck_assert_uint_eq(answer_releases(), 1);
-	ck_assert_int_eq(mutex_state(last), MUTEX_FREE);
+	ck_assert_int_eq(view_state(last), MUTEX_FREE);
 	ck_assert_uint_gt(a.holder.n_owned, 0);
 	end();
 }
@@ -150,7 +150,7 @@ START_TEST(leases_that_expire_together_end_in_batches)
 		n_turns++;
 		/* No lock counts as held because its timer has to wait. */
 		for (int i = 0; i < MANY; i++)
-			ck_assert_ptr_null(mutex_lock(member(i)));
+			ck_assert_ptr_null(view_first_lock(member(i)));
 	}
 	ck_assert_uint_ge(n_turns, MANY / 200);
 	ck_assert_uint_eq(n_lost, MANY);
@@ -209,12 +209,12 @@ START_TEST(a_reload_reaches_a_mutex_when_a_client_names_it)
 	world_settings.ttl_ms = 4711;
 	section = family();
 	table_configure(table, &section, 1);
-	ck_assert_int_eq(mutex_section(member(MANY - 1))->settings.ttl_ms, 4711);
+	ck_assert_int_eq(view_section(member(MANY - 1))->settings.ttl_ms, 4711);
 	ck_assert(table_continue(table));
 	while (table_continue(table))
 		;
 	for (int i = 0; i < MANY; i++)
-		ck_assert_ptr_eq(mutex_section(member(i)), section);
+		ck_assert_ptr_eq(view_section(member(i)), section);
 	end();
 }
 END_TEST

@@ -68,7 +68,7 @@ static void leave(struct lock_request *request)
 /* Releases the holder's lock. */
 static void finish_job(void)
 {
-	world_release(&release, mutex_lock(world_mutex())->token);
+	world_release(&release, view_first_lock(world_mutex())->token);
 	serve();
 }
 
@@ -174,7 +174,7 @@ static uint64_t count_steps(const struct scenario *scenario, enum turns turns, u
 
 	n_steps = 0;
 	scenario->run();
-	while (mutex_lock(world_mutex()))
+	while (view_first_lock(world_mutex()))
 		finish_job();
 	counted = n_steps;
 

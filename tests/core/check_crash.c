@@ -35,7 +35,8 @@ static uint32_t note_claim(struct journal *, const struct mutex *, const char *v
 
 static bool note_grant(struct journal *, uint32_t cell, const struct lock *lock)
 {
-	ck_assert_uint_eq(lock->shared ? lock->journal_cell : lock_claim(lock)->journal_cell, cell);
+	ck_assert_uint_eq(lock->shared ? lock->journal_cell : view_lock_claim(lock)->journal_cell,
+			  cell);
 	note("grant", cell);
 	return true;
 }
@@ -355,10 +356,10 @@ START_TEST(adopted_lock_is_checked_at_once_and_released_by_token)
 	world_begin();
 	lock = adopt(world_mutex(), &a, 7 * 1024 + 3);
 	ck_assert_ptr_nonnull(lock);
-	ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 8898000);
+	ck_assert_int_eq(view_first_lock_left_us(world_mutex()), 8898000);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_OK);
-	ck_assert_ptr_eq(mutex_lock(world_mutex()), lock);
+	ck_assert_ptr_eq(view_first_lock(world_mutex()), lock);
 	world_release(&release, left);
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->value, left);
 	world_reply(STORE_RELEASE, STORE_OK);
@@ -374,7 +375,7 @@ START_TEST(an_adopted_lock_that_the_store_lost_is_lost)
 	adopt(world_mutex(), &a, 0);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_GONE);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 	ck_assert_uint_eq(a.holder.n_owned, 0);
 	NOTED("grant9 revoke9 drop9 ");
 	world_end();
@@ -425,7 +426,7 @@ START_TEST(adopted_lock_keeps_its_lease)
 	strcpy(claim.value, left);
 	strcpy(lock.token, left);
 	table_adopt(table, world_mutex(), &lock, &claim);
-	ck_assert_int_eq(mutex_lock(world_mutex())->lease.end_us, lock.lease.end_us);
+	ck_assert_int_eq(view_first_lock(world_mutex())->lease.end_us, lock.lease.end_us);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_OK);
 	world_end();
@@ -617,7 +618,7 @@ START_TEST(a_value_under_a_former_key_is_removed_there)
 	remove_left(mutex, left, false, 0);
 	mutex = table_recall(table, "m", 1, &world_store, "key", 1);
 	remove_left(mutex, left_too, false, 0);
-	ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
+	ck_assert_str_eq(view_key(world_mutex())->key, "key");
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "former");
 	world_reply(STORE_RELEASE, STORE_OK);
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "key");
@@ -632,7 +633,7 @@ START_TEST(a_held_lock_is_not_restored_to_a_former_key)
 	world_begin();
 	world_hold(&acquire_a, &a);
 	ck_assert_ptr_null(table_recall(table, "m", 1, &world_store, "former", 1));
-	ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
+	ck_assert_str_eq(view_key(world_mutex())->key, "key");
 	world_release_ok(acquire_a.token);
 	world_end();
 }
@@ -913,7 +914,7 @@ START_TEST(in_memory_store_gets_its_locks_back_after_a_crash)
 	world_answer_ok(STORE_ACQUIRE, 0);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_OK);
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex()));
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex()));
 	table_drop_holder(table, &a.holder);
 	world_reply(STORE_RELEASE, STORE_OK);
 	notes[0] = '\0';
@@ -946,7 +947,7 @@ START_TEST(a_lasting_lease_is_not_adopted_without_its_owner)
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_OK);
 	world_jump_ms(world_settings.ttl_ms);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 	world_pass_ms(3000);
 	world_reply(STORE_RELEASE, STORE_OK);
 	world_end();

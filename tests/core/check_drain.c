@@ -127,12 +127,12 @@ START_TEST(a_reservation_ends_and_its_place_stays)
 	world_pass_ms(1);
 	world_release(&release, acquire_a.token);
 	world_answer_ok(STORE_REPLACE, 8);
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex())->placeholder);
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex())->placeholder);
 	drain_for_ms(HOUR_MS);
 	world_pass_ms(1);
 	world_reply(STORE_RELEASE, STORE_OK);
 	expect_progress(0, 0);
-	ck_assert_uint_eq(mutex_n_waiters(world_mutex()), 1);
+	ck_assert_uint_eq(view_n_waiters(world_mutex()), 1);
 }
 END_TEST
 

@@ -84,7 +84,7 @@ START_TEST(unclaimed_handoff_releases_the_lock)
 	OUTCOME(release, OUTCOME_OK);
 	world_pass_ms(1);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	world_end();
 }
 END_TEST
@@ -122,7 +122,7 @@ START_TEST(immediate_reacquire_leaves_other_hosts_their_turn)
 	}
 	ck_assert_uint_eq(passes, 3);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 	request_cancel(&acquire_b.request);
 	world_end();
 }
@@ -159,7 +159,7 @@ START_TEST(a_busy_lock_is_left_free_now_and_then)
 	for (unsigned i = 0; i < 5; i++) {
 		ck_assert_int_eq(pass_on_until_paused(), after_ms[i]);
 		world_acquire(&acquire_b, &b, CLOCK_NEVER);
-		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+		ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 		world_pass_ms(119);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_pass_ms(1);
@@ -358,7 +358,7 @@ START_TEST(others_get_their_turn_after_the_limit)
 	}
 	ck_assert_uint_eq(passes, 3);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 	world_pass_ms(99);
 	ck_assert_uint_eq(world_n_open(), 0);
 	world_pass_ms(1);

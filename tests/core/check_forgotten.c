@@ -68,7 +68,7 @@ START_TEST(restored_lock_keeps_a_waiter_out_until_its_release)
 	world_release(call_of(2), call_of(0)->token);
 	expect_done(2, OUTCOME_UNLOCK_FAIL);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 }
 END_TEST
 
@@ -76,7 +76,7 @@ START_TEST(restored_lock_cannot_be_extended_even_after_an_upgrade)
 {
 	forget_and_restore();
 	upgrade();
-	ck_assert(mutex_lock(world_mutex())->is_forgotten);
+	ck_assert(view_first_lock(world_mutex())->is_forgotten);
 	world_extend(call_of(1), call_of(0)->token, 5000);
 	expect_done(1, OUTCOME_UNLOCK_FAIL);
 }
@@ -88,7 +88,7 @@ START_TEST(other_losses_end_the_lock)
 	hold(_i == 1);
 	lose_key(_i == 0);
 	ck_assert_uint_eq(world_n_open(), 0);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 }
 END_TEST
 
@@ -101,7 +101,7 @@ START_TEST(taken_key_is_tried_for_three_seconds)
 		world_pass_ms(100);
 	}
 	answer_restore(STORE_HELD);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 	ck_assert_uint_eq(client_of(0)->n_lost, 1);
 }
 END_TEST
@@ -130,7 +130,7 @@ START_TEST(start_of_the_server_explains_a_loss)
 	world_pass_ms(0);
 	world_expect(STORE_CHECK)->started_us = world_mutex()->first_slot.claim.confirmed_us + _i;
 	world_reply(STORE_CHECK, STORE_GONE);
-	ck_assert_int_eq(mutex_lock(world_mutex()) != NULL, _i);
+	ck_assert_int_eq(view_first_lock(world_mutex()) != NULL, _i);
 }
 END_TEST
 
@@ -146,7 +146,7 @@ START_TEST(restore_without_an_answer_is_not_repeated_after_a_break)
 	world_pass_ms(1000);
 	ck_assert(!world_expect(STORE_EXTEND)->extend.restores);
 	world_reply(STORE_EXTEND, STORE_GONE);
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
 }
 END_TEST
 

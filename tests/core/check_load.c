@@ -272,10 +272,10 @@ static bool goes_on(const char *data, enum mutex_state state)
 	if (strstr(data, " state=lingering "))
 		return state == MUTEX_RELEASING;
 	/* With slots, one may be held while the queue waits for another. */
-	snprintf(saved, sizeof(saved), "waiting=%s ", mutex_state_word(state));
+	snprintf(saved, sizeof(saved), "waiting=%s ", view_state_word(state));
 	if (strstr(data, saved))
 		return true;
-	snprintf(saved, sizeof(saved), " state=%s ", mutex_state_word(state));
+	snprintf(saved, sizeof(saved), " state=%s ", view_state_word(state));
 	if (strstr(data, saved))
 		return true;
 	/* A command that had not left is sent like a new one, and a waiter begins an attempt. */
@@ -307,11 +307,11 @@ static void check_saved(const char *path)
 			&client->holder;
 	}
 	ck_assert_msg(upgrade_load(data, len, why, sizeof(why)), "%s: %s", path, why);
-	ck_assert_msg(goes_on(data, mutex_state(world_mutex())), "%s: is %s", path,
-		      mutex_state_word(mutex_state(world_mutex())));
-	ck_assert_msg(mutex_n_waiters(world_mutex()) == count_waiters(data), "%s: has %u waiters",
-		      path, mutex_n_waiters(world_mutex()));
-	lock = mutex_lock(world_mutex());
+	ck_assert_msg(goes_on(data, view_state(world_mutex())), "%s: is %s", path,
+		      view_state_word(view_state(world_mutex())));
+	ck_assert_msg(view_n_waiters(world_mutex()) == count_waiters(data), "%s: has %u waiters",
+		      path, view_n_waiters(world_mutex()));
+	lock = view_first_lock(world_mutex());
 	ck_assert_msg((lock != NULL) == (count(data, "\nlock ") > 0), "%s", path);
 	if (lock)
 		ck_assert_msg(strstr(data, lock->token), "%s", path);

@@ -188,7 +188,7 @@ START_TEST(forgotten_lock_is_granted_in_full_after_two_seconds)
 	world_acquire(call_of(2), client_of(2), 0);
 	expect_done(2, OUTCOME_ALREADY_LOCKED);
 	expect_grant_after_ms(2000);
-	ck_assert_int_eq(mutex_lock(world_mutex())->lease.from_us, world_now_us);
+	ck_assert_int_eq(view_first_lock(world_mutex())->lease.from_us, world_now_us);
 }
 END_TEST
 
@@ -263,7 +263,7 @@ START_TEST(grace_period_outlasts_an_upgrade)
 	for (; !call_of(1)->done; world_pass_ms(1))
 		if (world_n_open() > 0)
 			world_answer_ok(STORE_ACQUIRE, 9);
-	ck_assert_int_eq(mutex_lock(world_mutex())->granted_us, end_us);
+	ck_assert_int_eq(view_first_lock(world_mutex())->granted_us, end_us);
 }
 END_TEST
 

@@ -48,7 +48,7 @@ START_TEST(margin_does_not_shorten_the_lease)
 {
 	acquire(&acquire_a, &a, renewed);
 	world_answer_ok(STORE_ACQUIRE, 7);
-	ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 59398 * MS_US);
+	ck_assert_int_eq(view_first_lock_left_us(world_mutex()), 59398 * MS_US);
 }
 END_TEST
 
@@ -153,7 +153,7 @@ START_TEST(exiting_holder_has_no_margin)
 {
 	acquire(&acquire_a, &a, renewed);
 	world_answer_ok(STORE_ACQUIRE, 7);
-	lock_cut_lease(mutex_lock_of(world_mutex(), acquire_a.token));
+	lock_cut_lease(view_find_any_lock(world_mutex(), acquire_a.token));
 	ck_assert_int_eq(world_expect(STORE_EXTEND)->margin_ms, 0);
 	world_reply(STORE_EXTEND, STORE_OK);
 }

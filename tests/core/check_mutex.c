@@ -20,9 +20,9 @@ START_TEST(grant_has_a_token_a_lease_and_a_fence)
 	ck_assert_uint_eq(strlen(acquire_a.token), TOKEN_LEN);
 	ck_assert_int_eq(acquire_a.fence, 7 * 1024);
 	/* 10 s less 2 ms and 1 %. */
-	ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 9898000);
+	ck_assert_int_eq(view_first_lock_left_us(world_mutex()), 9898000);
 	world_release_ok(acquire_a.token);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	world_end();
 }
 END_TEST
@@ -46,7 +46,7 @@ START_TEST(try_on_a_remote_holder_is_refused_after_one_command)
 	world_reply(STORE_ACQUIRE, STORE_HELD);
 	OUTCOME(acquire_a, OUTCOME_ALREADY_LOCKED);
 	ck_assert_uint_eq(world_n_commands, 1);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	world_end();
 }
 END_TEST
@@ -161,7 +161,7 @@ START_TEST(unanswered_release_reports_unavailable_and_continues)
 	world_reply(STORE_RELEASE, STORE_REFUSED);
 	world_pass_ms(100);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	world_end();
 }
 END_TEST
@@ -173,7 +173,7 @@ START_TEST(release_is_abandoned_once_the_lease_has_surely_expired)
 	world_release(&release, acquire_a.token);
 	world_reply(STORE_RELEASE, STORE_REFUSED);
 	OUTCOME(release, OUTCOME_UNAVAILABLE);
-	while (mutex_state(world_mutex()) == MUTEX_RELEASING) {
+	while (view_state(world_mutex()) == MUTEX_RELEASING) {
 		world_pass_ms(50);
 		if (world_first())
 			world_reply(STORE_RELEASE, STORE_REFUSED);
@@ -285,7 +285,7 @@ START_TEST(our_value_without_a_fence_is_settled)
 	world_pass_ms(50);
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->value, value);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	world_end();
 }
 END_TEST
@@ -487,7 +487,7 @@ START_TEST(late_release_during_a_stop_still_removes_the_key)
 
 	world_begin();
 	world_hold(&acquire_a, &a);
-	end_us = lock_end_us(mutex_lock(world_mutex()));
+	end_us = view_lock_end_us(view_first_lock(world_mutex()));
 	table_stop(table);
 	world_now_us = end_us; /* the lock's timer has not run yet */
 	world_release_ok(acquire_a.token);

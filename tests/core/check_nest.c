@@ -18,7 +18,7 @@ static void ask_inside(int i, int outer, enum nest_policy policy, struct lock_re
 	const struct enclosing_locks enclosing = {
 		.policy = policy,
 		.n = 1,
-		.locks = {{mutex_lock_of(world_mutex(), call_of(outer)->token), true}},
+		.locks = {{view_find_any_lock(world_mutex(), call_of(outer)->token), true}},
 	};
 
 	request.enclosing = &enclosing;
@@ -111,7 +111,7 @@ START_TEST(the_hold_of_a_child_makes_the_mutex_cool_down)
 	release_lock(1);
 	release_lock(0);
 	world_reply(STORE_COOLDOWN, STORE_OK);
-	ck_assert(mutex_is_cooling_down(world_mutex()));
+	ck_assert(view_is_cooling_down(world_mutex()));
 }
 END_TEST
 
@@ -359,7 +359,7 @@ START_TEST(an_ended_parent_is_renewed_with_the_lease_of_its_children)
 	op = world_expect(STORE_EXTEND);
 	ck_assert_int_eq(op->ttl_ms, 60000);
 	world_answer(op, STORE_OK);
-	ck_assert_int_gt(lock_left_us(mutex_lock_of(world_mutex(), call_of(2)->token)),
+	ck_assert_int_gt(view_lock_left_us(view_find_any_lock(world_mutex(), call_of(2)->token)),
 			 50 * SECOND_US);
 }
 END_TEST
@@ -400,7 +400,7 @@ START_TEST(shutdown_spares_the_parent_of_a_detached_lock)
 		release_lock(0);
 	table_expect_shutdown(table);
 	ck_assert_uint_eq(world_n_open(), 0);
-	ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 3500 * SECOND_US);
+	ck_assert_int_gt(view_first_lock_left_us(world_mutex()), 3500 * SECOND_US);
 }
 END_TEST
 
@@ -422,12 +422,13 @@ START_TEST(shutdown_keeps_a_parent_only_for_the_lease_of_a_detached_lock)
 	client_of(2)->holder.kind = HOLDER_NOBODY;
 	nest_for_an_hour();
 	NEST(2, 1, .options.ttl_ms = ttl_ms);
-	end_us = lock_end_us(mutex_lock_of(world_mutex(), call_of(2)->token));
+	end_us = view_lock_end_us(view_find_any_lock(world_mutex(), call_of(2)->token));
 	if (ends_first)
 		release_lock(0);
 	table_expect_shutdown(table);
 	ck_assert_int_eq(confirm_renewal_ms(), max_i64(ttl_ms, SHUTDOWN_TTL_MS));
-	ck_assert_int_eq(lock_end_us(mutex_lock_of(world_mutex(), call_of(2)->token)), end_us);
+	ck_assert_int_eq(view_lock_end_us(view_find_any_lock(world_mutex(), call_of(2)->token)),
+			 end_us);
 	world_forget();
 }
 END_TEST
@@ -466,7 +467,7 @@ END_TEST
 
 static struct lock *lock_of(int i)
 {
-	return mutex_lock_of(world_mutex(), call_of(i)->token);
+	return view_find_any_lock(world_mutex(), call_of(i)->token);
 }
 
 START_TEST(only_the_locks_of_a_job_remember_its_command)

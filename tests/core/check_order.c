@@ -80,7 +80,7 @@ static void leave(int i)
 
 static bool holds(int i)
 {
-	return call_of(i)->done && mutex_find_lock(world_mutex(), call_of(i)->token);
+	return call_of(i)->done && view_find_lock(world_mutex(), call_of(i)->token);
 }
 
 /* Asserts the line of waiters, in which - is a placeholder. */
@@ -176,7 +176,7 @@ START_TEST(a_waiter_that_may_overtake_passes_all_of_a_lower_rank)
 	ASK(3, 4, .options.priority = 1, .may_overtake = true);
 	ASK(4, 3, .options.priority = 2, .may_overtake = true);
 	ASK(5, 5, .may_overtake = true);
-	ck_assert_int_eq(mutex_waiting_since_us(world_mutex()), first_us);
+	ck_assert_int_eq(view_waiting_since_us(world_mutex()), first_us);
 	served_are("042315");
 	upgrade_end();
 }
@@ -504,7 +504,7 @@ START_TEST(a_short_wait_keeps_its_reservation)
 	ck_assert(holds(1));
 	/* The pause is only put off. */
 	release_lock(call_of(1));
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 	upgrade_end();
 }
 END_TEST
@@ -513,7 +513,7 @@ START_TEST(a_stop_releases_a_reservation)
 {
 	begin_with_a_kept_place();
 	release_lock(call_of(0));
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex())->placeholder);
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex())->placeholder);
 	table_stop(table);
 	world_reply(STORE_RELEASE, STORE_OK);
 	ck_assert(table_stopped(table));
@@ -587,7 +587,7 @@ START_TEST(a_place_outlasts_its_turn_while_nobody_waits)
 	leave(3);
 	release_lock(call_of(0));
 	pass_s(PLACEHOLDER_RESERVE_MS / 1000);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	line_is("-");
 	if (_i == 1)
 		pass_s(KEEP_MS / 1000);
@@ -611,7 +611,7 @@ START_TEST(kept_place_counts_as_a_lock_and_a_waiter)
 	release_lock(call_of(0));
 	pass_s(5);
 	ck_assert_int_eq(world_charged[CHARGE_LASTING_LOCK], 0);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	upgrade_end();
 }
 END_TEST

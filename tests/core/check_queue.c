@@ -62,7 +62,7 @@ START_TEST(lock_that_nobody_wants_any_more_is_released)
 	OUTCOME(acquire_a, OUTCOME_CANCELLED);
 	world_answer_ok(STORE_ACQUIRE, 1);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	world_end();
 }
 END_TEST
@@ -426,7 +426,7 @@ START_TEST(frequent_waits_leave_the_pause_for_programs_that_poll)
 	world_pass_ms(100);
 	world_release_ok(acquire_a.token);
 	world_acquire(&acquire_b, &b, CLOCK_NEVER);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 	world_end();
 }
 END_TEST

@@ -58,7 +58,7 @@ static void crash(void)
 {
 	replace_table();
 	journal_recover(file, table, find_owner, NULL);
-	ck_assert_int_eq(mutex_lock_of(world_mutex(), survivor) != NULL, *survivor != '\0');
+	ck_assert_int_eq(view_find_any_lock(world_mutex(), survivor) != NULL, *survivor != '\0');
 }
 
 /* Confirms each renewal. Return: when the key becomes free. */
@@ -99,7 +99,7 @@ static void add_company(const struct loss *loss)
 	const struct enclosing_locks enclosing = {
 		.policy = NEST_ALWAYS,
 		.n = 1,
-		.locks = {{mutex_lock_of(world_mutex(), acquire_a.token), true}},
+		.locks = {{view_find_any_lock(world_mutex(), acquire_a.token), true}},
 	};
 
 	world_acquire_as(

@@ -23,7 +23,7 @@ static void wait_elsewhere(struct call *call, struct client *client)
 	world_reply(STORE_ACQUIRE, STORE_HELD);
 	world_watch_ready();
 	world_reply(STORE_ACQUIRE, STORE_HELD);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_ELSEWHERE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_ELSEWHERE);
 }
 
 /* ------------------------------------------------------------------ leases */
@@ -67,7 +67,7 @@ START_TEST(short_lock_in_a_long_claim_renews_without_a_command)
 		world_pass_ms(10);
 		if (world_first())
 			world_reply(STORE_CHECK, STORE_OK);
-		ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 100 * MS_US);
+		ck_assert_int_gt(view_first_lock_left_us(world_mutex()), 100 * MS_US);
 	}
 	ck_assert_uint_eq(b.n_lost + b.n_expiring, 0);
 	world_release_ok(acquire_b.token);
@@ -84,10 +84,10 @@ START_TEST(later_of_two_open_extensions_wins_even_if_shorter)
 	world_reply(STORE_EXTEND, STORE_OK);
 	OUTCOME(extend, OUTCOME_OK);
 	ck_assert_int_le(extend.request.ttl_left_ms, 500);
-	ck_assert_int_le(mutex_lock_left_us(world_mutex()), 500 * MS_US);
+	ck_assert_int_le(view_first_lock_left_us(world_mutex()), 500 * MS_US);
 	world_reply(STORE_EXTEND, STORE_OK);
 	OUTCOME(second_extend, OUTCOME_OK);
-	ck_assert_int_le(mutex_lock_left_us(world_mutex()), 500 * MS_US);
+	ck_assert_int_le(view_first_lock_left_us(world_mutex()), 500 * MS_US);
 	world_release_ok(acquire_a.token);
 	world_end();
 }
@@ -159,7 +159,7 @@ START_TEST(a_late_extension_is_removed_however_long_that_takes)
 {
 	world_begin();
 	world_hold_ttl(&acquire_a, &a, 1000, false);
-	while (mutex_lock_left_us(world_mutex()) > 5 * MS_US) {
+	while (view_first_lock_left_us(world_mutex()) > 5 * MS_US) {
 		world_pass_ms(1);
 		if (world_first())
 			world_reply(STORE_CHECK, STORE_OK);
@@ -220,7 +220,7 @@ static void cross_extensions(void)
 	OUTCOME(second_extend, OUTCOME_OK);
 	ck_assert_int_eq(world_expect(STORE_EXTEND)->ttl_ms, 100000);
 	world_reply(STORE_EXTEND, STORE_OK);
-	ck_assert_int_lt(mutex_lock_left_us(world_mutex()), 2000 * MS_US);
+	ck_assert_int_lt(view_first_lock_left_us(world_mutex()), 2000 * MS_US);
 	ck_assert_uint_eq(world_n_open(), 0);
 }
 
@@ -230,7 +230,7 @@ START_TEST(short_lease_on_a_longer_key_is_renewed_in_time)
 	cross_extensions();
 	world_pass_ms(700);
 	world_reply(STORE_EXTEND, STORE_OK);
-	ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 1500 * MS_US);
+	ck_assert_int_gt(view_first_lock_left_us(world_mutex()), 1500 * MS_US);
 	world_release_ok(acquire_a.token);
 	world_end();
 }
@@ -357,7 +357,7 @@ START_TEST(request_at_a_reused_address_gets_its_own_terms)
 	ck_assert_int_eq(world_expect(STORE_REPLACE)->ttl_ms, 60000);
 	world_answer_ok(STORE_REPLACE, 2);
 	OUTCOME(acquire_a, OUTCOME_OK);
-	ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 50 * SECOND_US);
+	ck_assert_int_gt(view_first_lock_left_us(world_mutex()), 50 * SECOND_US);
 	world_release_ok(acquire_a.token);
 	world_end();
 }
@@ -395,7 +395,7 @@ START_TEST(try_during_another_hosts_turn_is_refused_as_locked)
 		acquire_a = acquire_b;
 	}
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 	world_acquire(&acquire_c, &c, 0);
 	world_pass_ms(50);
 	OUTCOME(acquire_c, OUTCOME_ALREADY_LOCKED);

@@ -33,7 +33,7 @@ START_TEST(a_changed_key_takes_effect_at_the_next_release)
 	world_hold(&acquire_a, &a);
 	world_acquire(&acquire_b, &b, CLOCK_NEVER);
 	world_reload("other");
-	ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
+	ck_assert_str_eq(view_key(world_mutex())->key, "key");
 	world_release(&release, acquire_a.token);
 	world_reply(STORE_RELEASE, STORE_OK); /* no local pass */
 	grant_at_other(&acquire_b, 8);
@@ -230,14 +230,14 @@ START_TEST(members_of_a_family_end_when_nobody_needs_them)
 	table_configure(table, sections, 3);
 	table_deliver(table);
 	mutex = table_find(table, "order-12", 8);
-	ck_assert_str_eq(mutex_key(mutex)->key, "orders:order-12");
-	ck_assert_str_eq(mutex_key(mutex)->stem, "{orders:order-12}");
-	ck_assert_str_eq(mutex_key(table_find(table, "x", 1))->key, "any:x:x");
-	ck_assert_str_eq(mutex_key(table_find(table, "order-7", 7))->key, "seven");
+	ck_assert_str_eq(view_key(mutex)->key, "orders:order-12");
+	ck_assert_str_eq(view_key(mutex)->stem, "{orders:order-12}");
+	ck_assert_str_eq(view_key(table_find(table, "x", 1))->key, "any:x:x");
+	ck_assert_str_eq(view_key(table_find(table, "order-7", 7))->key, "seven");
 	table_deliver(table);
 	/* A cursor skips mutexes that are only kept for later. */
 	table_cursor_open(table, &cursor);
-	ck_assert_str_eq(mutex_name(table_cursor_next(&cursor)), "order-7");
+	ck_assert_str_eq(view_name(table_cursor_next(&cursor)), "order-7");
 	ck_assert_ptr_null(table_cursor_next(&cursor));
 	table_cursor_close(&cursor);
 	/* Many others push it out. */
@@ -325,7 +325,7 @@ START_TEST(request_from_before_a_reload_lasts_for_its_hold)
 	ck_assert_int_eq(world_expect(STORE_REPLACE)->ttl_ms, 60000);
 	world_answer_ok(STORE_REPLACE, 8);
 	OUTCOME(acquire_a, OUTCOME_OK);
-	ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 30000000);
+	ck_assert_int_gt(view_first_lock_left_us(world_mutex()), 30000000);
 	world_release(&release, acquire_a.token);
 	world_reply(STORE_COOLDOWN, STORE_OK);
 	world_end();

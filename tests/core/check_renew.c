@@ -22,7 +22,7 @@ static struct lock *begin_with(struct lock_options options)
 	world_begin();
 	world_acquire_as(&acquire_a, &a, (struct lock_request){.options = options});
 	world_answer_ok(STORE_ACQUIRE, 7);
-	return mutex_lock_of(world_mutex(), acquire_a.token);
+	return view_find_any_lock(world_mutex(), acquire_a.token);
 }
 
 /* Client b gets a lock inside @parent. */
@@ -94,7 +94,7 @@ START_TEST(shared_claim_is_renewed_before_its_lock_outlasts_it)
 	const struct lock *lock =
 		begin_with((struct lock_options){.shared = true, .renew = true, .ttl_ms = 600});
 
-	ck_assert_int_eq(pass_ms(lock_claim(lock)->lease.ttl_us / MS_US / 3, STORE_OK), 1);
+	ck_assert_int_eq(pass_ms(view_lock_claim(lock)->lease.ttl_us / MS_US / 3, STORE_OK), 1);
 }
 END_TEST
 
@@ -127,7 +127,7 @@ START_TEST(renewal_for_a_waiter_leaves_the_holder_its_fixed_lease)
 	lock = begin_with((struct lock_options){0});
 	world_acquire(&acquire_b, &b, CLOCK_NEVER);
 	ck_assert_int_gt(pass_ms(8000, STORE_OK), 0);
-	ck_assert_int_lt(lock_left_us(lock), 2 * SECOND_US);
+	ck_assert_int_lt(view_lock_left_us(lock), 2 * SECOND_US);
 	ck_assert_uint_eq(a.n_expiring, 1);
 }
 END_TEST
@@ -183,7 +183,7 @@ START_TEST(try_needs_no_comparison_of_a_reservation)
 	pass_ms(STEP_MS, STORE_OK);
 	world_release(&release, acquire_a.token);
 	pass_ms(500, STORE_OK);
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex())->placeholder);
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex())->placeholder);
 	world_acquire(&acquire_c, &c, 0);
 	OUTCOME(acquire_c, OUTCOME_ALREADY_LOCKED);
 }
@@ -408,11 +408,11 @@ static struct lock *begin_renewal_within_hold(void)
 START_TEST(hold_renews_a_lock_whose_holder_was_told_of_a_stop)
 {
 	struct lock *lock = begin_renewal_within_hold();
-	const int64_t end_us = lock_end_us(lock);
+	const int64_t end_us = view_lock_end_us(lock);
 
 	lock_stop(lock);
 	world_reply(STORE_EXTEND, STORE_REFUSED);
-	ck_assert_int_gt(lock_end_us(lock), end_us);
+	ck_assert_int_gt(view_lock_end_us(lock), end_us);
 }
 END_TEST
 
@@ -431,7 +431,7 @@ START_TEST(hold_does_not_renew_an_adopted_lock_without_an_owner)
 	lock.hold_until_us = claim.lease.end_us;
 	table_adopt(table, world_mutex(), &lock, &claim);
 	pass_ms(5000, STORE_REFUSED);
-	ck_assert_int_eq(lock_end_us(mutex_lock(world_mutex())), lock.lease.end_us);
+	ck_assert_int_eq(view_lock_end_us(view_first_lock(world_mutex())), lock.lease.end_us);
 }
 END_TEST
 
@@ -444,15 +444,15 @@ START_TEST(hold_leaves_a_lock_under_an_internal_claim_to_its_timer)
 	lock = begin_with((struct lock_options){.renew = true, .hold_ms = HOUR_MS});
 	pass_ms(4000, STORE_OK);
 	world_pass_ms(3000);
-	end_us = lock_end_us(lock);
+	end_us = view_lock_end_us(lock);
 	world_reply(STORE_CHECK, STORE_REFUSED);
-	ck_assert_int_eq(lock_end_us(lock), end_us);
+	ck_assert_int_eq(view_lock_end_us(lock), end_us);
 }
 END_TEST
 
 START_TEST(hold_does_not_revive_a_lock_that_has_expired)
 {
-	world_now_us = lock_end_us(begin_renewal_within_hold());
+	world_now_us = view_lock_end_us(begin_renewal_within_hold());
 	world_reply(STORE_EXTEND, STORE_REFUSED);
 	pass_ms(500, STORE_OK);
 	ck_assert_uint_eq(a.n_lost, 1);
@@ -466,7 +466,7 @@ START_TEST(reply_to_a_renewal_keeps_the_lease_of_a_later_extend)
 	world_extend(&extend, acquire_a.token, 0);
 	OUTCOME(extend, OUTCOME_OK);
 	world_reply(STORE_EXTEND, STORE_OK);
-	ck_assert_int_eq(lock_left_us(lock) / MS_US, extend.request.ttl_left_ms);
+	ck_assert_int_eq(view_lock_left_us(lock) / MS_US, extend.request.ttl_left_ms);
 }
 END_TEST
 
@@ -552,7 +552,7 @@ START_TEST(extend_sets_the_ttl_even_if_the_end_stays_the_same)
 {
 	const struct lock *lock = begin_with((struct lock_options){0});
 
-	world_now_us = lock_end_us(lock) - lease_make(0, 8 * SECOND_US).end_us;
+	world_now_us = view_lock_end_us(lock) - lease_make(0, 8 * SECOND_US).end_us;
 	world_extend(&extend, acquire_a.token, 8000);
 	world_reply(STORE_EXTEND, STORE_OK);
 	ck_assert_int_eq(lock->lease.ttl_us, 8 * SECOND_US);
@@ -603,7 +603,7 @@ START_TEST(lock_that_has_ended_is_not_extended)
 		nest_in(lock);
 		world_release(&release, acquire_a.token);
 	} else {
-		world_now_us = lock_end_us(lock); /* its timer has not run yet */
+		world_now_us = view_lock_end_us(lock); /* its timer has not run yet */
 	}
 	world_extend(&extend, acquire_a.token, HOUR_MS);
 	OUTCOME(extend, OUTCOME_UNLOCK_FAIL);

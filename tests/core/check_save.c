@@ -22,14 +22,14 @@ START_TEST(a_held_lock_stays_held_with_its_lease_and_fence)
 	upgrade_hold(0);
 	strcpy(token, call_of(0)->token);
 	world_pass_ms(1000);
-	left_us = mutex_lock_left_us(world_mutex());
+	left_us = view_first_lock_left_us(world_mutex());
 	upgrade();
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex()));
-	ck_assert_str_eq(mutex_lock(world_mutex())->token, token);
-	ck_assert_int_eq(mutex_lock(world_mutex())->fence, 7 * 1024);
-	ck_assert_int_eq(mutex_lock_left_us(world_mutex()), left_us);
-	ck_assert_ptr_eq(mutex_lock(world_mutex())->owner, &client_of(0)->holder);
-	ck_assert_ptr_eq(mutex_lock(world_mutex())->acquirer, &client_of(0)->holder);
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex()));
+	ck_assert_str_eq(view_first_lock(world_mutex())->token, token);
+	ck_assert_int_eq(view_first_lock(world_mutex())->fence, 7 * 1024);
+	ck_assert_int_eq(view_first_lock_left_us(world_mutex()), left_us);
+	ck_assert_ptr_eq(view_first_lock(world_mutex())->owner, &client_of(0)->holder);
+	ck_assert_ptr_eq(view_first_lock(world_mutex())->acquirer, &client_of(0)->holder);
 	world_release(call_of(1), token);
 	world_reply(STORE_RELEASE, STORE_OK);
 	expect_done(1, OUTCOME_OK);
@@ -48,7 +48,7 @@ START_TEST(a_late_answer_still_lengthens_the_cleanup_after_an_upgrade)
 	world_answer_ok(STORE_ACQUIRE, 7);
 	world_pass_ms(100);
 	upgrade();
-	ck_assert_int_eq(lock_claim(mutex_lock(world_mutex()))->lease.by_us, answered_us);
+	ck_assert_int_eq(view_lock_claim(view_first_lock(world_mutex()))->lease.by_us, answered_us);
 	upgrade_end();
 }
 END_TEST
@@ -65,7 +65,7 @@ START_TEST(renewal_continues)
 			world_pass_ms(100);
 		world_reply(STORE_EXTEND, STORE_OK);
 	}
-	ck_assert_int_ge(mutex_lock_left_us(world_mutex()), 9000000);
+	ck_assert_int_ge(view_first_lock_left_us(world_mutex()), 9000000);
 	ck_assert_uint_eq(client_of(0)->n_lost, 0);
 	upgrade_end();
 }
@@ -81,7 +81,7 @@ START_TEST(pending_renewal_is_sent_again)
 	world_expect(STORE_EXTEND);
 	upgrade();
 	world_reply(STORE_EXTEND, STORE_OK);
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex()));
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex()));
 	upgrade_end();
 }
 END_TEST
@@ -211,9 +211,9 @@ START_TEST(detached_lock_stays)
 	world_answer_ok(STORE_ACQUIRE, 8);
 	call_of(0)->request.owner = NULL;
 	upgrade();
-	ck_assert_ptr_eq(mutex_lock(world_mutex())->owner, table_nobody(table));
+	ck_assert_ptr_eq(view_first_lock(world_mutex())->owner, table_nobody(table));
 	table_drop_holder(table, &client_of(0)->holder);
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex()));
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex()));
 	upgrade_end();
 }
 END_TEST
@@ -227,7 +227,7 @@ START_TEST(waiters_keep_their_order)
 	for (int i = 1; i < 5; i++)
 		world_acquire(call_of(i), client_of(i), i == 3 ? CLOCK_NEVER : 60000);
 	upgrade();
-	ck_assert_uint_eq(mutex_n_waiters(world_mutex()), 4);
+	ck_assert_uint_eq(view_n_waiters(world_mutex()), 4);
 	for (int i = 1; i < 5; i++) {
 		world_release(call_of(7), call_of(i - 1)->token);
 		world_answer_ok(STORE_REPLACE, 10 + i);
@@ -268,7 +268,7 @@ START_TEST(waiter_keeps_its_waiting_time)
 	arrived_us = world_now_us;
 	world_pass_ms(500);
 	upgrade();
-	ck_assert_int_eq(mutex_waiting_since_us(world_mutex()), arrived_us);
+	ck_assert_int_eq(view_waiting_since_us(world_mutex()), arrived_us);
 	upgrade_end();
 }
 END_TEST
@@ -382,9 +382,9 @@ START_TEST(daemon_that_yields_to_others_keeps_yielding)
 	world_acquire(call_of(3), client_of(3), 60000);
 	world_release(call_of(2), call_of(1)->token);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 	upgrade();
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_YIELDING);
 	ck_assert_uint_eq(world_n_open(), 0);
 	world_pass_ms(100);
 	world_answer_ok(STORE_ACQUIRE, 9);
@@ -424,7 +424,7 @@ START_TEST(an_open_acquire_is_granted_on_its_terms_after_the_upgrade)
 	world_answer_ok(STORE_ACQUIRE, 7);
 	expect_done(0, OUTCOME_OK);
 	/* Its time counts from the command, so that the store needs no more of it. */
-	ck_assert_int_eq(mutex_lock(world_mutex())->lease.from_us, world_now_us - 100 * MS_US);
+	ck_assert_int_eq(view_first_lock(world_mutex())->lease.from_us, world_now_us - 100 * MS_US);
 	upgrade_end();
 }
 END_TEST
@@ -624,7 +624,7 @@ START_TEST(pending_release_is_sent_again_and_may_have_happened)
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->value, call_of(0)->token);
 	world_reply(STORE_RELEASE, STORE_GONE);
 	expect_done(1, OUTCOME_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	upgrade_end();
 }
 END_TEST
@@ -692,7 +692,7 @@ START_TEST(release_without_a_client_continues)
 	upgrade();
 	world_pass_ms(1000);
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	upgrade_end();
 }
 END_TEST
@@ -718,9 +718,9 @@ START_TEST(settling_continues_on_schedule)
 	upgrade_begin();
 	world_acquire(call_of(0), client_of(0), 60000);
 	world_reply(STORE_ACQUIRE, STORE_UNKNOWN);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_SETTLING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_SETTLING);
 	upgrade();
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_SETTLING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_SETTLING);
 	world_pass_ms(100);
 	world_answer_ok(STORE_ACQUIRE, 7);
 	expect_done(0, OUTCOME_OK);
@@ -747,7 +747,7 @@ START_TEST(queries_and_extensions_are_sent_again)
 	ck_assert_int_eq(world_expect(STORE_EXTEND)->ttl_ms, 30000);
 	world_reply(STORE_EXTEND, STORE_OK);
 	expect_done(2, OUTCOME_OK);
-	ck_assert_int_ge(mutex_lock_left_us(world_mutex()), 29000000);
+	ck_assert_int_ge(view_first_lock_left_us(world_mutex()), 29000000);
 	upgrade_end();
 }
 END_TEST
@@ -776,10 +776,10 @@ START_TEST(lingering_claim_is_released)
 	world_answer_ok(STORE_ACQUIRE, 7);
 	world_watch_ready();
 	world_release(call_of(1), call_of(0)->token);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_LINGERING);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_LINGERING);
 	upgrade();
 	world_reply(STORE_RELEASE, STORE_OK);
-	ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+	ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 	upgrade_end();
 }
 END_TEST
@@ -818,7 +818,7 @@ START_TEST(a_changed_key_takes_effect_at_the_release)
 	upgrade_hold(0);
 	world_acquire(call_of(1), client_of(1), 60000);
 	upgrade_to("other");
-	ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
+	ck_assert_str_eq(view_key(world_mutex())->key, "key");
 	world_release(call_of(2), call_of(0)->token);
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "key");
 	world_reply(STORE_RELEASE, STORE_OK);
@@ -859,9 +859,9 @@ START_TEST(changed_key_waits_for_any_held_slot)
 	}
 	world_release_ok(call_of(1)->token);
 	upgrade_to("other");
-	ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
+	ck_assert_str_eq(view_key(world_mutex())->key, "key");
 	world_release_ok(call_of(2)->token);
-	ck_assert_str_eq(mutex_key(world_mutex())->key, "other");
+	ck_assert_str_eq(view_key(world_mutex())->key, "other");
 	upgrade_end();
 }
 END_TEST
@@ -949,7 +949,7 @@ START_TEST(unconfigured_mutex_ends_with_its_lock)
 	record_writer_deinit(&writer);
 	table_deliver(table);
 	expect_done(1, OUTCOME_UNKNOWN_MUTEX);
-	ck_assert_ptr_nonnull(mutex_lock(world_mutex()));
+	ck_assert_ptr_nonnull(view_first_lock(world_mutex()));
 	world_reply(STORE_CHECK, STORE_OK);
 	world_release(call_of(2), call_of(0)->token);
 	world_reply(STORE_RELEASE, STORE_OK);

@@ -91,7 +91,7 @@ START_TEST(joining_a_local_shared_claim_costs_no_command)
 	ck_assert_int_eq(acquire_a.fence, 7 * 1024);
 	ck_assert_int_eq(acquire_b.fence, 7 * 1024);
 	let_go_beside_others(acquire_a.token);
-	ck_assert_ptr_nonnull(mutex_find_lock(world_mutex(), acquire_b.token));
+	ck_assert_ptr_nonnull(view_find_lock(world_mutex(), acquire_b.token));
 	leave(acquire_b.token);
 	world_end();
 }
@@ -166,8 +166,8 @@ START_TEST(lost_renewal_keeps_no_reader_out)
 		confirm_unsettled();
 	}
 	OUTCOME(acquire_b, OUTCOME_OK);
-	ck_assert_int_ge(lock_left_us(acquire_b.request.lock), 58800 * MS_US);
-	ck_assert_int_le(lock_left_us(acquire_b.request.lock), 59398 * MS_US);
+	ck_assert_int_ge(view_lock_left_us(acquire_b.request.lock), 58800 * MS_US);
+	ck_assert_int_le(view_lock_left_us(acquire_b.request.lock), 59398 * MS_US);
 	let_go_beside_others(acquire_a.token);
 	leave(acquire_b.token);
 	world_end();
@@ -188,7 +188,7 @@ START_TEST(renewed_reader_joins_with_the_host_timeout_after_a_lost_renewal)
 	world_share(&acquire_b, &b, 5000, 3600000);
 	ck_assert_int_eq(acquire_b.done, _i == 0);
 	if (acquire_b.done)
-		ck_assert_int_le(lock_left_us(acquire_b.request.lock), 60000 * MS_US);
+		ck_assert_int_le(view_lock_left_us(acquire_b.request.lock), 60000 * MS_US);
 	for (int ms = 0; ms < 45000; ms += 100) {
 		world_pass_ms(100);
 		while (world_n_open()) {
@@ -197,7 +197,7 @@ START_TEST(renewed_reader_joins_with_the_host_timeout_after_a_lost_renewal)
 		}
 	}
 	OUTCOME(acquire_b, OUTCOME_OK);
-	ck_assert_int_ge(lock_left_us(acquire_b.request.lock), 3500000 * MS_US);
+	ck_assert_int_ge(view_lock_left_us(acquire_b.request.lock), 3500000 * MS_US);
 	let_go_beside_others(acquire_b.token);
 	while (world_n_open())
 		world_answer(world_first(), STORE_OK);
@@ -231,7 +231,7 @@ START_TEST(expiring_claim_is_waited_out_while_its_holder_may_work)
 		pass_answered_ms(47);
 		world_release(&release, acquire_c.token);
 		pass_answered_ms(10);
-		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
+		ck_assert_int_eq(view_state(world_mutex()), MUTEX_FREE);
 		world_end();
 	}
 }
@@ -372,7 +372,8 @@ START_TEST(extension_costs_a_command_only_beyond_the_membership)
 	OUTCOME(extension, OUTCOME_OK);
 	ck_assert_int_gt(extension.request.ttl_left_ms, 90000);
 	/* The other one has the time that he had. */
-	ck_assert_int_le(lock_left_us(mutex_find_lock(world_mutex(), acquire_a.token)), 10000000);
+	ck_assert_int_le(view_lock_left_us(view_find_lock(world_mutex(), acquire_a.token)),
+			 10000000);
 	let_go_beside_others(acquire_a.token);
 	leave(acquire_b.token);
 	world_end();
@@ -386,7 +387,7 @@ START_TEST(ended_holder_leaves_the_other_shared_locks_alone)
 	world_share(&acquire_b, &b, 0, 0);
 	table_drop_holder(table, &a.holder);
 	ck_assert_uint_eq(world_n_open(), 0);
-	ck_assert_ptr_nonnull(mutex_find_lock(world_mutex(), acquire_b.token));
+	ck_assert_ptr_nonnull(view_find_lock(world_mutex(), acquire_b.token));
 	table_drop_holder(table, &b.holder);
 	world_reply(STORE_RELEASE, STORE_OK);
 	world_end();
@@ -785,7 +786,8 @@ START_TEST(a_shared_claim_is_shortened_after_its_longest_lock)
 	world_pass_ms(1000);
 	ck_assert_int_le(world_expect(STORE_EXTEND)->ttl_ms, 59100);
 	world_reply(STORE_EXTEND, STORE_OK);
-	ck_assert_int_gt(lock_left_us(mutex_find_lock(world_mutex(), acquire_b.token)), 58000000);
+	ck_assert_int_gt(view_lock_left_us(view_find_lock(world_mutex(), acquire_b.token)),
+			 58000000);
 	leave(acquire_b.token);
 	world_end();
 }

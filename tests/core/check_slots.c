@@ -23,7 +23,7 @@ static void reload_with(unsigned n_slots)
 
 static unsigned slot_of(const struct call *call)
 {
-	return mutex_find_lock(world_mutex(), call->token)->slot_no;
+	return view_find_lock(world_mutex(), call->token)->slot_no;
 }
 
 START_TEST(each_slot_is_a_lock_of_its_own)
@@ -583,7 +583,7 @@ START_TEST(single_lock_becomes_the_first_slot_when_slots_are_added)
 	world_release(&release, acquire_a.token);
 	world_answer_ok(STORE_REPLACE, 8);
 	OUTCOME(acquire_c, OUTCOME_OK);
-	ck_assert_uint_eq(mutex_find_lock(world_mutex(), acquire_c.token)->slot_no, 1);
+	ck_assert_uint_eq(view_find_lock(world_mutex(), acquire_c.token)->slot_no, 1);
 	world_release_ok(acquire_b.token);
 	world_release_ok(acquire_c.token);
 	world_end();

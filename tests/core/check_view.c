@@ -119,12 +119,12 @@ START_TEST(expired_lock_is_no_longer_shown)
 {
 	world_begin();
 	world_hold_ttl(&acquire_a, &a, 1000, false);
-	ck_assert_str_eq(mutex_lock(world_mutex())->token, acquire_a.token);
+	ck_assert_str_eq(view_first_lock(world_mutex())->token, acquire_a.token);
 	/* Before a timer has run. */
 	world_now_us += SECOND_US;
-	ck_assert_ptr_null(mutex_lock(world_mutex()));
-	ck_assert_ptr_null(mutex_find_lock(world_mutex(), acquire_a.token));
-	ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 0);
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
+	ck_assert_ptr_null(view_find_lock(world_mutex(), acquire_a.token));
+	ck_assert_int_eq(view_first_lock_left_us(world_mutex()), 0);
 	world_forget();
 	world_end();
 }
@@ -237,15 +237,15 @@ START_TEST(a_failure_is_reported_until_a_renewal_succeeds)
 {
 	world_begin();
 	world_hold_ttl(&acquire_a, &a, 30000, true);
-	ck_assert_ptr_null(mutex_failure(world_mutex()));
+	ck_assert_ptr_null(view_failure(world_mutex()));
 	while (!world_first())
 		world_pass_ms(100);
 	world_reply(world_first()->verb, STORE_REFUSED);
-	ck_assert_str_eq(mutex_failure(world_mutex()), "scripted: no");
+	ck_assert_str_eq(view_failure(world_mutex()), "scripted: no");
 	while (!world_first())
 		world_pass_ms(10);
 	world_reply(world_first()->verb, STORE_OK);
-	ck_assert_ptr_null(mutex_failure(world_mutex()));
+	ck_assert_ptr_null(view_failure(world_mutex()));
 	world_release_ok(acquire_a.token);
 	world_end();
 }
@@ -256,12 +256,12 @@ START_TEST(a_failure_is_reported_until_a_waiter_is_served)
 	world_begin();
 	world_acquire(&acquire_a, &a, 60000);
 	world_reply(STORE_ACQUIRE, STORE_REFUSED);
-	ck_assert_str_eq(mutex_failure(world_mutex()), "scripted: no");
+	ck_assert_str_eq(view_failure(world_mutex()), "scripted: no");
 	while (!world_first())
 		world_pass_ms(10);
 	world_answer_ok(STORE_ACQUIRE, 1);
 	OUTCOME(acquire_a, OUTCOME_OK);
-	ck_assert_ptr_null(mutex_failure(world_mutex()));
+	ck_assert_ptr_null(view_failure(world_mutex()));
 	world_release_ok(acquire_a.token);
 	world_end();
 }
@@ -300,7 +300,7 @@ START_TEST(a_table_that_forgets_cooldowns_lists_only_the_latest)
 	}
 	ck_assert_uint_eq(table_n_mutexes(table), TABLE_IDLE_MAX);
 	table_cursor_open(table, &cursor);
-	ck_assert_str_eq(mutex_name(table_cursor_next(&cursor)), "100");
+	ck_assert_str_eq(view_name(table_cursor_next(&cursor)), "100");
 	table_cursor_close(&cursor);
 	world_end();
 }

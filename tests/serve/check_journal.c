@@ -507,7 +507,7 @@ START_TEST(long_texts_use_extra_cells_that_are_freed_with_them)
 		ck_assert(space_read(&file->space, cell, &file->now, &entry));
 		ck_assert_uint_eq(strlen(entry.name), JOURNAL_NAME_MAX);
 		ck_assert_uint_eq(strspn(entry.name, "n"), JOURNAL_NAME_MAX);
-		ck_assert_str_eq(entry.key, mutex_key(longest_mutex())->key);
+		ck_assert_str_eq(entry.key, view_key(longest_mutex())->key);
 		ck_assert_str_eq(entry.note, note);
 		class->drop(world_journal, cell);
 	}
@@ -767,8 +767,9 @@ START_TEST(mixed_page_versions_do_not_make_a_lock_look_ungranted)
 			if (age == 0)
 				world_journal->class->claim(world_journal, world_mutex(),
 							    acquire_a.token, false);
-			world_journal->class->grant(world_journal, i,
-						    mutex_lock_of(world_mutex(), acquire_a.token));
+			world_journal->class->grant(
+				world_journal, i,
+				view_find_any_lock(world_mutex(), acquire_a.token));
 		}
 		memcpy(ages[age], bytes, SIZE);
 		world_extend(&extend, acquire_a.token, 20000);

@@ -93,12 +93,12 @@ static void find_grant(struct machine *machine)
 {
 	const struct mutex *mutex = machine->table ? TAILQ_FIRST(&machine->table->mutexes) : NULL;
 
-	for (const struct lock *lock = NULL; mutex && (lock = mutex_lock_after(mutex, lock));) {
+	for (const struct lock *lock = NULL; mutex && (lock = view_next_any_lock(mutex, lock));) {
 		const struct lock_request *request = lock->unreported;
 
 		if (!request || request->state != REQUEST_WAITING)
 			continue;
-		trace(machine, "slots %#" PRIx64 " go to %s %d", lock_slot_mask(lock),
+		trace(machine, "slots %#" PRIx64 " go to %s %d", view_lock_slot_mask(lock),
 		      request->is_placeholder ? "the place of job" : "job",
 		      (int)request->options.ticket);
 		check_grant(machine, lock);
@@ -249,9 +249,9 @@ static void job_answered(struct lock_request *request)
 	trace(machine, "job %d: answer %d %s", job_no(job), request->outcome, request->text);
 	if (request->outcome == OUTCOME_OK) {
 		strcpy(job->token, request->lock->token);
-		job->slots = request->lock->slot_no ? lock_slot_mask(request->lock) : 1;
+		job->slots = request->lock->slot_no ? view_lock_slot_mask(request->lock) : 1;
 		job->hold_until_us = request->lock->hold_until_us;
-		job->is_at_other_key = key_is_other(mutex_key(request->lock->mutex)->key);
+		job->is_at_other_key = key_is_other(view_key(request->lock->mutex)->key);
 		job_continue(job, JOB_RUNNING, chance(machine, 300) ? 20 * JOB_MS : JOB_MS);
 	} else {
 		/* Some jobs stay away for longer than a reservation. */

@@ -288,7 +288,7 @@ static bool has_kept_parent(struct daemon *daemon)
 	const struct mutex *mutex;
 
 	TAILQ_FOREACH (mutex, &daemon->table->mutexes, entry)
-		for (const struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
+		for (const struct lock *lock = NULL; (lock = view_next_any_lock(mutex, lock));)
 			if (lock->ended && lock_has_children(lock))
 				return true;
 	return false;

@@ -75,7 +75,7 @@ static const struct lock *lock_of(const struct sim_work *work)
 {
 	const struct mutex *mutex = mutex_of(work);
 
-	return mutex ? mutex_lock_of(mutex, work->token) : NULL;
+	return mutex ? view_find_any_lock(mutex, work->token) : NULL;
 }
 
 static void work_free(struct sim_work *work)
@@ -172,7 +172,7 @@ static void check_end(struct sim_work *work, const struct lock *lock)
 	    oracle_is_clear(daemon, ENDED_US) && !oracle_find(world, work->token))
 		world_fail(world, "d%d: keeps the forgotten lock %.6s, whose holder has ended",
 			   daemon->index, work->token);
-	if (!lock->renew && !lock_claim(lock)->internal && key_is(key, work->value) &&
+	if (!lock->renew && !view_lock_claim(lock)->internal && key_is(key, work->value) &&
 	    work->was_restored && !world->traits.slow && !world->traits.cut &&
 	    !world->traits.freezes && !strings_have(&world->left, work->value) &&
 	    key->expire_ms * MS > server_us(&world->server, daemon_true_us(daemon, expiry_us)) +
@@ -190,7 +190,7 @@ void oracle_work_check(struct daemon *daemon)
 
 		next = LIST_NEXT(work, entry);
 		if (lock)
-			work->lease_end_us = lock_end_us(lock);
+			work->lease_end_us = view_lock_end_us(lock);
 		if (lock && lock->is_forgotten)
 			check_end(work, lock);
 		/* A late command may still restore the value for a while. */
@@ -209,7 +209,7 @@ static bool may_seem_removed(const struct sim_work *work)
 		daemon->world->losses.removal_heard_us[daemon->index][key_base(work->at_key)];
 	const struct lock *lock = daemon->up ? lock_of(work) : NULL;
 
-	return lock && heard_us > lock_claim(lock)->confirmed_us;
+	return lock && heard_us > view_lock_claim(lock)->confirmed_us;
 }
 
 /* A new process has only the uptime to tell that the server has started after the lock's grant. */
@@ -219,7 +219,7 @@ static bool may_seem_flushed(const struct sim_work *work)
 	const struct lock *lock = daemon->up ? lock_of(work) : NULL;
 
 	return lock && daemon->upgraded_us >= daemon->world->server.down_us &&
-	       lock_claim(lock)->confirmed_us > local_now(daemon) - UPTIME_ERROR_US;
+	       view_lock_claim(lock)->confirmed_us > local_now(daemon) - UPTIME_ERROR_US;
 }
 
 void oracle_work_crashing(struct world *world)
@@ -340,7 +340,7 @@ static bool will_remove(const struct mutex *mutex, const char *value)
 	TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
 		if (task->kind == TASK_CLEANUP && strcmp(task->op.value, value) == 0)
 			return true;
-	return mutex_find_slot(mutex, value) != NULL;
+	return view_find_slot(mutex, value) != NULL;
 }
 
 /* A restoring command can arrive after the lock's release, so its daemon must still expect it. */
@@ -415,9 +415,9 @@ static bool was_undisturbed(const struct sim_work *work)
 static bool may_be_restored(const struct sim_lock *held)
 {
 	const struct mutex *mutex = held->lock->mutex;
-	const struct mutex_settings *settings = &mutex_section(mutex)->settings;
+	const struct mutex_settings *settings = &view_section(mutex)->settings;
 
-	return !held->vanished && mutex_n_keys(mutex) == 1 && settings->fence &&
+	return !held->vanished && view_n_keys(mutex) == 1 && settings->fence &&
 	       settings->listen_for_loss;
 }
 
@@ -442,7 +442,7 @@ void oracle_work_granted(const struct sim_lock *held)
 		if (work->at_key == held->at_key && !held->vanished &&
 		    !(work->is_shared && held->shared))
 			check_alone(work, held);
-	if (lock_claim(held->lock)->missing_us)
+	if (view_lock_claim(held->lock)->missing_us)
 		world_fail(world, "d%d: grants k%d, although it knows that the server lacks it",
 			   held->daemon->index, held->at_key);
 	/* This holds even if the server's clock is behind the one before. */
@@ -460,7 +460,7 @@ void oracle_work_granted(const struct sim_lock *held)
 		.mutex = held->mutex,
 		.at_key = held->at_key,
 		.fence = held->fence,
-		.count = lock_claim(held->lock)->fence,
+		.count = view_lock_claim(held->lock)->fence,
 		.granted_us = world->now_us,
 		.lease_end_us = held->end_us,
 		.is_shared = held->shared,

@@ -62,7 +62,7 @@ static bool is_slot_held(const struct sim_lock *held, unsigned slot, unsigned n_
 	if (slot <= n_slots)
 		return oracle_has_live_lock(
 			world, at_key,
-			daemon_true_us(held->daemon, lock_claim(held->lock)->lease.from_us));
+			daemon_true_us(held->daemon, view_lock_claim(held->lock)->lease.from_us));
 	TAILQ_FOREACH (other, &world->server.keys[at_key].locks, key_entry) {
 		if (other->daemon == held->daemon && !other->vanished &&
 		    sim_lock_is_valid_at(other, world->now_us))
@@ -103,12 +103,12 @@ static void check_alone(const struct sim_lock *held, const struct sim_request *r
 {
 	struct daemon *daemon = held->daemon;
 	struct world *world = daemon->world;
-	const int64_t sent_us = daemon_true_us(daemon, lock_claim(held->lock)->lease.from_us);
+	const int64_t sent_us = daemon_true_us(daemon, view_lock_claim(held->lock)->lease.from_us);
 	const struct sim_lock *other;
 	char *joined;
 
 	/* A reload updates the mutexes in batches, so read the settings from the mutex. */
-	if (held->shared && mutex_section(held->lock->mutex)->settings.n_slots > 1)
+	if (held->shared && view_section(held->lock->mutex)->settings.n_slots > 1)
 		world_fail(world, "d%d: k%d is shared, and has slots", daemon->index, held->key);
 	if (!held->shared || held->mutex >= N_EXACT || held->vanished ||
 	    world->traits.ttl_ms < 1000 || world->traits.short_ttls ||
@@ -137,7 +137,7 @@ static void check_alone(const struct sim_lock *held, const struct sim_request *r
 static void check_beside_shared(const struct sim_lock *held)
 {
 	struct world *world = held->daemon->world;
-	const struct claim *claim = lock_claim(held->lock);
+	const struct claim *claim = view_lock_claim(held->lock);
 	const struct sim_lock *other;
 
 	if (held->shared || held->vanished || held->at_key == held->key)
@@ -269,7 +269,7 @@ static bool awaits_fewer_slots(struct daemon *daemon, int mutex, unsigned n_slot
 	const unsigned configured = daemon->settings[mutex].n_slots;
 	const struct mutex *known = daemon_mutex(daemon, mutex);
 
-	return configured < n_slots || (known && mutex_n_keys(known) > configured);
+	return configured < n_slots || (known && view_n_keys(known) > configured);
 }
 
 /*
@@ -281,7 +281,7 @@ static void check_turns(const struct sim_lock *held, const struct sim_request *r
 	struct daemon *daemon = held->daemon;
 	struct world *world = daemon->world;
 	struct sim_key *key = &world->server.keys[held->key];
-	const struct mutex_settings *settings = &mutex_section(held->lock->mutex)->settings;
+	const struct mutex_settings *settings = &view_section(held->lock->mutex)->settings;
 	const unsigned limit =
 		(3 * settings->handoff_limit + 10) * oracle_n_slots(world, held->mutex);
 	const int64_t queued_us = daemon_true_us(daemon, request->request.queued_us);
@@ -323,7 +323,7 @@ static struct sim_request *first_waiting(struct daemon *daemon, int key)
 /* Does the request wait for other hosts, and not for clients of its own daemon or for the store? */
 static bool is_refused(const struct sim_request *request)
 {
-	const enum mutex_state state = mutex_state(request->request.mutex);
+	const enum mutex_state state = view_state(request->request.mutex);
 
 	return (state == MUTEX_ELSEWHERE || state == MUTEX_ACQUIRING) &&
 	       !request->request.mutex->pending->failure.any;
@@ -450,7 +450,7 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 			other == daemon ? NULL : contender(other, held->key);
 
 		/* An ACQUIRE of a slot announces no writer: see store_op.writer_ms. */
-		if (waits && mutex_n_keys(waits->request.mutex) > 1)
+		if (waits && view_n_keys(waits->request.mutex) > 1)
 			continue;
 		if (waits && !waits->request.options.shared &&
 		    world->now_us - waits->arrived_us > bound && waits->first_us &&
@@ -473,7 +473,8 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 static bool is_fence_excused(const struct sim_lock *held, const struct sim_request *request)
 {
 	struct world *world = held->daemon->world;
-	const int64_t sent_us = daemon_true_us(held->daemon, lock_claim(held->lock)->lease.from_us);
+	const int64_t sent_us =
+		daemon_true_us(held->daemon, view_lock_claim(held->lock)->lease.from_us);
 
 	return world->traits.n_nodes &&
 	       (nodes_fence_is_excused(held->daemon, held->key, sent_us) ||
@@ -533,7 +534,8 @@ static void check_fence_of_slots(const struct sim_lock *held, const struct sim_r
 {
 	struct world *world = held->daemon->world;
 	struct sim_key *key = &world->server.keys[held->key];
-	const int64_t sent_us = daemon_true_us(held->daemon, lock_claim(held->lock)->lease.from_us);
+	const int64_t sent_us =
+		daemon_true_us(held->daemon, view_lock_claim(held->lock)->lease.from_us);
 
 	if (!held->shared && held->fence <= key->slots_fence_high &&
 	    key->slots_fence_high_us < sent_us && held->fence % FENCE_STEP == 0) {
@@ -564,7 +566,7 @@ static void check_fences(const struct sim_lock *held, const struct sim_request *
 	const bool is_old =
 		held->shared && held->fence <= world->server.keys[held->at_key].fence_high;
 
-	if (!mutex_section(held->lock->mutex)->settings.fence) {
+	if (!view_section(held->lock->mutex)->settings.fence) {
 		if (held->fence)
 			world_fail(world, "d%d: a fence where there is none", daemon->index);
 		return;

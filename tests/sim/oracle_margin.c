@@ -24,7 +24,7 @@ static bool has_lost_margin(const struct sim_lock *held)
 	const struct sim_key *key = &world->server.keys[held->at_key];
 	const int64_t until_us = daemon_true_us(daemon, held->end_us) + held->margin_us;
 
-	if (world->traits.n_nodes || !lock_claim(held->lock)->internal ||
+	if (world->traits.n_nodes || !view_lock_claim(held->lock)->internal ||
 	    oracle_is_clear(daemon, SECOND))
 		return false;
 	return key_is(key, held->value) &&
@@ -33,7 +33,7 @@ static bool has_lost_margin(const struct sim_lock *held)
 
 void oracle_note_margin(struct sim_lock *held)
 {
-	const struct claim *claim = lock_claim(held->lock);
+	const struct claim *claim = view_lock_claim(held->lock);
 	const bool is_owed = held->renew && !held->cut_ttl_ms && !claim->is_margin_due;
 
 	held->claim_ttl_us = held->claim_ttl_us ? min_i64(held->claim_ttl_us, claim->lease.ttl_us)

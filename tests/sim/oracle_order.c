@@ -54,7 +54,7 @@ static bool has_reservation(const struct sim_request *request)
 		placeholder_find(daemon_mutex(request->daemon, request->mutex), uid_of(request),
 				 request->request.options.ticket);
 
-	return place && place->lock && lock_left_us(place->lock) > 0;
+	return place && place->lock && view_lock_left_us(place->lock) > 0;
 }
 
 /* A client that returns to its reservation gets the lock, even if its wait is short. */
@@ -85,8 +85,7 @@ void oracle_order_requested(struct sim_request *request)
 	request->priority = request->wait_us ? request->request.options.priority : 0;
 	note_oldest_own(request);
 	/* Placeholders are not in the oracle's list of requests, so ask the daemon. */
-	request->queued_behind |=
-		mutex_n_waiters(daemon_mutex(request->daemon, request->mutex)) > 0;
+	request->queued_behind |= view_n_waiters(daemon_mutex(request->daemon, request->mutex)) > 0;
 	if (!request->request.options.keep_ms)
 		return;
 	request->was_reserved = has_reservation(request);

@@ -164,7 +164,7 @@ static void find_locks(struct daemon *daemon)
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
 		const char *word = mutex_word(held->mutex);
 		struct mutex *mutex = table_peek(daemon->table, word, strlen(word));
-		const struct lock *lock = mutex ? mutex_find_lock(mutex, held->token) : NULL;
+		const struct lock *lock = mutex ? view_find_lock(mutex, held->token) : NULL;
 
 		if (!held->known)
 			continue;

@@ -25,7 +25,7 @@ constexpr int64_t RETRY_FOR_US = 3 * SECOND_US;
 static bool has_lasting_holder(const struct lock *lock)
 {
 	/* A library that holds a lock for another process is told, and may never release it. */
-	const bool may_be_dropped = lock->acquirer && lock_is_for_other_process(lock);
+	const bool may_be_dropped = lock->acquirer && view_lock_is_for_other_process(lock);
 
 	return lock->outlasts_loss && !lock->ended && !lock->unreported && !may_be_dropped;
 }
@@ -69,7 +69,7 @@ static void report_loss(struct lock *lock)
 	lock_notify_lost(lock, LOST_REPLACED);
 	nest_lose_children(lock, LOST_REPLACED);
 	if (!has_lasting_holder(lock)) {
-		slot_end_lock(lock); /* other readers keep the claim */
+		lock_free(lock); /* other readers keep the claim */
 		return;
 	}
 	lock->is_forgotten = true;

@@ -47,7 +47,7 @@ void slot_grant(struct slot *slot, struct lock_request *request, const struct le
 	}
 	slot->admitted = true;
 	margin_note_grant(slot, request);
-	slot_add_lock(slot, lock, request->owner, request->acquirer);
+	lock_add_to_slot(slot, lock, request->owner, request->acquirer);
 	fairness_note_grant(&mutex->fairness, now_us);
 	slot_set_state(slot, MUTEX_HELD);
 	if (!lock_journal(lock))
@@ -186,7 +186,7 @@ void slot_share_out(struct slot *slot)
 	bool later = false;
 
 	/* With several slots there is no shared mode. */
-	if (!queue_first(&mutex->pending->queue) || mutex_slot_limit(mutex) > 1)
+	if (!queue_first(&mutex->pending->queue) || view_slot_limit(mutex) > 1)
 		return;
 	while ((request = mutex_first_waiter(mutex)) && request->options.shared && is_open(slot)) {
 		const struct lease lease = request_lease_from_now(mutex, request);

@@ -30,7 +30,7 @@ bool table_has_absent(const struct table *table)
 
 enum lost_reason lock_expiry_reason(const struct lock *lock)
 {
-	const int64_t end_us = lock_end_us(lock);
+	const int64_t end_us = view_lock_end_us(lock);
 
 	for (; lock; lock = lock->parent)
 		if (!lock->renew && !lock->ended && lock->lease.end_us <= end_us)
@@ -48,7 +48,7 @@ const char *lock_loss_cause(const struct lock *lock, enum lost_reason reason)
 	if (reason == LOST_REPLACED)
 		return lock->slot->key_is_gone ? "its key has disappeared from the store"
 					       : "its key now belongs to another holder";
-	return reason == LOST_UNAVAILABLE ? mutex_failure(lock->mutex) : NULL;
+	return reason == LOST_UNAVAILABLE ? view_failure(lock->mutex) : NULL;
 }
 
 void table_count_loss(struct table *table, enum lost_reason reason)

@@ -100,7 +100,7 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 	}
 	lock_notify_lost(lock, reason);
 	margin_keep_until(lock, stopped_us);
-	slot_end_lock(lock);
+	lock_free(lock);
 	if (slot->n_locks == 0)
 		outlive_holder(slot);
 }
@@ -114,7 +114,7 @@ void slot_lose(struct slot *slot, enum lost_reason reason)
 	while ((lock = TAILQ_FIRST(&slot->locks))) {
 		lock_notify_lost(lock, reason);
 		nest_lose_children(lock, reason);
-		slot_end_lock(lock);
+		lock_free(lock);
 	}
 	/* Start a cleanup if some servers of a quorum may still have the value. */
 	if (reason == LOST_BROKEN || store_is_quorum(slot->key_set->store))
@@ -132,9 +132,9 @@ void lock_run_due(struct lock *lock)
 	const int64_t now_us = mutex_now_us(lock->mutex);
 
 	/* A child that is over because of its parent is lost with the parent, for that reason. */
-	while (lock->parent && now_us >= lock_end_us(lock->parent))
+	while (lock->parent && now_us >= view_lock_end_us(lock->parent))
 		lock = lock->parent;
-	if (now_us >= lock_end_us(lock)) {
+	if (now_us >= view_lock_end_us(lock)) {
 		/* The lease of the lock is over, or the claim could not be extended in time. */
 		lock_lose(lock, !lock->renew && now_us >= lock->lease.end_us ? LOST_EXPIRED
 									     : LOST_UNAVAILABLE);
@@ -157,14 +157,14 @@ void lock_run_due(struct lock *lock)
 		lock->expiring_sent = true;
 		if (lock->acquirer)
 			lock->acquirer->class->expiring(lock->acquirer, lock,
-							(lock_end_us(lock) - now_us) / MS_US);
+							(view_lock_end_us(lock) - now_us) / MS_US);
 	}
 	lock_rearm_timer(lock);
 }
 
 void lock_release(struct mutex *mutex, struct lock_request *request)
 {
-	struct lock *lock = mutex_lock_of(mutex, request->token);
+	struct lock *lock = view_find_any_lock(mutex, request->token);
 
 	if (lock && lock->ended) {
 		/* Don't ask the store, where the token may still be the value of the key. */
@@ -173,7 +173,7 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 		slot_release_lock(lock, NULL);
 	} else if (lock) {
-		if (lock_left_us(lock) == 0 && !lock->shutdown_sent) {
+		if (view_lock_left_us(lock) == 0 && !lock->shutdown_sent) {
 			lock_run_due(lock);
 			request_answer(request, OUTCOME_UNLOCK_FAIL);
 		} else {
@@ -182,7 +182,7 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 		}
 	} else if (strlen(request->token) != TOKEN_LEN ||
 		   settings_want_internal(&mutex->section->settings) ||
-		   mutex_find_slot(mutex, request->token) ||
+		   view_find_slot(mutex, request->token) ||
 		   cleanup_knows_revoked(mutex, request->token)) {
 		/*
 		 * No command can release this lock. Its token is malformed, it is lost or being

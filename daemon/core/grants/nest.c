@@ -23,7 +23,7 @@ static struct nest *nest_of(struct lock *lock)
 		lock->nest = xcalloc(1, sizeof(*lock->nest));
 		TAILQ_INIT(&lock->nest->children);
 		TAILQ_INIT(&lock->nest->waiters);
-		lock->nest->end_us = lock_end_us(lock);
+		lock->nest->end_us = view_lock_end_us(lock);
 		lock->mutex->table->n_nests++;
 	}
 	return lock->nest;
@@ -58,7 +58,7 @@ void nest_add_child(struct lock *parent, struct lock *child, struct holder *owne
 	TAILQ_INSERT_TAIL(&nest_of(parent)->children, child, slot_entry);
 	child->parent = parent;
 	child->fence = parent->fence;
-	slot_add_lock(parent->slot, child, owner, acquirer);
+	lock_add_to_slot(parent->slot, child, owner, acquirer);
 }
 
 void nest_restore_ended(struct lock *lock, int64_t until_us)
@@ -336,7 +336,7 @@ static void acquire_child(struct lock *parent, struct lock_request *request)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
 				    "once cannot be used inside a lock of the same name; hint: "
 				    "give the inner lock a name of its own");
-	else if (lock_depth(parent) >= NEST_DEPTH_MAX)
+	else if (view_lock_depth(parent) >= NEST_DEPTH_MAX)
 		request_answer_text(request, OUTCOME_LIMIT,
 				    "maximum lock nesting depth (%d) exceeded", NEST_DEPTH_MAX);
 	else if (is_alone && fits_in(parent, request) && !request_is_gathering(request))
@@ -369,7 +369,7 @@ static void refuse_all(struct lock *parent, enum outcome outcome, const char *te
 void nest_refuse_waiters(struct mutex *mutex, enum outcome outcome)
 {
 	/* A request only waits while its parent has a child, so this walk finds all of them. */
-	for (struct lock *child = NULL; (child = mutex_child_after(mutex, child));)
+	for (struct lock *child = NULL; (child = view_next_child(mutex, child));)
 		refuse_all(child->parent, outcome, "");
 }
 
@@ -380,7 +380,7 @@ static void free_lock(struct lock *lock)
 	if (lock->parent)
 		TAILQ_REMOVE(&lock->parent->nest->children, lock, slot_entry);
 	nest_free(lock);
-	slot_end_lock(lock);
+	lock_free(lock);
 }
 
 void nest_end_lock(struct lock *lock)
@@ -430,7 +430,7 @@ void nest_lose_children(struct lock *lock, enum lost_reason reason)
 static bool is_alive(const struct lock *lock)
 {
 	return !lock->ended && !lock->is_forgotten && !lock->unreported && !lock->owner->gone &&
-	       lock_left_us(lock) > 0;
+	       view_lock_left_us(lock) > 0;
 }
 
 /* The innermost enclosing lock that can be the request's parent; NULL: none. */
@@ -455,7 +455,7 @@ static const char *why_unfit(const struct lock *parent, const struct lock_reques
 {
 	if (parent->shared && !request->options.shared)
 		return "cannot take an exclusive lock inside a shared one";
-	if (request_n_slots(request) > lock_n_slots(parent))
+	if (request_n_slots(request) > view_lock_n_slots(parent))
 		return "a nested lock cannot take more slots than the enclosing lock has";
 	return "";
 }
@@ -496,11 +496,11 @@ static bool waits_for_itself(struct lock_request *request, const struct enclosin
 			return lock->slot->writer_elsewhere ||
 			       !TAILQ_EMPTY(&mutex->pending->queue.writers);
 		}
-		n_taken += lock_n_slots(lock);
+		n_taken += view_lock_n_slots(lock);
 		if (request->kind == REQUEST_ACQUIRE && request->wait_us == CLOCK_NEVER)
-			request->enclosing_slots |= lock_slot_mask(lock);
+			request->enclosing_slots |= view_lock_slot_mask(lock);
 	}
-	return n_taken > 0 && n_taken + n_wanted > mutex_slot_limit(mutex);
+	return n_taken > 0 && n_taken + n_wanted > view_slot_limit(mutex);
 }
 
 /* True if the request learns of a deadlock only when its time is up. */
@@ -516,7 +516,7 @@ void nest_refuse_stuck(struct mutex *mutex)
 
 	for (request = TAILQ_FIRST(&queue->sharers); request; request = next) {
 		const struct lock *lock =
-			*request->token ? mutex_find_lock(mutex, request->token) : NULL;
+			*request->token ? view_find_lock(mutex, request->token) : NULL;
 
 		next = TAILQ_NEXT(request, mode_entry);
 		if (!lock || waits_out_deadlock(request))
@@ -572,7 +572,7 @@ static bool take_deadlocked(struct lock_request *request, const struct lock *loc
 bool nest_time_out(struct lock_request *request)
 {
 	const struct lock *lock =
-		*request->token ? mutex_find_lock(request->mutex, request->token) : NULL;
+		*request->token ? view_find_lock(request->mutex, request->token) : NULL;
 
 	if (!lock || !is_alive(lock) || !request->defers_deadlock || request->lacks_deadlock)
 		return false;

@@ -281,7 +281,7 @@ static void grant_first(struct slot *slot)
 		lease = request_lease_from_now(mutex, first);
 	}
 	slot_grant(slot, first, &lease);
-	if (mutex_is_full(mutex, TAILQ_FIRST(&mutex->pending->queue.tries)))
+	if (view_is_full(mutex, TAILQ_FIRST(&mutex->pending->queue.tries)))
 		mutex_refuse_all_tries(mutex, true);
 }
 

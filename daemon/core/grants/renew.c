@@ -68,7 +68,7 @@ static bool has_writer_waiting(const struct slot *slot)
 static int64_t renewal_end_us(const struct slot *slot)
 {
 	return slot->claim.shared ? slot->claim.lease.end_us
-				  : lock_end_us(TAILQ_FIRST(&slot->locks));
+				  : view_lock_end_us(TAILQ_FIRST(&slot->locks));
 }
 
 /* Does a holder or waiter need the claim for longer than its lease? */
@@ -300,7 +300,7 @@ static void claim_lease_changed(struct slot *slot, const struct lease *old)
 	struct lock *lock;
 
 	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
-		if (lock_end_us(lock) != min_i64(lock->lease.end_us, old->end_us))
+		if (view_lock_end_us(lock) != min_i64(lock->lease.end_us, old->end_us))
 			lock->expiring_sent = false;
 		lock_journal(lock);
 		lock_rearm_timer(lock);
@@ -324,7 +324,7 @@ static void recount_needs(struct slot *slot)
 
 	slot->min_ttl_us = slot->needed_until_us = 0;
 	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-		slot_note_need(slot, lock);
+		lock_note_need(slot, lock);
 }
 
 static void renewal_start(struct slot *slot, bool extend)
@@ -452,9 +452,9 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 		/* Only under an internal claim may the lock's lease end after the claim's. */
 		if (!claim->internal)
 			lock->lease.end_us = min_i64(lock->lease.end_us, claim->lease.end_us);
-		slot_note_need(slot, lock);
+		lock_note_need(slot, lock);
 	}
-	if (lock_end_us(lock) != old_end_us)
+	if (view_lock_end_us(lock) != old_end_us)
 		lock->expiring_sent = false;
 }
 
@@ -465,7 +465,7 @@ static void prolong_claim(struct slot *slot, const struct task *task, struct loc
 	const int64_t sent_us = task->command.sent_us;
 	struct claim *claim = &slot->claim;
 	const struct lease old = claim->lease;
-	int64_t old_end_us = lock ? lock_end_us(lock) : 0;
+	int64_t old_end_us = lock ? view_lock_end_us(lock) : 0;
 
 	claim->confirmed_us = max_i64(claim->confirmed_us, sent_us);
 	claim->is_margin_due &= !task->op.margin_ms;
@@ -522,7 +522,7 @@ static void renew_from_hold(struct slot *slot)
 	const struct claim *claim = &slot->claim;
 	struct lock *lock = TAILQ_FIRST(&slot->locks);
 	const struct lease lease = lease_make(mutex_now_us(slot->mutex), lock->lease.ttl_us);
-	const bool is_renewable = lock->renew && lock_left_us(lock) > 0;
+	const bool is_renewable = lock->renew && view_lock_left_us(lock) > 0;
 
 	if (is_renewable && !claim->internal && lease.end_us > lock->lease.end_us &&
 	    lease.end_us <= min_i64(claim->hold_until_us, claim->lease.end_us))

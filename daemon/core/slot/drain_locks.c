@@ -52,9 +52,9 @@ void drain_note_end(const struct lock *lock)
 	if (lock->ended || lock->placeholder)
 		return;
 	drain->quiet_us = mutex_now_us(lock->mutex) + DRAIN_QUIET_US;
-	drain->last.pid = lock_holder_pid(lock);
+	drain->last.pid = view_lock_holder_pid(lock);
 	drain->last.uid = lock->credentials.uid;
-	strcpy(drain->last.name, mutex_name(lock->mutex));
+	strcpy(drain->last.name, view_name(lock->mutex));
 }
 
 void drain_note_release_answered(struct table *table)
@@ -68,7 +68,8 @@ void drain_locks_add(struct lock *lock)
 
 	if (lock->ended)
 		return;
-	lock->drain_pid = lock->owner->kind == HOLDER_NOBODY ? NO_OWNER : lock_holder_pid(lock);
+	lock->drain_pid =
+		lock->owner->kind == HOLDER_NOBODY ? NO_OWNER : view_lock_holder_pid(lock);
 	entry = xcalloc(1, sizeof(*entry));
 	entry->pid = lock->drain_pid;
 	entry->lock = lock;

@@ -47,7 +47,7 @@ bool grace_keeps(const struct lock_request *request)
 		mutex->pending->wait.attempt->claim.shared && request->options.shared;
 
 	return request == queue_first(&mutex->pending->queue) || would_share ||
-	       mutex_slot_limit(mutex) > 1;
+	       view_slot_limit(mutex) > 1;
 }
 
 static bool has_met_holder(const struct lock_request *request)

@@ -39,7 +39,7 @@ int64_t lock_notice_due_us(const struct lock *lock)
 	/* A longer notice than the parent's would come before each of the parent's renewals. */
 	for (const struct lock *parent = lock->parent; parent; parent = parent->parent)
 		notice_us = min_i64(notice_us, lease_notice_us(&parent->lease));
-	return lock_end_us(lock) - notice_us;
+	return view_lock_end_us(lock) - notice_us;
 }
 
 bool lock_is_to_stop(const struct lock *lock)
@@ -62,9 +62,9 @@ static void rearm_children(struct lock *parent)
 	const int64_t old_end_us = parent->nest->end_us;
 	struct lock *child;
 
-	parent->nest->end_us = lock_end_us(parent);
+	parent->nest->end_us = view_lock_end_us(parent);
 	TAILQ_FOREACH (child, &parent->nest->children, slot_entry) {
-		if (lock_end_us(child) > min_i64(child->lease.end_us, old_end_us))
+		if (view_lock_end_us(child) > min_i64(child->lease.end_us, old_end_us))
 			child->expiring_sent = false;
 		lock_rearm_timer(child);
 	}
@@ -74,12 +74,13 @@ void lock_rearm_timer(struct lock *lock)
 {
 	int64_t due_us = min_i64(lock_notice_due_us(lock), lock_renewal_due_us(lock));
 
-	if (lock->nest && lock->nest->end_us != lock_end_us(lock))
+	if (lock->nest && lock->nest->end_us != view_lock_end_us(lock))
 		rearm_children(lock);
 	due_us = min_i64(due_us, lock_spent_us(lock));
 	if (lock_is_to_stop(lock))
 		due_us = 0;
-	timer_set(&lock->mutex->table->timers, &lock->timer, min_i64(due_us, lock_end_us(lock)));
+	timer_set(&lock->mutex->table->timers, &lock->timer,
+		  min_i64(due_us, view_lock_end_us(lock)));
 }
 
 static void tell_loss(struct lock *lock, enum lost_reason reason)
@@ -99,7 +100,7 @@ void lock_stop(struct lock *lock)
 	lock_rearm_timer(lock);
 }
 
-void slot_note_need(struct slot *slot, const struct lock *lock)
+void lock_note_need(struct slot *slot, const struct lock *lock)
 {
 	slot->needed_until_us = max_i64(slot->needed_until_us, lock->lease.end_us);
 	if (!slot->min_ttl_us || lock->lease.ttl_us < slot->min_ttl_us)
@@ -138,13 +139,13 @@ bool lock_journal(struct lock *lock)
 
 void lock_set_lease(struct lock *lock, const struct lease *lease)
 {
-	const int64_t old_end_us = lock_end_us(lock);
+	const int64_t old_end_us = view_lock_end_us(lock);
 
 	lock->lease = *lease;
-	if (lock_end_us(lock) > old_end_us)
+	if (view_lock_end_us(lock) > old_end_us)
 		lock->expiring_sent = false;
 	if (!lock->parent)
-		slot_note_need(lock->slot, lock);
+		lock_note_need(lock->slot, lock);
 	lock_journal(lock);
 	lock_rearm_timer(lock);
 }
@@ -208,8 +209,8 @@ struct lock *lock_new(struct lock_request *request)
 	return lock;
 }
 
-void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
-		   struct holder *acquirer)
+void lock_add_to_slot(struct slot *slot, struct lock *lock, struct holder *owner,
+		      struct holder *acquirer)
 {
 	struct mutex *mutex = slot->mutex;
 
@@ -226,7 +227,7 @@ void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 		slot->n_locks++;
 		slot->n_renewed += lock->renew;
 		mutex->n_locks++;
-		slot_note_need(slot, lock);
+		lock_note_need(slot, lock);
 	}
 	mutex->n_jobs += lock->job;
 	if (lock->shared || lock->parent) {
@@ -240,7 +241,7 @@ void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 	table_charge_lock(mutex->table, &lock->credentials, owner);
 }
 
-void slot_keep_entry(struct slot *slot, uint32_t journal_cell)
+void lock_leave_entry(struct slot *slot, uint32_t journal_cell)
 {
 	struct journal *journal = slot->mutex->table->env.journal;
 
@@ -264,7 +265,7 @@ static void journal_end(struct lock *lock)
 	if (!lock->shared && slot->claim.journal_cell) {
 		journal->class->revoke(journal, slot->claim.journal_cell);
 	} else if (keeps_others_out && lock->journal_cell) {
-		slot_keep_entry(slot, lock->journal_cell);
+		lock_leave_entry(slot, lock->journal_cell);
 		lock->journal_cell = 0;
 	}
 }
@@ -299,7 +300,7 @@ static void count_cooldown(const struct lock *lock)
 		ledger, &lock->credentials, mutex->key_set->store->in_process, until_us);
 }
 
-void slot_end_lock(struct lock *lock)
+void lock_free(struct lock *lock)
 {
 	struct slot *slot = lock->slot;
 	struct mutex *mutex = slot->mutex;

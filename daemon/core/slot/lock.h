@@ -20,14 +20,14 @@ void lock_rearm_timer(struct lock *lock);
 /* Notifies the holder that the daemon stops. The lock stays: see table_stop(). */
 void lock_stop(struct lock *lock);
 /* Makes renewals take the lock's lease into account. */
-void slot_note_need(struct slot *slot, const struct lock *lock);
+void lock_note_need(struct slot *slot, const struct lock *lock);
 /* Makes a new lock resumable if its request allows that. Call it before lock_journal(). */
 void lock_take_proof(struct lock *lock, const struct lock_request *request);
 /* Writes the lock, its owner and its lease to the journal. Return: true if it was recorded. */
 bool lock_journal(struct lock *lock);
 /* Makes the entry of a former sharer that of the claim, so that the next daemon finds its margin.
  */
-void slot_keep_entry(struct slot *slot, uint32_t journal_cell);
+void lock_leave_entry(struct slot *slot, uint32_t journal_cell);
 /* Sets the holder's lease, which cannot last longer than the claim. */
 void lock_set_lease(struct lock *lock, const struct lease *lease);
 /* Tells the session that acquired the lock that the lock is lost. */
@@ -41,9 +41,9 @@ void lock_report_end(const struct lock *lock, const enum lost_reason *lost,
 /* Allocates the lock for an ACQUIRE. The caller sets token, lease and fence, and adds it. */
 [[nodiscard]] struct lock *lock_new(struct lock_request *request);
 /* Adds a lock that was granted, adopted after a crash, or loaded. */
-void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
-		   struct holder *acquirer);
+void lock_add_to_slot(struct slot *slot, struct lock *lock, struct holder *owner,
+		      struct holder *acquirer);
 /* Frees a lock without notifying its holder. For locks that may be nested: nest_end_lock(). */
-void slot_end_lock(struct lock *lock);
+void lock_free(struct lock *lock);
 
 #endif

@@ -593,7 +593,7 @@ struct lock_request *order_at_number(const struct mutex *mutex, unsigned number)
 	const struct queue *queue = &mutex->pending->queue;
 	unsigned index = number - 1;
 
-	if (index >= mutex_n_waiters(mutex))
+	if (index >= view_n_waiters(mutex))
 		return NULL;
 	if (index < tree_size(&queue->dormant))
 		return REQUEST_OF(tree_at(&queue->dormant, index), line_node);

@@ -98,7 +98,7 @@ struct lock_request *order_in_line(const struct queue *queue, unsigned index);
 struct lock_request *order_after(const struct lock_request *request);
 
 /*
- * Clients see the waiters numbered from 1 to mutex_n_waiters(): first the dormant ones, then the
+ * Clients see the waiters numbered from 1 to view_n_waiters(): first the dormant ones, then the
  * others in the order in which they will be served if none comes or goes. With turns = users and
  * several slots, that order also depends on which holder ends first.
  */

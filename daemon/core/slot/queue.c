@@ -242,7 +242,7 @@ static void answer_locked(struct lock_request *request)
 		      left_us = wait->cooldown_until_us - now_us;
 	const double left = (double)left_us / SECOND_US;
 
-	if (left_us <= 0 || mutex_lock(request->mutex)) {
+	if (left_us <= 0 || view_first_lock(request->mutex)) {
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
 		return;
 	}

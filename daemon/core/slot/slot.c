@@ -64,7 +64,7 @@ struct slot *mutex_free_slot(struct mutex *mutex)
 {
 	struct slot *slot;
 
-	if (mutex->n_used_slots >= mutex_slot_limit(mutex))
+	if (mutex->n_used_slots >= view_slot_limit(mutex))
 		return NULL;
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
 		if (slot->state == MUTEX_FREE)
@@ -74,7 +74,7 @@ struct slot *mutex_free_slot(struct mutex *mutex)
 
 static void trace(const struct mutex *mutex, enum mutex_state from)
 {
-	const enum mutex_state to = mutex_state(mutex);
+	const enum mutex_state to = view_state(mutex);
 
 	if (to != from && mutex->table->env.trace)
 		mutex->table->env.trace(mutex, from, to);
@@ -87,7 +87,7 @@ void slot_set_state(struct slot *slot, enum mutex_state state)
 
 	if (slot->state == state)
 		return;
-	from = mutex_state(mutex);
+	from = view_state(mutex);
 	if (slot->is_charged && state != MUTEX_LINGERING) {
 		slot->is_charged = false;
 		mutex->table->env.ledger->class->give_back(mutex->table->env.ledger,
@@ -105,7 +105,7 @@ void mutex_set_waiting(struct mutex *mutex, enum mutex_state state)
 
 	if (mutex->pending->wait.state == state)
 		return;
-	from = mutex_state(mutex);
+	from = view_state(mutex);
 	mutex_pending(mutex)->wait.state = state;
 	trace(mutex, from);
 }

@@ -36,7 +36,7 @@ static unsigned n_claimed(const struct mutex *mutex)
 
 bool take_first_fits(struct mutex *mutex)
 {
-	const unsigned limit = mutex_slot_limit(mutex);
+	const unsigned limit = view_slot_limit(mutex);
 	struct lock_request *first;
 
 	while ((first = mutex_first_waiter(mutex))) {
@@ -84,7 +84,7 @@ static uint64_t slots_awaiting(const struct lock_request *request)
 /* The oldest waiter with which too few slots can ever be free for @first; NULL: none. */
 static struct lock_request *find_deadlocked(const struct lock_request *first)
 {
-	const unsigned limit = mutex_slot_limit(first->mutex), n_wanted = take_n_to_acquire(first);
+	const unsigned limit = view_slot_limit(first->mutex), n_wanted = take_n_to_acquire(first);
 	struct lock_request *request;
 	uint64_t stuck = 0;
 

@@ -190,7 +190,7 @@ bool task_is_about(const struct task *task, const struct slot *slot)
 
 struct slot *task_find_slot(const struct task *task)
 {
-	struct slot *slot = mutex_find_slot(task->mutex, task->op.value);
+	struct slot *slot = view_find_slot(task->mutex, task->op.value);
 
 	return slot && task_is_about(task, slot) ? slot : NULL;
 }

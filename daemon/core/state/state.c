@@ -109,7 +109,7 @@ static void check_slot(const struct slot *slot)
 	assert(!slot->next_journal_cell || (is & NEXT));
 }
 
-void mutex_check(const struct mutex *mutex)
+void state_check(const struct mutex *mutex)
 {
 	const struct wait_state *wait = &mutex->pending->wait;
 	const struct slot *slot;
@@ -129,7 +129,7 @@ void mutex_check(const struct mutex *mutex)
 	assert(mutex->pending->queue.n >= mutex->pending->queue.n_tries);
 }
 
-bool mutex_makes_sense(const struct mutex *mutex)
+bool state_makes_sense(const struct mutex *mutex)
 {
 	const struct slot *slot;
 

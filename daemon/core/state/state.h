@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_CORE_STATE_STATE_H
 #define REDMUTEXD_CORE_STATE_STATE_H
-/* The structs that the files of the core share. mutex_check() asserts which states are legal. */
+/* The structs that the files of the core share. state_check() asserts which states are legal. */
 #include "core/data/claim.h"
 #include "core/data/fairness.h"
 #include "core/data/lock_request.h"
@@ -130,7 +130,7 @@ struct nest {
 	struct lock_list children; /* owned; one exclusive lock, or any number of shared ones */
 	struct request_list waiters;
 	unsigned n_waiters;
-	int64_t end_us;	       /* lock_end_us() of the parent when the children's timers were set */
+	int64_t end_us; /* view_lock_end_us() of the parent when the children's timers were set */
 	int64_t keep_until_us; /* an ended parent stays until then, even without children */
 };
 
@@ -540,9 +540,9 @@ static inline void mutex_report(struct mutex *mutex, struct mutex_event event)
 
 /* ------------------------------------------------------------------ legal states */
 /* Asserts that the mutex is in a legal state. Called at the end of each event. */
-void mutex_check(const struct mutex *mutex);
+void state_check(const struct mutex *mutex);
 /* Is a mutex that was loaded from records in a legal state? */
-bool mutex_makes_sense(const struct mutex *mutex);
+bool state_makes_sense(const struct mutex *mutex);
 
 /* ------------------------------------------------------------------ the journal */
 /*

@@ -17,22 +17,22 @@ static const char *const state_words[N_MUTEX_STATES] = {
 	[MUTEX_SETTLING] = "settling",
 };
 
-const char *mutex_state_word(enum mutex_state state)
+const char *view_state_word(enum mutex_state state)
 {
 	return state_words[state];
 }
 
-const char *mutex_name(const struct mutex *mutex)
+const char *view_name(const struct mutex *mutex)
 {
 	return mutex->name;
 }
 
-const struct section *mutex_section(const struct mutex *mutex)
+const struct section *view_section(const struct mutex *mutex)
 {
 	return mutex->section;
 }
 
-enum mutex_state mutex_state(const struct mutex *mutex)
+enum mutex_state view_state(const struct mutex *mutex)
 {
 	const struct slot *slot;
 
@@ -48,12 +48,12 @@ enum mutex_state mutex_state(const struct mutex *mutex)
 	return MUTEX_FREE;
 }
 
-unsigned mutex_n_waiters(const struct mutex *mutex)
+unsigned view_n_waiters(const struct mutex *mutex)
 {
 	return tree_size(&mutex->pending->queue.line) + tree_size(&mutex->pending->queue.dormant);
 }
 
-const char *mutex_failure(const struct mutex *mutex)
+const char *view_failure(const struct mutex *mutex)
 {
 	const struct slot *slot;
 
@@ -68,21 +68,21 @@ const char *mutex_failure(const struct mutex *mutex)
 	return NULL;
 }
 
-const char *mutex_wait_failure(const struct mutex *mutex)
+const char *view_wait_failure(const struct mutex *mutex)
 {
 	const struct failure *failure = &mutex->pending->failure;
 
-	return failure->any || failure->found_data ? failure->text : mutex_failure(mutex);
+	return failure->any || failure->found_data ? failure->text : view_failure(mutex);
 }
 
-bool mutex_is_cooling_down(const struct mutex *mutex)
+bool view_is_cooling_down(const struct mutex *mutex)
 {
 	const struct wait_state *wait = &mutex->pending->wait;
 
 	return wait->cooldown_ended_us && wait->cooldown_until_us > mutex_now_us(mutex);
 }
 
-int64_t mutex_waiting_since_us(const struct mutex *mutex)
+int64_t view_waiting_since_us(const struct mutex *mutex)
 {
 	const struct queue *queue = &mutex->pending->queue;
 	const struct lock_request *request;
@@ -96,29 +96,29 @@ int64_t mutex_waiting_since_us(const struct mutex *mutex)
 	return since_us;
 }
 
-struct store *mutex_store(const struct mutex *mutex)
+struct store *view_store(const struct mutex *mutex)
 {
 	return mutex->key_set->store;
 }
 
-const struct store_key *mutex_key(const struct mutex *mutex)
+const struct store_key *view_key(const struct mutex *mutex)
 {
 	return &mutex->key_set->keys[0];
 }
 
-unsigned mutex_n_keys(const struct mutex *mutex)
+unsigned view_n_keys(const struct mutex *mutex)
 {
 	return mutex->key_set->n_keys;
 }
 
-unsigned mutex_slot_limit(const struct mutex *mutex)
+unsigned view_slot_limit(const struct mutex *mutex)
 {
 	const unsigned n_slots = mutex->section->settings.n_slots;
 
 	return n_slots < 2 || mutex->next_key_set ? 1 : n_slots;
 }
 
-bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request)
+bool view_is_full(const struct mutex *mutex, const struct lock_request *request)
 {
 	const struct slot *slot;
 	unsigned n = 0;
@@ -128,10 +128,10 @@ bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request
 		    (slot->state == MUTEX_HANDING_ON && !slot->main.repeated &&
 		     mutex->pending->queue.first != request))
 			n += slot_n_taken(slot);
-	return n >= mutex_slot_limit(mutex);
+	return n >= view_slot_limit(mutex);
 }
 
-struct slot *mutex_find_slot(const struct mutex *mutex, const char *value)
+struct slot *view_find_slot(const struct mutex *mutex, const char *value)
 {
 	struct slot *slot;
 
@@ -144,12 +144,12 @@ struct slot *mutex_find_slot(const struct mutex *mutex, const char *value)
 
 /* ------------------------------------------------------------------ locks */
 
-const struct claim *lock_claim(const struct lock *lock)
+const struct claim *view_lock_claim(const struct lock *lock)
 {
 	return &lock->slot->claim;
 }
 
-pid_t lock_holder_pid(const struct lock *lock)
+pid_t view_lock_holder_pid(const struct lock *lock)
 {
 	if (lock->job_pid)
 		return lock->job_pid;
@@ -158,12 +158,12 @@ pid_t lock_holder_pid(const struct lock *lock)
 	return lock->owner->kind == HOLDER_PID ? lock->owner->pid : lock->credentials.pid;
 }
 
-bool lock_is_for_other_process(const struct lock *lock)
+bool view_lock_is_for_other_process(const struct lock *lock)
 {
-	return !lock->job && lock->credentials.pid != lock_holder_pid(lock);
+	return !lock->job && lock->credentials.pid != view_lock_holder_pid(lock);
 }
 
-int64_t lock_end_us(const struct lock *lock)
+int64_t view_lock_end_us(const struct lock *lock)
 {
 	int64_t end_us = lock->slot->claim.lease.end_us;
 
@@ -174,12 +174,12 @@ int64_t lock_end_us(const struct lock *lock)
 	return end_us;
 }
 
-int64_t lock_left_us(const struct lock *lock)
+int64_t view_lock_left_us(const struct lock *lock)
 {
-	return max_i64(0, lock_end_us(lock) - mutex_now_us(lock->mutex));
+	return max_i64(0, view_lock_end_us(lock) - mutex_now_us(lock->mutex));
 }
 
-unsigned lock_depth(const struct lock *lock)
+unsigned view_lock_depth(const struct lock *lock)
 {
 	unsigned depth = 0;
 
@@ -188,25 +188,25 @@ unsigned lock_depth(const struct lock *lock)
 	return depth;
 }
 
-unsigned lock_n_children(const struct lock *lock)
+unsigned view_lock_n_children(const struct lock *lock)
 {
 	const struct lock *child;
 	unsigned n = 0;
 
 	if (lock->nest)
 		TAILQ_FOREACH (child, &lock->nest->children, slot_entry)
-			n += !child->ended + lock_n_children(child);
+			n += !child->ended + view_lock_n_children(child);
 	return n;
 }
 
-const struct lock *lock_outermost_holder(const struct lock *lock)
+const struct lock *view_lock_outermost_holder(const struct lock *lock)
 {
 	while (lock->ended && lock_has_children(lock))
 		lock = TAILQ_FIRST(&lock->nest->children);
 	return lock;
 }
 
-struct lock *mutex_child_after(const struct mutex *mutex, const struct lock *after)
+struct lock *view_next_child(const struct mutex *mutex, const struct lock *after)
 {
 	const struct shared_lock *index = after ? after->index->hh.next : mutex->shared_locks;
 
@@ -217,12 +217,12 @@ struct lock *mutex_child_after(const struct mutex *mutex, const struct lock *aft
 	return index ? index->lock : NULL;
 }
 
-bool mutex_has_jobs(const struct mutex *mutex)
+bool view_has_jobs(const struct mutex *mutex)
 {
 	return mutex->n_jobs > 0;
 }
 
-struct lock *mutex_lock_after(const struct mutex *mutex, const struct lock *after)
+struct lock *view_next_any_lock(const struct mutex *mutex, const struct lock *after)
 {
 	const struct slot *slot = after ? after->slot : &mutex->first_slot;
 	struct lock *lock = after ? TAILQ_NEXT(after, slot_entry) : TAILQ_FIRST(&slot->locks);
@@ -232,26 +232,26 @@ struct lock *mutex_lock_after(const struct mutex *mutex, const struct lock *afte
 	return lock;
 }
 
-const struct lock *mutex_next_lock(const struct mutex *mutex, const struct lock *after)
+const struct lock *view_next_lock(const struct mutex *mutex, const struct lock *after)
 {
-	const struct lock *lock = mutex_lock_after(mutex, after);
+	const struct lock *lock = view_next_any_lock(mutex, after);
 
-	while (lock && lock_left_us(lock) == 0)
-		lock = mutex_lock_after(mutex, lock);
+	while (lock && view_lock_left_us(lock) == 0)
+		lock = view_next_any_lock(mutex, lock);
 	return lock;
 }
 
-const struct lock *mutex_lock(const struct mutex *mutex)
+const struct lock *view_first_lock(const struct mutex *mutex)
 {
-	return mutex->n_locks ? mutex_next_lock(mutex, NULL) : NULL;
+	return mutex->n_locks ? view_next_lock(mutex, NULL) : NULL;
 }
 
-unsigned mutex_n_locks(const struct mutex *mutex)
+unsigned view_n_locks(const struct mutex *mutex)
 {
 	return mutex->n_locks;
 }
 
-struct lock *mutex_lock_of(const struct mutex *mutex, const char *token)
+struct lock *view_find_any_lock(const struct mutex *mutex, const char *token)
 {
 	struct shared_lock *shared;
 	struct slot *slot;
@@ -270,18 +270,18 @@ struct lock *mutex_lock_of(const struct mutex *mutex, const char *token)
 	return NULL;
 }
 
-const struct lock *mutex_find_lock(const struct mutex *mutex, const char *token)
+const struct lock *view_find_lock(const struct mutex *mutex, const char *token)
 {
-	const struct lock *lock = mutex_lock_of(mutex, token);
+	const struct lock *lock = view_find_any_lock(mutex, token);
 
-	return lock && !lock_is_reported_lost(lock) && !lock->ended && lock_left_us(lock) > 0
+	return lock && !lock_is_reported_lost(lock) && !lock->ended && view_lock_left_us(lock) > 0
 		       ? lock
 		       : NULL;
 }
 
-int64_t mutex_lock_left_us(const struct mutex *mutex)
+int64_t view_first_lock_left_us(const struct mutex *mutex)
 {
-	const struct lock *lock = mutex_lock(mutex);
+	const struct lock *lock = view_first_lock(mutex);
 
-	return lock ? lock_left_us(lock) : 0;
+	return lock ? view_lock_left_us(lock) : 0;
 }

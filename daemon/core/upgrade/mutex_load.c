@@ -112,7 +112,7 @@ static struct lock_request *get_request(const struct table_loader *load, const c
 static void open_request(struct table_loader *load, struct lock_request *request,
 			 enum request_kind kind, int64_t arrived_us)
 {
-	request_init(load->mutex, request, kind);
+	waiter_init_request(load->mutex, request, kind);
 	if (arrived_us > 0 && arrived_us < request->arrived_us)
 		request->arrived_us = arrived_us;
 }
@@ -202,7 +202,7 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 		       loader_refuse(load, "unexpected claim on a free slot");
 	if (!claim_stands(claim) || claim->lease.ttl_us == 0)
 		return loader_refuse(load, "state %s is inconsistent with the other fields",
-				     mutex_state_word(state));
+				     view_state_word(state));
 	if (state == MUTEX_SETTLING)
 		state = *slot->next ? MUTEX_HANDING_ON : MUTEX_ACQUIRING;
 	slot->key_set = key_set_ref(mutex->key_set);
@@ -227,7 +227,7 @@ static bool load_fields(struct table_loader *load)
 
 static bool is_untouched(const struct mutex *mutex)
 {
-	return mutex_state(mutex) == MUTEX_FREE && mutex->next_key_set == NULL &&
+	return view_state(mutex) == MUTEX_FREE && mutex->next_key_set == NULL &&
 	       mutex->n_locks == 0 && mutex->pending->queue.n == 0 &&
 	       TAILQ_EMPTY(&mutex->pending->tasks);
 }
@@ -263,7 +263,7 @@ static int get_state(const struct table_loader *load, const char *key)
 	if (!record_has(load->record, key))
 		return MUTEX_FREE;
 	for (int i = 0; i < N_MUTEX_STATES; i++)
-		words[i] = mutex_state_word((enum mutex_state)i);
+		words[i] = view_state_word((enum mutex_state)i);
 	state = record_word(load->record, key, words, N_MUTEX_STATES);
 	return state == MUTEX_ACQUIRING || state == MUTEX_HANDING_ON ? -1 : state;
 }
@@ -350,9 +350,9 @@ static struct lock *get_parent(const struct table_loader *load)
 {
 	char token[TOKEN_SIZE];
 	struct lock *parent =
-		get_token(load, "parent", token) ? mutex_lock_of(load->mutex, token) : NULL;
+		get_token(load, "parent", token) ? view_find_any_lock(load->mutex, token) : NULL;
 
-	return parent && lock_depth(parent) < NEST_DEPTH_MAX ? parent : NULL;
+	return parent && view_lock_depth(parent) < NEST_DEPTH_MAX ? parent : NULL;
 }
 
 static bool load_lock(struct table_loader *load)
@@ -385,7 +385,7 @@ static bool load_lock(struct table_loader *load)
 	if (parent)
 		nest_add_child(parent, lock, owner, acquirer);
 	else
-		slot_add_lock(slot, lock, owner, acquirer);
+		lock_add_to_slot(slot, lock, owner, acquirer);
 	if (lock->lease.ttl_us == 0)
 		return loader_refuse(load, "lock record has no lease");
 	if (loader_flag(load, "ended"))
@@ -428,8 +428,8 @@ static bool load_waiter(struct table_loader *load)
 		nest_restore_waiter(parent, request, get_due_us(load, request));
 		return true;
 	}
-	mutex_restore_waiter(mutex, request, (uint32_t)loader_number(load, "round", UINT32_MAX),
-			     get_due_us(load, request));
+	waiter_restore(mutex, request, (uint32_t)loader_number(load, "round", UINT32_MAX),
+		       get_due_us(load, request));
 	request->n_contested -= loader_flag(load, "contested");
 	if (loader_flag(load, "made_out"))
 		mutex->first_slot.requester = request;
@@ -453,7 +453,7 @@ static bool load_placeholder(struct table_loader *load)
 	saved.request.options.shared = loader_flag(load, "shared");
 	saved.request.state = loader_flag(load, "queued") ? REQUEST_WAITING : REQUEST_IDLE;
 	if (get_token(load, "string", token))
-		saved.lock = mutex_lock_of(load->mutex, token);
+		saved.lock = view_find_any_lock(load->mutex, token);
 	if (is_valid)
 		placeholder_restore(load->mutex, &saved, loader_number(load, "due_us", INT64_MAX));
 	free(saved.note);
@@ -539,9 +539,9 @@ static bool meet_configuration(struct table_loader *load)
 {
 	struct mutex *mutex = load->mutex;
 
-	if (!mutex_makes_sense(mutex))
+	if (!state_makes_sense(mutex))
 		return loader_refuse(load, "state %s is inconsistent with the other fields",
-				     mutex_state_word(mutex_state(mutex)));
+				     view_state_word(view_state(mutex)));
 	if (load->next_key_set)
 		mutex->next_key_set = load->next_key_set;
 	load->next_key_set = NULL;
@@ -570,7 +570,7 @@ static bool load_request(struct table_loader *load)
 		return true;
 	case REQUEST_BREAK:
 		/* Do not repeat the BREAK, since it could remove a newer lock. */
-		request_init(mutex, request, REQUEST_BREAK);
+		waiter_init_request(mutex, request, REQUEST_BREAK);
 		request_answer_text(request, OUTCOME_UNAVAILABLE,
 				    "%s: no reply before the daemon was upgraded",
 				    mutex->key_set->store->name);

@@ -196,7 +196,7 @@ static unsigned write_mutex(struct tracker *tracker, struct mutex *mutex)
 	table_save_mutex(&tracker->save, mutex);
 	mutex->presave_no = presave_add(tracker->presave, BACKLOG_MUTEX, mutex->name, at);
 	tracker->notes[mutex->presave_no].mutex = mutex;
-	for (const struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
+	for (const struct lock *lock = NULL; (lock = view_next_any_lock(mutex, lock));)
 		link_lock(tracker, lock);
 	return 1 + mutex->n_locks / 2;
 }

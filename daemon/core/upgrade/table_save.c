@@ -186,7 +186,7 @@ static bool slot_is_quiet(const struct slot *slot, int64_t until_us)
 		return false;
 	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
 		if (lock->owner->gone || lock->owner->is_absent || lock->unreported || lock->nest ||
-		    lock_end_us(lock) <= until_us)
+		    view_lock_end_us(lock) <= until_us)
 			return false;
 	}
 	return true;
@@ -250,9 +250,9 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 	record_put_text(w, "name", mutex->name);
 	put_section(save, "section", mutex->section);
 	put_key_set(save, mutex->key_set);
-	record_put_text(w, "state", mutex_state_word(state));
+	record_put_text(w, "state", view_state_word(state));
 	if (slot->state != MUTEX_FREE && mutex->pending->wait.state != MUTEX_FREE)
-		record_put_text(w, "waiting", mutex_state_word(mutex->pending->wait.state));
+		record_put_text(w, "waiting", view_state_word(mutex->pending->wait.state));
 	save_slot(save, slot);
 	record_put_rows(w, mutex_rows, mutex);
 	if (mutex_has_pending(mutex))
@@ -317,7 +317,7 @@ static void save_children(struct table_saver *save, const struct mutex *mutex)
 {
 	const struct lock_request *request;
 
-	for (const struct lock *child = NULL; (child = mutex_child_after(mutex, child));) {
+	for (const struct lock *child = NULL; (child = view_next_child(mutex, child));) {
 		const struct nest *nest = child->parent->nest;
 
 		save_lock(save, child);
@@ -476,7 +476,7 @@ static void save_other_slots(struct table_saver *save, const struct mutex *mutex
 		if (slot == &mutex->first_slot || slot->state == MUTEX_FREE)
 			continue;
 		record_begin(save->w, "place");
-		record_put_text(save->w, "state", mutex_state_word(unsettled_state(slot)));
+		record_put_text(save->w, "state", view_state_word(unsettled_state(slot)));
 		save_slot(save, slot);
 		record_end(save->w);
 		save_locks(save, slot);

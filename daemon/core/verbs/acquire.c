@@ -506,7 +506,7 @@ void mutex_hear_free(struct mutex *mutex)
 void mutex_acquire_next(struct mutex *mutex)
 {
 	if (mutex->pending->wait.attempt || mutex->pending->wait.state != MUTEX_FREE ||
-	    mutex->n_used_slots >= mutex_slot_limit(mutex))
+	    mutex->n_used_slots >= view_slot_limit(mutex))
 		return;
 	if (!take_first_fits(mutex)) {
 		mutex_reset_wait(mutex);

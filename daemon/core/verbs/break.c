@@ -68,7 +68,7 @@ static void cleanup_broken(struct task *task)
 	struct claim claim = {0};
 
 	if (!task->op.leftover || !broken || strlen(broken) != TOKEN_LEN ||
-	    !task_is_at_current_keys(task) || mutex_find_slot(mutex, broken))
+	    !task_is_at_current_keys(task) || view_find_slot(mutex, broken))
 		return;
 	/* BREAK does not report the values of a shared lock: the holders' daemons remove them. */
 	if (store_kind(broken) == STORE_KIND_SHARED)
@@ -93,7 +93,7 @@ static bool is_about_slot(const struct task *task, const struct slot *slot)
 /* Did the BREAK remove a lock whose client still waits for the answer to its ACQUIRE? */
 static bool has_unreported_lock(const struct task *task)
 {
-	for (const struct lock *lock = NULL; (lock = mutex_lock_after(task->mutex, lock));)
+	for (const struct lock *lock = NULL; (lock = view_next_any_lock(task->mutex, lock));)
 		if (lock->unreported && is_about_slot(task, lock->slot))
 			return true;
 	return false;

@@ -72,7 +72,7 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 		lock_set_lease(lock, &lease);
 		lock->expiring_sent = false;
 		lock_rearm_timer(lock);
-		request->ttl_left_ms = lock_left_us(lock) / MS_US;
+		request->ttl_left_ms = view_lock_left_us(lock) / MS_US;
 		request_answer(request, OUTCOME_OK);
 		return;
 	}
@@ -93,9 +93,9 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 
 void lock_extend(struct mutex *mutex, struct lock_request *request)
 {
-	struct lock *lock = mutex_lock_of(mutex, request->token);
+	struct lock *lock = view_find_any_lock(mutex, request->token);
 
-	if (!lock || lock_is_reported_lost(lock) || lock->ended || lock_left_us(lock) == 0)
+	if (!lock || lock_is_reported_lost(lock) || lock->ended || view_lock_left_us(lock) == 0)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	else
 		extend_start(lock, request, requested_ttl_ms(lock, request));
@@ -104,7 +104,7 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 /* The lock that an EXTEND names; NULL: it has ended, even if the slot has a new lock by now. */
 static struct lock *lock_in(const struct slot *slot, const struct lock_request *request)
 {
-	struct lock *lock = mutex_lock_of(slot->mutex, request->token);
+	struct lock *lock = view_find_any_lock(slot->mutex, request->token);
 
 	return lock && lock->slot == slot && !lock->ended && !lock->is_forgotten ? lock : NULL;
 }
@@ -159,7 +159,7 @@ static void answer_extensions(struct task *task, struct slot *slot)
 				if (lease.end_us > lock->lease.end_us)
 					lock_set_lease(lock, &lease);
 			}
-			request->ttl_left_ms = lock_left_us(lock) / MS_US;
+			request->ttl_left_ms = view_lock_left_us(lock) / MS_US;
 			request_answer(request, OUTCOME_OK);
 		} else {
 			request_answer_text(request, OUTCOME_UNAVAILABLE, "%s",

@@ -22,7 +22,7 @@ void lock_give_up(struct lock *lock)
 
 static bool may_cut(const struct lock *lock, int64_t ttl_ms)
 {
-	const int64_t left_us = lock_left_us(lock);
+	const int64_t left_us = view_lock_left_us(lock);
 
 	if (lock->shutdown_sent || left_us == 0)
 		return false;
@@ -55,7 +55,7 @@ void lock_cut_lease(struct lock *lock)
 
 void mutex_expect_shutdown(struct mutex *mutex)
 {
-	for (struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));) {
+	for (struct lock *lock = NULL; (lock = view_next_any_lock(mutex, lock));) {
 		const struct claim *claim = &lock->slot->claim;
 		const int64_t ttl_ms = max_i64(SHUTDOWN_TTL_MS, nest_detached_ttl_ms(lock));
 
@@ -151,7 +151,7 @@ bool mutex_has_unconfirmed(const struct mutex *mutex)
 
 bool mutex_value_is_unconfirmed(const struct mutex *mutex, const char *value)
 {
-	const struct slot *slot = mutex_find_slot(mutex, value);
+	const struct slot *slot = view_find_slot(mutex, value);
 	const struct task *task;
 
 	if (slot)

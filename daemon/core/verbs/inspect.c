@@ -24,14 +24,14 @@ static bool slot_is_taken_here(const struct slot *slot)
 /* Answers the request without a command, if that is possible. */
 static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 {
-	const struct lock *lock = mutex_lock(mutex);
+	const struct lock *lock = view_first_lock(mutex);
 	const bool is_known_here = lock ? !request->lists_hosts : mutex_lingers_freely(mutex);
 
 	if (mutex_has_slots(mutex) || !is_known_here)
 		return false;
 	request->locked = lock != NULL;
 	request->is_shared = lock && lock->shared;
-	request->ttl_left_ms = mutex_lock_left_us(mutex) / MS_US;
+	request->ttl_left_ms = view_first_lock_left_us(mutex) / MS_US;
 	request_answer(request, OUTCOME_OK);
 	return true;
 }
@@ -133,8 +133,8 @@ static uint64_t slots_here(const struct task *task, bool (*matches)(const struct
 
 static bool is_held_here(const struct mutex *mutex, unsigned slot_no)
 {
-	for (const struct lock *lock = NULL; (lock = mutex_next_lock(mutex, lock));)
-		if (lock_slot_mask(lock) >> (slot_no - 1) & 1)
+	for (const struct lock *lock = NULL; (lock = view_next_lock(mutex, lock));)
+		if (view_lock_slot_mask(lock) >> (slot_no - 1) & 1)
 			return true;
 	return false;
 }
@@ -288,7 +288,7 @@ static void answer_failed_look(struct task *task)
 	for (request = TAILQ_FIRST(&task->requests); request; request = next) {
 		next = TAILQ_NEXT(request, entry);
 		if (request->kind != REQUEST_EXISTS || mutex_has_slots(task->mutex) ||
-		    !mutex_lock(task->mutex))
+		    !view_first_lock(task->mutex))
 			continue;
 		TAILQ_REMOVE(&task->requests, request, entry);
 		request->locked = true;

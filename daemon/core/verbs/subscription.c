@@ -87,7 +87,7 @@ void subscription_update(struct mutex *mutex)
 	if (subscription_is_needed(mutex)) {
 		subscription_start(mutex);
 		mutex->subscription->unwatch_us = CLOCK_NEVER;
-	} else if (mutex->leaving && mutex_state(mutex) == MUTEX_FREE) {
+	} else if (mutex->leaving && view_state(mutex) == MUTEX_FREE) {
 		subscription_stop(mutex);
 	} else if (mutex->subscription && mutex->subscription->unwatch_us == CLOCK_NEVER) {
 		mutex->subscription->unwatch_us =

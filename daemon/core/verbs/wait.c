@@ -19,8 +19,8 @@ static bool are_all_slots_held_here(const struct mutex *mutex)
 	const struct lock *lock = NULL;
 	unsigned n = 0;
 
-	while (n < n_slots && (lock = mutex_next_lock(mutex, lock)))
-		n += lock_n_slots(lock);
+	while (n < n_slots && (lock = view_next_lock(mutex, lock)))
+		n += view_lock_n_slots(lock);
 	return n >= n_slots;
 }
 

@@ -70,7 +70,7 @@ static bool is_locked_for(const struct mutex *mutex, const struct lock_request *
 
 	if (can_join_claim(mutex, request))
 		return false;
-	return mutex_is_full(mutex, request);
+	return view_is_full(mutex, request);
 }
 
 /*
@@ -148,15 +148,15 @@ static void enqueue(struct mutex *mutex, struct lock_request *request)
 		  request_due_us(request, request->arrived_us));
 }
 
-void mutex_restore_waiter(struct mutex *mutex, struct lock_request *request, uint32_t round,
-			  int64_t due_us)
+void waiter_restore(struct mutex *mutex, struct lock_request *request, uint32_t round,
+		    int64_t due_us)
 {
 	request->round = round;
 	order_restore(request);
 	timer_set(&mutex->table->timers, &request->timer, due_us);
 }
 
-void request_init(struct mutex *mutex, struct lock_request *request, enum request_kind kind)
+void waiter_init_request(struct mutex *mutex, struct lock_request *request, enum request_kind kind)
 {
 	assert(request->state == REQUEST_IDLE && request->done);
 	request->kind = kind;
@@ -196,18 +196,18 @@ static bool awaits_comparison(const struct mutex *mutex, const struct lock_reque
 /* Do clients of this daemon hold the mutex, so that a try fails without a command? */
 static bool is_taken_here(const struct mutex *mutex, const struct lock_request *request)
 {
-	const struct lock *lock = mutex_lock(mutex);
+	const struct lock *lock = view_first_lock(mutex);
 
 	if (!lock || awaits_comparison(mutex, request))
 		return false;
-	if (mutex_slot_limit(mutex) > 1)
-		return take_n_held(mutex) + request_n_slots(request) > mutex_slot_limit(mutex);
+	if (view_slot_limit(mutex) > 1)
+		return take_n_held(mutex) + request_n_slots(request) > view_slot_limit(mutex);
 	if (!lock->shared || !request->options.shared)
 		return !slot_may_be_free(lock->slot);
 	return lock->slot->writer_elsewhere || !TAILQ_EMPTY(&mutex->pending->queue.writers);
 }
 
-void mutex_refuse_hopeless_tries(struct mutex *mutex)
+void waiter_refuse_hopeless_tries(struct mutex *mutex)
 {
 	struct lock_request *request;
 
@@ -218,7 +218,7 @@ void mutex_refuse_hopeless_tries(struct mutex *mutex)
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
 }
 
-void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
+void waiter_add(struct mutex *mutex, struct lock_request *request)
 {
 	/* A request with keep= needs a place in the queue, so it waits for a moment at least. */
 	if (request->options.keep_ms && request_is_try(request))

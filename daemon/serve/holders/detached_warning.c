@@ -22,7 +22,7 @@ static void warn_waiter(struct session *waiter, const struct lock *job)
 		"if that job needs this process to finish, use the option 'nested'",
 		job->note ? job->note : "redmutex run", (int)job->credentials.pid);
 
-	log_info("%s: %s: %s", mutex_name(job->mutex), peer_text(&waiter->peer, who), text);
+	log_info("%s: %s: %s", view_name(job->mutex), peer_text(&waiter->peer, who), text);
 	session_warn(waiter, job->mutex, text);
 	free(text);
 }
@@ -52,7 +52,7 @@ static void on_due(evutil_socket_t, short, void *arg)
 	server_tick(session->server);
 	if (!call->open || call->request.state != REQUEST_WAITING || session->state != SESSION_LIVE)
 		return;
-	job = mutex_lock_of(call->mutex, call->job_token);
+	job = view_find_any_lock(call->mutex, call->job_token);
 	if (!job)
 		return;
 	warn_waiter(session, job);

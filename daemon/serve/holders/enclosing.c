@@ -14,9 +14,9 @@
 /* The next lock of the mutex, children last; NULL: none. @after: NULL: the first */
 static struct lock *next_lock(const struct mutex *mutex, const struct lock *after)
 {
-	struct lock *lock = after && after->parent ? NULL : mutex_lock_after(mutex, after);
+	struct lock *lock = after && after->parent ? NULL : view_next_any_lock(mutex, after);
 
-	return lock ? lock : mutex_child_after(mutex, after && after->parent ? after : NULL);
+	return lock ? lock : view_next_child(mutex, after && after->parent ? after : NULL);
 }
 
 static void add(struct enclosing_locks *enclosing, struct lock *lock, bool awaits_client)
@@ -32,7 +32,7 @@ static void add_named(struct enclosing_locks *enclosing, const struct mutex *mut
 
 	for (size_t at = 0; at < tokens.len; at += TOKEN_LEN + 1) {
 		memcpy(token, tokens.at + at, TOKEN_LEN);
-		add(enclosing, mutex_lock_of(mutex, token), true);
+		add(enclosing, view_find_any_lock(mutex, token), true);
 	}
 }
 
@@ -110,7 +110,7 @@ static bool may_succeed(const struct lock_request *request, const struct enclosi
 		/* A shared request waits only for a writer, which may give up. */
 		if (lock->shared && request->options.shared)
 			return true;
-		if (!lock->renew && lock_left_us(lock) < request->wait_us)
+		if (!lock->renew && view_lock_left_us(lock) < request->wait_us)
 			return true;
 		if (!lock->ended && !lineage_is_awaited(lineage, lock))
 			return true;
@@ -128,12 +128,12 @@ const struct lock *enclosing_locks_find(struct call *call, const struct request 
 	struct lineage lineage;
 
 	/* Most requests need no look at /proc: the mutex is free, or no job holds it. */
-	if (mutex_n_locks(mutex) == 0 || (request->wait_ms == 0 && policy != NEST_ALWAYS))
+	if (view_n_locks(mutex) == 0 || (request->wait_ms == 0 && policy != NEST_ALWAYS))
 		return NULL;
 	enclosing->policy = policy;
 	enclosing->n = 0;
 	add_named(enclosing, mutex, request->parents);
-	if (enclosing->n == 0 && !mutex_has_jobs(mutex) && policy != NEST_ALWAYS)
+	if (enclosing->n == 0 && !view_has_jobs(mutex) && policy != NEST_ALWAYS)
 		return NULL;
 	lineage_read(&lineage, session->peer.pid);
 	add_inherited(enclosing, mutex, &lineage);
@@ -154,7 +154,7 @@ bool session_has_holding_ancestor(const struct session *session, const struct mu
 {
 	struct lineage lineage;
 
-	if (mutex_n_locks(mutex) == 0)
+	if (view_n_locks(mutex) == 0)
 		return false;
 	lineage_read(&lineage, session->peer.pid);
 	for (const struct lock *lock = NULL; (lock = next_lock(mutex, lock));)
@@ -184,7 +184,7 @@ static bool comes_from_holder(const struct call *call, const struct request *req
 	const bool has_same_owner =
 		lock->owner == call->request.owner || lock->owner == &call->session->holder;
 	const bool is_repeat = lock->request_id && lock->request_id == request->options.id;
-	const bool holds_for_family = lock->job || lock_is_for_other_process(lock);
+	const bool holds_for_family = lock->job || view_lock_is_for_other_process(lock);
 	struct lineage lineage;
 
 	if (is_repeat || names_parent(request, lock) || reclaims(call, request, lock))
@@ -200,11 +200,11 @@ static bool comes_from_holder(const struct call *call, const struct request *req
 
 void enclosing_end_forgotten(const struct call *call, const struct request *request)
 {
-	struct lock *lock = mutex_lock_after(call->mutex, NULL), *next;
+	struct lock *lock = view_next_any_lock(call->mutex, NULL), *next;
 
 	/* Readers that have joined since the loss come last. */
 	for (; lock && lock->is_forgotten; lock = next) {
-		next = mutex_lock_after(call->mutex, lock);
+		next = view_next_any_lock(call->mutex, lock);
 		if (comes_from_holder(call, request, lock))
 			lock_give_up(lock);
 	}

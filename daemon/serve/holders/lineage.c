@@ -33,7 +33,7 @@ bool process_holds(const struct process *process, const struct lock *lock)
 	const struct credentials *client = &lock->credentials;
 
 	/* A connection can outlive the process that opened it, whose pid is then reused. */
-	if (process->pid != lock_holder_pid(lock) || born_us > lock->granted_us)
+	if (process->pid != view_lock_holder_pid(lock) || born_us > lock->granted_us)
 		return false;
 	/* Anybody can bind a lock to the pidfd of any process, such as init. */
 	return process->pid == client->pid || user_may_name_process(client->uid, process->pid);
@@ -53,7 +53,8 @@ bool lineage_holds(const struct lineage *lineage, const struct lock *lock)
 	const int at = find_holder(lineage, lock);
 
 	/* The threads of a process exclude each other. */
-	return at > 0 || (at == 0 && (lock->job || lock->credentials.pid != lock_holder_pid(lock)));
+	return at > 0 ||
+	       (at == 0 && (lock->job || lock->credentials.pid != view_lock_holder_pid(lock)));
 }
 
 /* ------------------------------------------------------------------ detached processes */
@@ -178,11 +179,11 @@ bool lineage_is_outside_job(const struct lineage *lineage, const struct server *
 		is_outside =
 			guard_at > 0 && descends_from_detached(lineage, guard_at, server, lock);
 	else
-		is_outside = process_read(lock_holder_pid(lock), &guard) &&
+		is_outside = process_read(view_lock_holder_pid(lock), &guard) &&
 			     process_holds(&guard, lock) && predates(lineage, &guard);
 	/* A container has a session of its own, although the job may be waiting for it. */
-	return is_outside && shares_pid_namespace(lineage->processes[0].pid, lock_holder_pid(lock),
-						  guard_at >= 0);
+	return is_outside && shares_pid_namespace(lineage->processes[0].pid,
+						  view_lock_holder_pid(lock), guard_at >= 0);
 }
 
 /* ------------------------------------------------------------------ awaited processes */

@@ -21,7 +21,7 @@ struct lineage {
 
 void lineage_read(struct lineage *lineage, pid_t pid);
 
-/* True if the process is lock_holder_pid(), and not a later one with the same pid. */
+/* True if the process is view_lock_holder_pid(), and not a later one with the same pid. */
 bool process_holds(const struct process *process, const struct lock *lock);
 
 /* True if an ancestor holds the lock, or the process itself holds it as a job. */

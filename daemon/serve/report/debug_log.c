@@ -243,7 +243,7 @@ static void put_answered_request(struct debug_line *line, struct session *sessio
 	} else if (call) {
 		reply_word(&line->w, verb_word(call->verb));
 		if (call->mutex)
-			put_name(line, span_of(mutex_name(call->mutex)));
+			put_name(line, span_of(view_name(call->mutex)));
 		else
 			put_encoded_name(line, span_of(call->query_name));
 	} else {
@@ -365,8 +365,8 @@ void debug_log_state(const struct mutex *mutex, enum mutex_state from, enum mute
 {
 	char name[SECRETS_MASKED_SIZE(PROTO_NAME_MAX)], encoded[3 * sizeof(name)];
 
-	mask_name(span_of(mutex_name(mutex)), name, sizeof(name));
+	mask_name(span_of(view_name(mutex)), name, sizeof(name));
 	percent_encode(name, strlen(name), encoded, sizeof(encoded));
 	log_write(LOG_LEVEL_DEBUG, &(struct log_about){.mutex = name}, "%s: %s -> %s", encoded,
-		  mutex_state_word(from), mutex_state_word(to));
+		  view_state_word(from), view_state_word(to));
 }

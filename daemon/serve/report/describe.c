@@ -29,19 +29,19 @@ enum { QUEUE_ITEMS_MAX = 200 }; /* the most waiters that one reply to QUEUE list
 
 bool describe_in_use(const struct mutex *mutex)
 {
-	return !mutex_section(mutex)->family || mutex_state(mutex) != MUTEX_FREE ||
-	       mutex_n_waiters(mutex) > 0 || mutex_is_cooling_down(mutex) ||
+	return !view_section(mutex)->family || view_state(mutex) != MUTEX_FREE ||
+	       view_n_waiters(mutex) > 0 || view_is_cooling_down(mutex) ||
 	       cleanup_has_cooldown(mutex);
 }
 
 static void write_head(struct reply_writer *w, const char *locked, const char *holder,
 		       const struct mutex *mutex)
 {
-	const char *refuses = store_refusal(mutex_section(mutex)->store, mutex_key(mutex));
+	const char *refuses = store_refusal(view_section(mutex)->store, view_key(mutex));
 
 	reply_member(w, MEMBER_LOCKED, locked);
 	reply_member(w, MEMBER_HOLDER, holder);
-	reply_member_number(w, MEMBER_WAITERS, mutex_n_waiters(mutex));
+	reply_member_number(w, MEMBER_WAITERS, view_n_waiters(mutex));
 	if (refuses)
 		reply_member(w, MEMBER_STORE, refuses);
 }
@@ -55,11 +55,11 @@ static void write_failure(struct reply_writer *w, const char *reason)
 
 void describe_store(struct reply_writer *w, const struct mutex *mutex)
 {
-	const struct store *store = mutex_store(mutex);
+	const struct store *store = view_store(mutex);
 
 	reply_member(w, MEMBER_URL, store->name);
 	if (!store->in_process)
-		reply_member(w, MEMBER_KEY, mutex_key(mutex)->key);
+		reply_member(w, MEMBER_KEY, view_key(mutex)->key);
 }
 
 /* True if enough slots are free for the waiter, but not for the first one in its queue. */
@@ -172,15 +172,15 @@ static void write_client(struct reply_writer *w, const struct credentials *crede
 
 void describe_slot_list(struct reply_writer *w, const struct lock *lock)
 {
-	if (lock_n_slots(lock) > 1)
-		reply_member_slots(w, MEMBER_SLOT_LIST, lock_slot_mask(lock));
+	if (view_lock_n_slots(lock) > 1)
+		reply_member_slots(w, MEMBER_SLOT_LIST, view_lock_slot_mask(lock));
 }
 
 /* Writes take= and slot_list= of a lock that holds several slots. */
 static void write_take(struct reply_writer *w, const struct lock *lock)
 {
-	if (lock_n_slots(lock) > 1)
-		reply_member_number(w, MEMBER_TAKE, lock_n_slots(lock));
+	if (view_lock_n_slots(lock) > 1)
+		reply_member_number(w, MEMBER_TAKE, view_lock_n_slots(lock));
 	describe_slot_list(w, lock);
 }
 
@@ -201,7 +201,7 @@ static void write_kept(struct session *session, struct reply_writer *w,
 
 static void write_lease(struct reply_writer *w, const struct lock *lock)
 {
-	reply_member_number(w, MEMBER_TTL, lock_left_us(lock) / MS_US);
+	reply_member_number(w, MEMBER_TTL, view_lock_left_us(lock) / MS_US);
 	if (lock->fence)
 		reply_member_number(w, MEMBER_FENCE, lock->fence);
 }
@@ -229,11 +229,11 @@ static void write_lock(const struct server *server, struct reply_writer *w, cons
 /* Describes the holder of a mutex or of a slot. If a parent has ended, that is its child. */
 static void write_holder(struct session *session, struct reply_writer *w, const struct lock *lock)
 {
-	const unsigned n_children = lock_n_children(lock);
+	const unsigned n_children = view_lock_n_children(lock);
 
 	if (n_children > 0)
 		reply_member_number(w, MEMBER_CHILDREN, n_children);
-	lock = lock_outermost_holder(lock);
+	lock = view_lock_outermost_holder(lock);
 	write_lock(session->server, w, lock, true);
 	if (lock->placeholder)
 		write_kept(session, w, lock->placeholder, lock->placeholder->timer.due_us);
@@ -249,20 +249,20 @@ void describe_lock(struct server *server, struct reply_writer *w, const struct l
 	if (lock->shared)
 		reply_member(w, MEMBER_MODE, "shared");
 	if (lock->parent)
-		reply_member_number(w, MEMBER_DEPTH, lock_depth(lock));
+		reply_member_number(w, MEMBER_DEPTH, view_lock_depth(lock));
 	/* Clients ask this often, so the store is named only when it matters. */
-	if (mutex_failure(lock->mutex)) {
-		write_failure(w, mutex_failure(lock->mutex));
+	if (view_failure(lock->mutex)) {
+		write_failure(w, view_failure(lock->mutex));
 		describe_store(w, lock->mutex);
 	}
 }
 
 unsigned describe_slot_of(const struct lock *lock)
 {
-	const bool has_only_first = lock_slot_mask(lock) == 1;
+	const bool has_only_first = view_lock_slot_mask(lock) == 1;
 
-	return has_only_first && mutex_section(lock->mutex)->settings.n_slots <= 1 ? 0
-										   : lock->slot_no;
+	return has_only_first && view_section(lock->mutex)->settings.n_slots <= 1 ? 0
+										  : lock->slot_no;
 }
 
 /*
@@ -272,17 +272,17 @@ unsigned describe_slot_of(const struct lock *lock)
  */
 static bool has_slots(const struct mutex *mutex)
 {
-	const struct lock *lock = mutex_lock(mutex);
+	const struct lock *lock = view_first_lock(mutex);
 
 	while (lock && lock->slot_no && !describe_slot_of(lock))
-		lock = mutex_next_lock(mutex, lock);
-	return (mutex_section(mutex)->settings.n_slots > 1 && mutex_n_keys(mutex) > 1) ||
+		lock = view_next_lock(mutex, lock);
+	return (view_section(mutex)->settings.n_slots > 1 && view_n_keys(mutex) > 1) ||
 	       (lock && lock->slot_no);
 }
 
 const struct lock *describe_local(const struct mutex *mutex)
 {
-	return has_slots(mutex) ? NULL : mutex_lock(mutex);
+	return has_slots(mutex) ? NULL : view_first_lock(mutex);
 }
 
 static void write_here(struct session *session, struct reply_writer *w, const struct lock *lock)
@@ -291,7 +291,7 @@ static void write_here(struct session *session, struct reply_writer *w, const st
 	write_holder(session, w, lock);
 	if (lock->shared) {
 		reply_member(w, MEMBER_MODE, "shared");
-		reply_member_number(w, MEMBER_HOLDERS, mutex_n_locks(lock->mutex));
+		reply_member_number(w, MEMBER_HOLDERS, view_n_locks(lock->mutex));
 	}
 }
 
@@ -299,12 +299,12 @@ void describe_here(struct session *session, struct reply_writer *w, const struct
 {
 	write_here(session, w, lock);
 	write_position(session, w, lock->mutex, NULL);
-	write_failure(w, mutex_failure(lock->mutex));
+	write_failure(w, view_failure(lock->mutex));
 }
 
 bool describe_has_hosts(const struct mutex *mutex)
 {
-	return mutex_section(mutex)->settings.announce && mutex_store(mutex)->has_queue;
+	return view_section(mutex)->settings.announce && view_store(mutex)->has_queue;
 }
 
 /* False if an announced member should be a number in a certain range, and is not. */
@@ -357,10 +357,10 @@ static void write_announced(struct reply_writer *w, struct span line)
 
 static const struct lock *lock_of_slot(const struct mutex *mutex, unsigned slot)
 {
-	const struct lock *lock = mutex_lock(mutex);
+	const struct lock *lock = view_first_lock(mutex);
 
-	while (lock && !(lock_slot_mask(lock) >> (slot - 1) & 1))
-		lock = mutex_next_lock(mutex, lock);
+	while (lock && !(view_lock_slot_mask(lock) >> (slot - 1) & 1))
+		lock = view_next_lock(mutex, lock);
 	return lock;
 }
 
@@ -373,7 +373,7 @@ static const char *slots_holder(const struct mutex *mutex, const struct lock_req
 	const char *holder = "none";
 
 	if (request->outcome != OUTCOME_OK)
-		return mutex_lock(mutex) ? "here" : holder;
+		return view_first_lock(mutex) ? "here" : holder;
 	for (unsigned i = 0; i < request->n_slot_infos; i++) {
 		if (lock_of_slot(mutex, request->slots[i].slot_no))
 			return "here";
@@ -387,7 +387,7 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 		     const struct lock_request *request)
 {
 	const struct lock *lock = describe_local(mutex);
-	const unsigned n_slots = mutex_section(mutex)->settings.n_slots;
+	const unsigned n_slots = view_section(mutex)->settings.n_slots;
 	const bool is_known =
 		request->outcome == OUTCOME_OK || request->outcome == OUTCOME_ALREADY_LOCKED;
 	const char *locked = !is_known ? "unknown" : request->locked ? "true" : "false";
@@ -415,7 +415,7 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 			reply_member(w, MEMBER_MODE, "shared");
 	}
 	write_position(session, w, mutex, request->found);
-	write_failure(w, request->text[0] ? request->text : mutex_failure(mutex));
+	write_failure(w, request->text[0] ? request->text : view_failure(mutex));
 }
 
 /* ------------------------------------------------------------------ slots */
@@ -424,7 +424,7 @@ static void slot_begin(struct session *session, struct reply_writer *w, struct s
 		       const struct mutex *mutex, unsigned slot, const char *holder)
 {
 	session_line_begin(session, w, tag, "ITEM");
-	reply_name(w, span_of(mutex_name(mutex)));
+	reply_name(w, span_of(view_name(mutex)));
 	reply_member_number(w, MEMBER_SLOT, slot);
 	reply_member(w, MEMBER_LOCKED, "true");
 	reply_member(w, MEMBER_HOLDER, holder);
@@ -472,7 +472,7 @@ void describe_slots(struct session *session, struct span tag, const struct mutex
 		return;
 	}
 	/* The store has not answered, so only slots that are held here are known. */
-	for (lock = mutex_lock(mutex); lock; lock = mutex_next_lock(mutex, lock))
+	for (lock = view_first_lock(mutex); lock; lock = view_next_lock(mutex, lock))
 		write_slot_here(session, tag, lock, lock->slot_no);
 }
 
@@ -519,7 +519,7 @@ static void write_waiters_elsewhere(struct session *session, struct span tag,
 
 		for (int64_t i = 0; i < host.n_waiters && n < QUEUE_ITEMS_MAX; i++, n++) {
 			session_line_begin(session, &w, tag, "ITEM");
-			reply_name(&w, span_of(mutex_name(mutex)));
+			reply_name(&w, span_of(view_name(mutex)));
 			write_announced(&w, i == 0 ? host.announced : host_only);
 			reply_member_number(&w, MEMBER_WAITED, remote_host_waited_ms(&host, i));
 			session_line_end(session, &w);
@@ -530,13 +530,13 @@ static void write_waiters_elsewhere(struct session *session, struct span tag,
 void describe_queue(struct session *session, struct span tag, const struct mutex *mutex,
 		    unsigned first, const char *hosts)
 {
-	const unsigned n_waiters = mutex_n_waiters(mutex);
+	const unsigned n_waiters = view_n_waiters(mutex);
 	struct reply_writer w;
 	unsigned n = 0;
 
 	for (; first + n <= n_waiters && n < QUEUE_ITEMS_MAX; n++) {
 		session_line_begin(session, &w, tag, "ITEM");
-		reply_name(&w, span_of(mutex_name(mutex)));
+		reply_name(&w, span_of(view_name(mutex)));
 		reply_member_number(&w, MEMBER_PLACE, first + n);
 		describe_waiter(session, &w, order_at_number(mutex, first + n));
 		session_line_end(session, &w);

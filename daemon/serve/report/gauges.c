@@ -59,18 +59,18 @@ static void note_age(struct section_gauges *section, const struct lock *lock)
 static void count_locks(struct gauges *gauges, struct section_gauges *section,
 			const struct mutex *mutex)
 {
-	const struct lock *lock = mutex_lock(mutex);
+	const struct lock *lock = view_first_lock(mutex);
 
 	/* Shared locks may be thousands, so skip the loop below. The first lock is the oldest. */
 	if (lock && lock->shared) {
-		gauges->held += mutex_n_locks(mutex);
-		gauges->shared_holders += mutex_n_locks(mutex);
+		gauges->held += view_n_locks(mutex);
+		gauges->shared_holders += view_n_locks(mutex);
 		note_age(section, lock);
 		return;
 	}
-	for (; lock; lock = mutex_next_lock(mutex, lock)) {
+	for (; lock; lock = view_next_lock(mutex, lock)) {
 		gauges->held++;
-		gauges->slots_taken += lock->slot_no > 0 ? lock_n_slots(lock) : 0;
+		gauges->slots_taken += lock->slot_no > 0 ? view_lock_n_slots(lock) : 0;
 		note_age(section, lock);
 	}
 }
@@ -81,7 +81,7 @@ void gauges_count_kept(struct gauges *gauges, const struct mutex *mutex)
 
 	for (unsigned i = 0; (placeholder = placeholder_at(&mutex->pending->queue, i)); i++) {
 		gauges->kept_waiters += !placeholder->lock;
-		gauges->kept_locks += placeholder->lock && lock_left_us(placeholder->lock) > 0;
+		gauges->kept_locks += placeholder->lock && view_lock_left_us(placeholder->lock) > 0;
 	}
 }
 
@@ -92,16 +92,16 @@ static int64_t awaited_since_us(const struct mutex *mutex)
 
 	TAILQ_FOREACH (request, &mutex->pending->queue.members, entry)
 		if (request->options.period == 0)
-			return mutex_waiting_since_us(mutex);
-	return mutex_wait_failure(mutex) ? mutex_waiting_since_us(mutex) : CLOCK_NEVER;
+			return view_waiting_since_us(mutex);
+	return view_wait_failure(mutex) ? view_waiting_since_us(mutex) : CLOCK_NEVER;
 }
 
 static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 {
-	struct section_access *access = mutex_section(mutex)->access;
+	struct section_access *access = view_section(mutex)->access;
 	struct section_gauges *section = &access->next_gauges;
-	const unsigned n_slots = mutex_section(mutex)->settings.n_slots;
-	const unsigned n_waiters = mutex_n_waiters(mutex);
+	const unsigned n_slots = view_section(mutex)->settings.n_slots;
+	const unsigned n_waiters = view_n_waiters(mutex);
 
 	gauges->mutexes++;
 	gauges->slots += n_slots > 1 ? n_slots : 0;

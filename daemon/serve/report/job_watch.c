@@ -238,7 +238,7 @@ static bool is_watched(const struct server *server, const struct lock *lock)
 {
 	if (lock->parent)
 		return false;
-	return !mutex_section(lock->mutex)->family || find(server, mutex_name(lock->mutex));
+	return !view_section(lock->mutex)->family || find(server, view_name(lock->mutex));
 }
 
 void job_watch_granted(struct server *server, const struct lock *lock)
@@ -247,7 +247,7 @@ void job_watch_granted(struct server *server, const struct lock *lock)
 
 	if (!is_watched(server, lock))
 		return;
-	job = state_of(server, mutex_name(lock->mutex), lock->credentials.uid);
+	job = state_of(server, view_name(lock->mutex), lock->credentials.uid);
 	if (job.end_ms == 0)
 		job.record = (struct job_record){0}; /* it is no longer forgotten */
 	if (job.end_ms != 0 && lock->period != 0)
@@ -316,7 +316,7 @@ void job_watch_skipped(struct server *server, const struct call *call)
 
 	if (request->options.period == 0)
 		return;
-	note_done(server, mutex_name(call->mutex), asked_ms, asked_ms + request->options.once_ms);
+	note_done(server, view_name(call->mutex), asked_ms, asked_ms + request->options.once_ms);
 	call->session->has_shared_lines = true;
 }
 
@@ -338,7 +338,7 @@ static int64_t running_since_ms(struct server *server, const char *name)
 	const struct lock *lock = NULL;
 	int64_t since_us = CLOCK_NEVER;
 
-	while (mutex && (lock = mutex_next_lock(mutex, lock))) {
+	while (mutex && (lock = view_next_lock(mutex, lock))) {
 		if (lock->job)
 			since_us = min_i64(since_us, lock->granted_us);
 		if (lock->job && lock->shared) /* there may be thousands, the oldest first */

@@ -171,7 +171,7 @@ static struct mutex *member_of(struct table *table, const struct section *family
 {
 	struct mutex *mutex = table_find(table, family->name, strlen(family->name));
 
-	return mutex && mutex_section(mutex)->store == family->store ? mutex : NULL;
+	return mutex && view_section(mutex)->store == family->store ? mutex : NULL;
 }
 
 static bool has_begun(const struct key_walk *walk, const struct store *store)

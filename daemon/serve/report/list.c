@@ -224,9 +224,9 @@ static void list_elsewhere(struct list *list, const char *name, enum key_kind ki
 	if (!list_wants(list, name) || (list->only_contended && kind != KEY_QUEUE))
 		return;
 	mutex = table_find(session->server->table, name, strlen(name));
-	if (!mutex || !server_allows(mutex_section(mutex), session))
+	if (!mutex || !server_allows(view_section(mutex), session))
 		return;
-	if (kind == KEY_LOCK && mutex_n_keys(mutex) == 1 && list_has_enough_cooldowns(list)) {
+	if (kind == KEY_LOCK && view_n_keys(mutex) == 1 && list_has_enough_cooldowns(list)) {
 		if (key_walk_note(list->walk, name, NAME_COUNTED) == NAME_NEW)
 			list_glance(list, mutex);
 		return;
@@ -278,7 +278,7 @@ static void list_fail(struct list *list, const struct lock_request *request)
 /* True if the LIST will scan the keys of the mutex. */
 static bool list_will_scan(const struct list *list, const struct mutex *mutex)
 {
-	const struct section *section = mutex_section(mutex);
+	const struct section *section = view_section(mutex);
 
 	return list->walk && !list_is_exact(list) && section->family && !section->store->in_process;
 }
@@ -286,8 +286,8 @@ static bool list_will_scan(const struct list *list, const struct mutex *mutex)
 /* True if the mutex is in use only because the daemon remembers its cooldown. */
 static bool is_remembered_cooldown(const struct mutex *mutex)
 {
-	return mutex_section(mutex)->family && mutex_n_keys(mutex) == 1 &&
-	       mutex_state(mutex) == MUTEX_FREE && mutex_n_waiters(mutex) == 0;
+	return view_section(mutex)->family && view_n_keys(mutex) == 1 &&
+	       view_state(mutex) == MUTEX_FREE && view_n_waiters(mutex) == 0;
 }
 
 static void list_mutex(struct list *list, struct mutex *mutex)
@@ -296,11 +296,11 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 	const struct lock *lock;
 	struct reply_writer w;
 
-	if (!list_wants(list, mutex_name(mutex)) || !server_allows(mutex_section(mutex), session))
+	if (!list_wants(list, view_name(mutex)) || !server_allows(view_section(mutex), session))
 		return;
 	if (!describe_in_use(mutex))
 		return;
-	if (list->only_contended && mutex_n_waiters(mutex) == 0) {
+	if (list->only_contended && view_n_waiters(mutex) == 0) {
 		if (!describe_has_hosts(mutex) || list_will_scan(list, mutex))
 			return;
 		if (!list->walk && list->n_quiet++ >= LIST_QUIET_MAX) {
@@ -314,13 +314,13 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 		return;
 	}
 	if (list->walk)
-		key_walk_note(list->walk, mutex_name(mutex), NAME_LISTED);
+		key_walk_note(list->walk, view_name(mutex), NAME_LISTED);
 	lock = describe_local(mutex);
 	if (!lock || ((list->walk || list->only_contended) && describe_has_hosts(mutex))) {
 		list_look(list, mutex, false);
 		return;
 	}
-	item_begin(list, &w, mutex_name(mutex));
+	item_begin(list, &w, view_name(mutex));
 	describe_here(session, &w, lock);
 	session_line_end(session, &w);
 }
@@ -337,8 +337,8 @@ static void list_slots_elsewhere(struct list *list)
 	if (list->walk || !list_is_exact(list))
 		return;
 	mutex = table_find(session->server->table, list->pattern, strlen(list->pattern));
-	if (!mutex || describe_in_use(mutex) || mutex_n_keys(mutex) <= 1 ||
-	    !server_allows(mutex_section(mutex), session))
+	if (!mutex || describe_in_use(mutex) || view_n_keys(mutex) <= 1 ||
+	    !server_allows(view_section(mutex), session))
 		return;
 	table_cursor_move(&list->cursor, NULL); /* no other mutex has this name */
 	list_look(list, mutex, true);
@@ -372,7 +372,8 @@ static bool has_found_cooldown(const struct look *look)
 {
 	const struct lock_request *info = &look->request;
 
-	if (info->outcome != OUTCOME_OK || mutex_n_keys(look->mutex) > 1 || mutex_lock(look->mutex))
+	if (info->outcome != OUTCOME_OK || view_n_keys(look->mutex) > 1 ||
+	    view_first_lock(look->mutex))
 		return false;
 	return info->locked && info->cooldown_ms >= 0;
 }
@@ -383,7 +384,7 @@ static void list_answer(struct list *list, const struct look *look)
 	const struct lock_request *info = &look->request;
 	struct session *session = list->call->session;
 	struct mutex *mutex = look->mutex;
-	const bool is_contended = mutex_n_waiters(mutex) > 0 ||
+	const bool is_contended = view_n_waiters(mutex) > 0 ||
 				  (info->found && elsewhere_count(span_of(info->found), 0) > 0);
 	const bool is_cooldown = has_found_cooldown(look);
 	struct reply_writer w;
@@ -394,7 +395,7 @@ static void list_answer(struct list *list, const struct look *look)
 		if (is_cooldown)
 			return;
 		/* Another key of the mutex may have got it listed meanwhile. */
-		if (key_walk_note(list->walk, mutex_name(mutex), NAME_LISTED) == NAME_LISTED)
+		if (key_walk_note(list->walk, view_name(mutex), NAME_LISTED) == NAME_LISTED)
 			return;
 		list->n_scanned--;
 	}
@@ -406,7 +407,7 @@ static void list_answer(struct list *list, const struct look *look)
 		list->n_quiet++;
 
 	slots_warning_send(list->call, mutex, info);
-	item_begin(list, &w, mutex_name(mutex));
+	item_begin(list, &w, view_name(mutex));
 	describe_answer(session, &w, mutex, info);
 	session_line_end(session, &w);
 	describe_slots(session, call_tag(list->call), mutex, info);
@@ -418,7 +419,7 @@ static void look_done(struct lock_request *request)
 	struct list *list = look->list;
 	struct session *session = list->call->session;
 	const bool replaces_scan =
-		list->walk && list_is_exact(list) && mutex_section(look->mutex)->family;
+		list->walk && list_is_exact(list) && view_section(look->mutex)->family;
 
 	LIST_REMOVE(look, entry);
 	list->n_looks--;
@@ -538,14 +539,14 @@ void list_save(struct call *call, struct record_writer *w)
 	record_put_number(w, "remembered", list->n_remembered);
 	record_put_number(w, "items", list->n_items);
 	record_put_number(w, "section", (int64_t)list->next_section);
-	record_put_text(w, "next", next ? mutex_name(next) : NULL);
+	record_put_text(w, "next", next ? view_name(next) : NULL);
 	record_end(w);
 	LIST_FOREACH (look, &list->looks, entry) {
 		if (look->request.scans || look->request.is_glance)
 			continue; /* the next program scans from the start */
 		record_begin(w, "look");
 		record_put_number(w, "call", (int64_t)call->save_id);
-		record_put_text(w, "mutex", mutex_name(look->mutex));
+		record_put_text(w, "mutex", view_name(look->mutex));
 		record_end(w);
 	}
 }

@@ -102,9 +102,9 @@ static bool settle(struct server *server, const struct history_entry *entry)
 
 	snprintf(name, sizeof(name), "%.*s", (int)entry->name.len, entry->name.at);
 	mutex = table_peek(server->table, name, strlen(name));
-	while (mutex && (lock = mutex_next_lock(mutex, lock)))
+	while (mutex && (lock = view_next_lock(mutex, lock)))
 		note_held(server->report.history, lock);
-	while (mutex && (lock = mutex_child_after(mutex, lock)))
+	while (mutex && (lock = view_next_child(mutex, lock)))
 		note_held(server->report.history, lock);
 	history_settle(server->report.history, lock_id, HISTORY_FINISHED);
 	return history_next(server->report.history, NULL)->id != last_id;

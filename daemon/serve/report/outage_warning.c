@@ -21,7 +21,7 @@ static const struct mutex *find_failing_mutex(const struct session *session)
 	if (session->n_waits == 0 || session->state != SESSION_LIVE)
 		return NULL;
 	TAILQ_FOREACH (call, &session->calls, entry) {
-		if (call->request.state == REQUEST_WAITING && mutex_wait_failure(call->mutex))
+		if (call->request.state == REQUEST_WAITING && view_wait_failure(call->mutex))
 			return call->mutex;
 	}
 	return NULL;
@@ -32,7 +32,7 @@ static void warn(struct session *session, const struct mutex *mutex, int64_t las
 	char text[REQUEST_TEXT_SIZE + 64];
 
 	snprintf(text, sizeof(text), "still waiting after %s of errors: %s",
-		 duration_format(lasted_us / SECOND_US * 1000).s, mutex_wait_failure(mutex));
+		 duration_format(lasted_us / SECOND_US * 1000).s, view_wait_failure(mutex));
 	session_warn(session, mutex, text);
 }
 

@@ -36,7 +36,7 @@ static unsigned rival_slots(const struct mutex *mutex, const struct lock_request
 	for (unsigned i = 0; i < request->n_slot_infos && n == 0; i++)
 		if (!request->slots[i].here)
 			n = announced_slots(mutex, request->slots[i].holder);
-	return n > 0 || mutex_lock(mutex) ? n : announced_slots(mutex, request->holder);
+	return n > 0 || view_first_lock(mutex) ? n : announced_slots(mutex, request->holder);
 }
 
 void slots_warning_send(const struct call *call, const struct mutex *mutex,
