@@ -154,13 +154,13 @@ void mirror_replied(struct task *task)
 
 		task_free(task);
 		if (wakes)
-			mutex_note_free(mutex);
+			acquire_note_free(mutex);
 	} else if (!slot) {
 		mirror_remove(task);
 	} else if (slot->n_locks > 0 && has_rival(&task->op, &slot->claim)) {
 		/* The claim stays on the old server for its lease, in which the holder can stop. */
 		slot->key_is_gone = false;
-		slot_lose(slot, LOST_REPLACED);
+		lock_end_by_loss(slot, LOST_REPLACED);
 		mirror_remove(task);
 	} else {
 		task_set_timer(task, mutex_now_us(mutex) + pause_us(task));

@@ -61,7 +61,7 @@ static void release_again(struct timer *timer)
 
 /* An older removal has reached the replicas, or the daemon has heard of their promotion. */
 constexpr int64_t DOUBTED_US = 3 * SECOND_US;
-/* table_confirm_releases() looks at no more removals than these. */
+/* release_again_confirm() looks at no more removals than these. */
 enum { DOUBTED_MAX = 256 };
 
 /* Do replicas confirm the mutex's locks at present? In a known outage, nobody waits for them. */
@@ -75,7 +75,7 @@ static bool has_sure_replicas(const struct mutex *mutex)
 
 static void confirm_release(struct mutex *mutex, const struct released *released)
 {
-	if (mutex_value_is_unconfirmed(mutex, released->value))
+	if (goodbye_is_unconfirmed(mutex, released->value))
 		return;
 	if (mutex->key_set->store->changed_us >= released->removed_us)
 		remove_again(mutex, released, false); /* release_again() may come too late */
@@ -83,7 +83,7 @@ static void confirm_release(struct mutex *mutex, const struct released *released
 		remove_again(mutex, released, true);
 }
 
-void table_confirm_releases(struct table *table, unconfirmed_fn *fn, void *arg)
+void release_again_confirm(struct table *table, unconfirmed_fn *fn, void *arg)
 {
 	struct released_list *list = &table->released;
 	const int64_t now_us = clock_now_us(table->env.clock), since_us = now_us - DOUBTED_US;
@@ -105,7 +105,7 @@ void table_confirm_releases(struct table *table, unconfirmed_fn *fn, void *arg)
 			continue;
 		if (i >= list->n_repeated)
 			confirm_release(mutex, released);
-		if (mutex_value_is_unconfirmed(mutex, released->value))
+		if (goodbye_is_unconfirmed(mutex, released->value))
 			fn(arg, mutex, released->value,
 			   min_i64(released->gone_us,
 				   now_us + mutex->section->settings.ttl_ms * MS_US));
@@ -121,7 +121,7 @@ static void plan_release_again(struct table *table)
 		  clock_now_us(table->env.clock) + AGAIN_AFTER_US);
 }
 
-void table_store_event(struct table *table, struct store *store, enum store_event event)
+void release_again_store_event(struct table *table, struct store *store, enum store_event event)
 {
 	if (event == STORE_EVENT_CHANGED) {
 		store->changed_us = clock_now_us(table->env.clock);

@@ -8,11 +8,11 @@
 struct table;
 
 /* Handles an event of a store. The store's listener has to pass each event on to this function. */
-void table_store_event(struct table *table, struct store *store, enum store_event event);
+void release_again_store_event(struct table *table, struct store *store, enum store_event event);
 /*
  * For a daemon that may end before it hears of a failover: repeats the latest removals, until the
  * replicas or a new master have them. Calls @fn for each value that is being removed again.
  */
-void table_confirm_releases(struct table *table, unconfirmed_fn *fn, void *arg);
+void release_again_confirm(struct table *table, unconfirmed_fn *fn, void *arg);
 
 #endif

@@ -10,7 +10,7 @@
 
 static void drain_due(struct timer *timer)
 {
-	table_end_drain(container_of(timer, struct table, drain.timer));
+	table_drain_end(container_of(timer, struct table, drain.timer));
 }
 
 /* Counts at once, so that the progress is exact before the walk has reached all mutexes. */
@@ -39,7 +39,7 @@ static void set_end(struct table *table, int64_t until_us)
 	timer_set(&table->timers, &drain->timer, until_us);
 }
 
-void table_restore_drain(struct table *table, int64_t until_us, bool is_waiting)
+void table_drain_restore(struct table *table, int64_t until_us, bool is_waiting)
 {
 	const int64_t now_us = clock_now_us(table->env.clock);
 
@@ -60,13 +60,13 @@ void table_drain(struct table *table, int64_t until_us)
 		table_report_drain(table);
 }
 
-void table_finish_drain(struct table *table)
+void table_drain_finish(struct table *table)
 {
 	table->drain.is_waiting = false;
 	table_report_drain(table);
 }
 
-void table_end_drain(struct table *table)
+void table_drain_end(struct table *table)
 {
 	if (!table->drain.until_us)
 		return;
@@ -89,7 +89,7 @@ bool table_drain_is_waiting(const struct table *table)
 
 struct drain_progress table_drain_progress(const struct table *table)
 {
-	const unsigned n_owned = drain_n_owned(table);
+	const unsigned n_owned = drain_locks_n_owned(table);
 	const int64_t now_us = clock_now_us(table->env.clock);
 	const bool is_recent = now_us < table->drain.quiet_us;
 	/* A stop sends the waiters away, but they return to the next daemon. */

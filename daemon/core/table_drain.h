@@ -21,11 +21,11 @@ struct table;
 /* Begins a drain that ends at until_us, or moves the end of the present drain. */
 void table_drain(struct table *table, int64_t until_us);
 /* Continues the drain of the previous process, unless it is over. Call it before loading locks. */
-void table_restore_drain(struct table *table, int64_t until_us, bool is_waiting);
+void table_drain_restore(struct table *table, int64_t until_us, bool is_waiting);
 /* Declares a waiting drain done. */
-void table_finish_drain(struct table *table);
+void table_drain_finish(struct table *table);
 /* Ends the drain, if there is one. The waiters continue in their order. */
-void table_end_drain(struct table *table);
+void table_drain_end(struct table *table);
 /* When the drain ends; 0: there is none. */
 int64_t table_drain_until_us(const struct table *table);
 bool table_drain_is_waiting(const struct table *table);

@@ -198,7 +198,7 @@ struct journal_entry {
 	uint64_t pid_namespace; /* HOLDER_PID; 0: as in the file's origin */
 	int64_t unseen_us;	/* see struct absent */
 	int64_t late_ttl_ms;	/* see claim.late_ttl_ms */
-	struct lock lock;	/* for table_adopt(), but without its owner */
+	struct lock lock;	/* for adopt_lock(), but without its owner */
 	char note[JOURNAL_NOTE_MAX + 1];
 	/* The token of the lock's parent; empty: none. No store has the value of a child's entry.
 	 */

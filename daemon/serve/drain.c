@@ -74,7 +74,7 @@ static void warn_waiters(struct server *server)
 	TAILQ_FOREACH (session, &server->sessions, entry)
 		TAILQ_FOREACH (call, &session->calls, entry)
 			if (call->verb == VERB_ACQUIRE && call->request.state == REQUEST_WAITING &&
-			    !call->request.parent && drain_phase_of(call->mutex) == DRAIN_DONE)
+			    !call->request.parent && park_phase_of(call->mutex) == DRAIN_DONE)
 				warn(call);
 }
 
@@ -85,12 +85,12 @@ void drain_admit(struct call *call)
 	struct drain_walk walk = {.table = table, .lineage = &lineage};
 	const struct lock *lock;
 
-	if (drain_phase_of(call->mutex) != DRAIN_DONE)
+	if (park_phase_of(call->mutex) != DRAIN_DONE)
 		return;
 	/* A request is judged only once, so that needs all locks of the previous process. */
 	table_take_over(table, SIZE_MAX);
 	table_recover_urgent(table, SIZE_MAX);
-	if (drain_n_owned(table) > 0)
+	if (drain_locks_n_owned(table) > 0)
 		drain_read_lineage(&lineage, call);
 	/* When a drain is done, only the job that has run it can have a lock in Redis. */
 	while (!call->request.is_exempt && (lock = drain_walk_next(&walk))) {
@@ -148,7 +148,7 @@ void drain_stop(struct session *session)
 
 	if (table_drain_until_us(server->table))
 		log_info("the drain was ended by %s", peer_text(&session->peer, who));
-	table_end_drain(server->table);
+	table_drain_end(server->table);
 	note_change(server);
 }
 
@@ -157,7 +157,7 @@ void drain_try_finish(struct server *server, unsigned n_enclosing)
 	server->drain.due_us = server_now_us(server) + CHECK_US;
 	if (!table_drain_can_finish(server->table, n_enclosing))
 		return;
-	table_finish_drain(server->table);
+	table_drain_finish(server->table);
 	note_change(server);
 	log_info("the drain is done: no new locks in Redis for %s", drain_left_text(server).s);
 	warn_waiters(server);

@@ -126,7 +126,7 @@ static bool is_awaited(const struct drain_reply *reply, const struct lock_reques
 {
 	const struct mutex *mutex = waiter->mutex;
 
-	if (drain_phase_of(mutex) == DRAIN_DONE && !waiter->parent)
+	if (park_phase_of(mutex) == DRAIN_DONE && !waiter->parent)
 		return park_awaits(waiter);
 	for (const struct lock *lock = NULL; (lock = view_next_lock(mutex, lock));)
 		if (lock->owner->kind != HOLDER_NOBODY && !blocker_of(reply, lock))

@@ -37,7 +37,7 @@ static void release_locks(struct session *session)
 	while ((lock = table_lock_of(session->server->table, &session->holder))) {
 		const struct mutex *mutex = lock->mutex;
 
-		lock_give_up(lock);
+		goodbye_give_up_lock(lock);
 		unconfirmed_track_mutex(session, mutex);
 	}
 }
@@ -48,7 +48,7 @@ static void cut_leases(struct session *session)
 
 	TAILQ_FOREACH (lock, &session->holder.owned, owned_entry) {
 		unconfirmed_track_lock(session, lock);
-		lock_cut_lease(lock);
+		goodbye_cut_lease(lock);
 	}
 }
 

@@ -127,7 +127,7 @@ void session_resume_lock(struct session *session, struct span tag, struct lock *
 	} else if (lock && !is_own) {
 		session_error(session, tag, PROTO_E_UNLOCK_FAIL,
 			      "the lock was taken as another user, for example before setuid(2)");
-	} else if (!lock || !lock_resume(lock, &session->holder, &credentials)) {
+	} else if (!lock || !resume_lock(lock, &session->holder, &credentials)) {
 		session_error(session, tag, PROTO_E_UNLOCK_FAIL, NULL);
 	} else {
 		session_line_begin(session, &w, tag, "OK");
@@ -145,7 +145,7 @@ void sessions_part(struct server *server)
 		/* The client must receive each grant and each loss that has been reported. */
 		if (session->out.len > 0 && session->writable)
 			session_write(session);
-		if (table_part(server->table, &session->holder, session->peer.uid))
+		if (resume_part(server->table, &session->holder, session->peer.uid))
 			session_kill(session);
 	}
 }

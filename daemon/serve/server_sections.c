@@ -50,7 +50,7 @@ static void store_event(struct store_listener *listener, struct store *store,
 {
 	struct server_store *mine = container_of(listener, struct server_store, listener);
 
-	table_store_event(mine->server->table, store, event);
+	release_again_store_event(mine->server->table, store, event);
 	shared_history_flush(mine->server->report.shared_history);
 }
 

@@ -57,7 +57,7 @@ static int announce(struct session *session, int filler_fd)
 			session->account->charged[ACCOUNT_CLIENTS], server->env.entropy, &proof);
 	if (fd < 0)
 		return fd;
-	table_announce_stop(server->table, &session->holder, proof);
+	resume_announce_stop(server->table, &session->holder, proof);
 	error = send_notices(session, filler_fd, fd);
 	close(fd);
 	return error;
@@ -80,7 +80,7 @@ static bool needs_notice(struct session *session)
 	if (session->holder.gone || session->holder.resumes_by_token)
 		return false;
 	return table_lock_of(table, &session->holder) &&
-	       !table_can_part(table, &session->holder, session->peer.uid);
+	       !resume_can_part(table, &session->holder, session->peer.uid);
 }
 
 void sessions_announce_stop(struct server *server)
@@ -118,7 +118,7 @@ void sessions_leave_locks(struct server *server)
 
 		if (!lock || session->holder.gone)
 			continue;
-		table_orphan_aware(server->table, &session->holder);
+		resume_orphan_aware(server->table, &session->holder);
 		if (server->env.journal && n_holders++ < CLIENTS_LOGGED)
 			session_log_lock(session, lock, LOG_LEVEL_INFO,
 					 "keeps its locks, since it has not released them");

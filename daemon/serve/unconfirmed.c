@@ -30,7 +30,7 @@ static void note(void *arg, const struct mutex *mutex, const char *value, int64_
 void unconfirmed_track_mutex(struct session *session, const struct mutex *mutex)
 {
 	if (session->server->env.is_for_url)
-		mutex_list_unconfirmed(mutex, note, &session->goodbye);
+		goodbye_list_unconfirmed(mutex, note, &session->goodbye);
 }
 
 void unconfirmed_track_answer(const struct call *call)
@@ -40,7 +40,7 @@ void unconfirmed_track_answer(const struct call *call)
 	/* Even after a successful release, a lost ACQUIRE may store the value again. */
 	if (call->request.outcome != OUTCOME_OK ||
 	    (call->verb == VERB_RELEASE &&
-	     mutex_value_is_unconfirmed(call->mutex, call->request.token)))
+	     goodbye_is_unconfirmed(call->mutex, call->request.token)))
 		unconfirmed_track_mutex(call->session, call->mutex);
 }
 
@@ -48,12 +48,12 @@ void unconfirmed_track_lock(struct session *session, const struct lock *lock)
 {
 	if (session->server->env.is_for_url)
 		note(&session->goodbye, lock->mutex, view_lock_claim(lock)->value,
-		     lock_stays_until_us(lock));
+		     goodbye_stays_until_us(lock));
 }
 
 void unconfirmed_repeat_releases(struct session *session)
 {
-	table_confirm_releases(session->server->table, note, &session->goodbye);
+	release_again_confirm(session->server->table, note, &session->goodbye);
 }
 
 static bool applies(struct server *server, const struct unconfirmed_value *entry)
@@ -61,7 +61,7 @@ static bool applies(struct server *server, const struct unconfirmed_value *entry
 	const struct mutex *mutex = table_peek(server->table, entry->name, strlen(entry->name));
 
 	return mutex && server_now_us(server) < entry->until_us &&
-	       mutex_value_is_unconfirmed(mutex, entry->value);
+	       goodbye_is_unconfirmed(mutex, entry->value);
 }
 
 static void forget(struct session *session, struct unconfirmed_value *entry)

@@ -77,7 +77,7 @@ static bool has_unconfirmed(struct server *server)
 
 	table_cursor_open(server->table, &cursor);
 	while (!has_any && (mutex = table_cursor_next(&cursor)))
-		has_any = mutex_has_unconfirmed(mutex);
+		has_any = goodbye_has_unconfirmed(mutex);
 	table_cursor_close(&cursor);
 	return has_any;
 }

@@ -329,8 +329,8 @@ static void hand_acquirer(struct lock *lock, struct holder *acquirer)
 {
 	struct holder *owner = lock->owner;
 
-	lock_untie(lock);
-	lock_tie(lock, owner, acquirer);
+	holder_untie_lock(lock);
+	holder_tie_lock(lock, owner, acquirer);
 }
 
 START_TEST(a_quiet_lock_is_not_touched_at_the_switch)

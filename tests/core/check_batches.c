@@ -189,7 +189,7 @@ START_TEST(returning_store_gets_its_commands_in_batches)
 	unsigned n;
 
 	hold_many(HOLDER_CONNECTION);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	do {
 		n = world_n_open();
 		ck_assert_uint_le(n, TABLE_BATCH);
@@ -251,7 +251,7 @@ static void remove_member(struct backlog *, struct backlog_range range)
 	if (urgent.n > 0) /* these entries come first */
 		urgent.n--;
 	snprintf(claim.value, sizeof(claim.value), "%043u=", range.at);
-	table_remove_claim(table, member((int)range.at), &claim, grace_end_us);
+	adopt_remove_claim(table, member((int)range.at), &claim, grace_end_us);
 }
 
 static void free_removals(struct backlog *)
@@ -281,7 +281,7 @@ static void recover_many(uint32_t n_urgent)
 	for (uint32_t number = 1; number <= n_urgent; number++)
 		backlog_link(&removals, number, &urgent);
 	grace_end_us = world_now_us + SECOND_US;
-	table_remove_later(table, &removals, &urgent, grace_end_us);
+	adopt_later(table, &removals, &urgent, grace_end_us);
 }
 
 /* Answers the removals, including those that are sent as a result. Return: their number. */
@@ -383,7 +383,7 @@ START_TEST(hung_store_holds_up_no_removal_at_another)
 	sections[1]->store = &other;
 	table_configure(table, sections, ARRAY_SIZE(sections));
 	world_pass_ms(1000);
-	table_remove_claim(table, table_find(table, "other", strlen("other")), &claim, 0);
+	adopt_remove_claim(table, table_find(table, "other", strlen("other")), &claim, 0);
 	ck_assert_uint_eq(world_n_open(), OPEN_REMOVALS + 1);
 	ck_assert_uint_eq(answer_removals(), MANY + 1);
 	end();

@@ -84,7 +84,7 @@ static void remove_left(struct mutex *mutex, const char *value, bool unsettled, 
 	struct claim claim = {.unsettled = unsettled, .journal_cell = 9};
 
 	strcpy(claim.value, value);
-	table_remove_claim(table, mutex, &claim, after_us);
+	adopt_remove_claim(table, mutex, &claim, after_us);
 	table_deliver(table);
 }
 
@@ -103,7 +103,7 @@ static struct lock *adopt_as(struct mutex *mutex, struct client *client, int64_t
 
 	strcpy(claim.value, value);
 	strcpy(lock.token, left);
-	return table_adopt(table, mutex, &lock, &claim);
+	return adopt_lock(table, mutex, &lock, &claim);
 }
 
 static struct lock *adopt(struct mutex *mutex, struct client *client, int64_t fence)
@@ -280,7 +280,7 @@ static void start_cooldown(bool is_inherited)
 
 	if (is_inherited) {
 		strcpy(claim.value, left);
-		table_remove_claim(table, world_mutex(), &claim, 0);
+		adopt_remove_claim(table, world_mutex(), &claim, 0);
 		if (world_store.in_process)
 			world_answer_ok(STORE_ACQUIRE, 0);
 	} else {
@@ -425,7 +425,7 @@ START_TEST(adopted_lock_keeps_its_lease)
 	claim.lease = lock.lease = lease_make(world_now_us, kept_leases[_i].ttl_ms * MS_US);
 	strcpy(claim.value, left);
 	strcpy(lock.token, left);
-	table_adopt(table, world_mutex(), &lock, &claim);
+	adopt_lock(table, world_mutex(), &lock, &claim);
 	ck_assert_int_eq(view_first_lock(world_mutex())->lease.end_us, lock.lease.end_us);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_OK);
@@ -443,7 +443,7 @@ START_TEST(lock_that_outlasts_its_claim_is_lost_as_unavailable)
 	lock.lease = lease_make(world_now_us, 10 * SECOND_US);
 	strcpy(claim.value, left);
 	strcpy(lock.token, left_too);
-	table_adopt(table, world_mutex(), &lock, &claim);
+	adopt_lock(table, world_mutex(), &lock, &claim);
 	world_pass_ms(1000);
 	ck_assert_uint_eq(a.n_lost, 1);
 	ck_assert_int_eq(a.reason, LOST_UNAVAILABLE);
@@ -479,7 +479,7 @@ static struct lock *adopt_shared(struct client *client, char initial)
 	strcpy(claim.value, left);
 	strcpy(lock.token, left);
 	lock.token[0] = initial;
-	return table_adopt(table, world_mutex(), &lock, &claim);
+	return adopt_lock(table, world_mutex(), &lock, &claim);
 }
 
 START_TEST(claim_of_two_shared_locks_is_recorded_and_restored_once)
@@ -546,7 +546,7 @@ START_TEST(breaking_another_slot_does_not_shorten_the_grace)
 	world_begin();
 	strcpy(claim.value, left);
 	claim.hold_until_us = world_now_us + 100 * MS_US;
-	table_remove_claim(table, world_mutex(), &claim, world_now_us + SECOND_US);
+	adopt_remove_claim(table, world_mutex(), &claim, world_now_us + SECOND_US);
 	world_give_slot(2, 0);
 	breaking.request.slot_no = 1;
 	world_request(&breaking, REQUEST_BREAK);
@@ -613,10 +613,10 @@ START_TEST(a_value_under_a_former_key_is_removed_there)
 	struct mutex *mutex;
 
 	world_begin();
-	mutex = table_recall(table, "m", 1, &world_store, "former", 1);
+	mutex = adopt_recall_mutex(table, "m", 1, &world_store, "former", 1);
 	ck_assert_ptr_eq(mutex, world_mutex());
 	remove_left(mutex, left, false, 0);
-	mutex = table_recall(table, "m", 1, &world_store, "key", 1);
+	mutex = adopt_recall_mutex(table, "m", 1, &world_store, "key", 1);
 	remove_left(mutex, left_too, false, 0);
 	ck_assert_str_eq(view_key(world_mutex())->key, "key");
 	ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "former");
@@ -632,7 +632,7 @@ START_TEST(a_held_lock_is_not_restored_to_a_former_key)
 {
 	world_begin();
 	world_hold(&acquire_a, &a);
-	ck_assert_ptr_null(table_recall(table, "m", 1, &world_store, "former", 1));
+	ck_assert_ptr_null(adopt_recall_mutex(table, "m", 1, &world_store, "former", 1));
 	ck_assert_str_eq(view_key(world_mutex())->key, "key");
 	world_release_ok(acquire_a.token);
 	world_end();
@@ -644,9 +644,9 @@ START_TEST(lock_is_adopted_at_its_former_key_until_its_release)
 	struct mutex *mutex;
 
 	world_begin();
-	mutex = table_recall(table, "m", 1, &world_store, "former", 1);
+	mutex = adopt_recall_mutex(table, "m", 1, &world_store, "former", 1);
 	ck_assert_ptr_nonnull(adopt(mutex, &a, 0));
-	ck_assert_ptr_null(table_recall(table, "m", 1, &world_store, "key", 1));
+	ck_assert_ptr_null(adopt_recall_mutex(table, "m", 1, &world_store, "key", 1));
 	world_pass_ms(0);
 	ck_assert_str_eq(world_expect(STORE_CHECK)->key->key, "former");
 	world_reply(STORE_CHECK, STORE_OK);
@@ -668,12 +668,12 @@ static void adopt_slot(struct client *client, const char *value, unsigned slot)
 	const struct lease lease = lease_make(world_now_us - 1000000, 10000000);
 	struct claim claim = {.lease = lease, .journal_cell = 9, .slot_no = slot};
 	struct lock lock = {.lease = lease, .owner = &client->holder, .slot_no = slot};
-	struct mutex *mutex = table_recall(table, "m", 1, &world_store, "key", slot);
+	struct mutex *mutex = adopt_recall_mutex(table, "m", 1, &world_store, "key", slot);
 	const struct lock *adopted;
 
 	strcpy(claim.value, value);
 	strcpy(lock.token, value);
-	adopted = table_adopt(table, mutex, &lock, &claim);
+	adopted = adopt_lock(table, mutex, &lock, &claim);
 	ck_assert_ptr_nonnull(adopted);
 	ck_assert_uint_eq(adopted->slot_no, slot ? slot : 1);
 	world_pass_ms(0);
@@ -715,13 +715,13 @@ START_TEST(slots_of_a_dead_connection_are_removed_or_cool_down)
 	world_settings.n_slots = 2;
 	world_begin();
 	strcpy(claim.value, left);
-	table_remove_claim(table, world_mutex(), &claim, 0);
+	adopt_remove_claim(table, world_mutex(), &claim, 0);
 	op = world_expect(STORE_RELEASE);
 	ck_assert_uint_eq(op->slots.n, 2);
 	world_answer(op, STORE_OK);
 	strcpy(claim.value, left_too);
 	claim.hold_until_us = world_now_us + 1000000;
-	table_remove_claim(table, world_mutex(), &claim, 0);
+	adopt_remove_claim(table, world_mutex(), &claim, 0);
 	op = world_expect(STORE_COOLDOWN);
 	ck_assert_str_eq(op->key->key, "{key}:slot:2");
 	world_answer(op, STORE_OK);
@@ -741,7 +741,7 @@ START_TEST(a_removal_repeated_after_the_hold_searches_all_slots)
 	world_begin();
 	strcpy(claim.value, left);
 	claim.hold_until_us = world_now_us + 100000;
-	table_remove_claim(table, world_mutex(), &claim, 0);
+	adopt_remove_claim(table, world_mutex(), &claim, 0);
 	world_pass_ms(200);
 	world_reply(STORE_COOLDOWN, STORE_UNKNOWN);
 	world_pass_ms(1000);
@@ -758,7 +758,8 @@ START_TEST(lock_in_a_removed_slot_is_still_found)
 
 	world_begin();
 	strcpy(claim.value, left);
-	table_remove_claim(table, table_recall(table, "m", 1, &world_store, "key", 2), &claim, 0);
+	adopt_remove_claim(table, adopt_recall_mutex(table, "m", 1, &world_store, "key", 2), &claim,
+			   0);
 	op = world_expect(STORE_RELEASE);
 	ck_assert_uint_eq(op->slots.n, 2);
 	world_answer(op, STORE_OK);
@@ -789,7 +790,7 @@ START_TEST(a_pending_acquire_is_removed_from_every_former_slot)
 	struct store_op *op;
 
 	world_begin();
-	remove_left(table_recall(table, "m", 1, &world_store, key, 4), left, true, 0);
+	remove_left(adopt_recall_mutex(table, "m", 1, &world_store, key, 4), left, true, 0);
 	op = world_expect(STORE_RELEASE);
 	ck_assert_str_eq(op->key->key, key);
 	ck_assert_uint_eq(op->slots.n, 4);
@@ -836,7 +837,7 @@ START_TEST(shared_locks_from_before_the_slots_are_adopted_together)
 		struct lock lock = {.lease = claim.lease, .owner = &a.holder};
 
 		strcpy(lock.token, tokens[i]);
-		ck_assert_ptr_nonnull(table_adopt(table, world_mutex(), &lock, &claim));
+		ck_assert_ptr_nonnull(adopt_lock(table, world_mutex(), &lock, &claim));
 	}
 	ck_assert_uint_eq(world_mutex()->n_used_slots, 2);
 	world_pass_ms(0);
@@ -863,7 +864,7 @@ START_TEST(two_holders_with_the_same_value_are_not_both_adopted)
 	strcpy(lock.token, left_too);
 	for (int i = 0; i < 2; i++) {
 		claim.shared = i == 1;
-		ck_assert_ptr_null(table_adopt(table, world_mutex(), &lock, &claim));
+		ck_assert_ptr_null(adopt_lock(table, world_mutex(), &lock, &claim));
 	}
 	world_pass_ms(0);
 	while (world_n_open())
@@ -878,7 +879,7 @@ START_TEST(unconfigured_mutex_ends_with_its_leftovers)
 	struct mutex *mutex;
 
 	world_begin();
-	mutex = table_recall(table, "gone", 4, &world_store, "former", 1);
+	mutex = adopt_recall_mutex(table, "gone", 4, &world_store, "former", 1);
 	ck_assert_ptr_nonnull(mutex);
 	remove_left(mutex, left, false, 0);
 	ck_assert_ptr_eq(table_peek(table, "gone", 4), mutex);
@@ -898,8 +899,8 @@ START_TEST(unconfigured_store_is_not_contacted)
 	struct store other = world_store;
 
 	world_begin();
-	ck_assert_ptr_null(table_recall(table, "m", 1, &other, "key", 1));
-	ck_assert_ptr_null(table_recall(table, "gone", 4, &other, "key", 1));
+	ck_assert_ptr_null(adopt_recall_mutex(table, "m", 1, &other, "key", 1));
+	ck_assert_ptr_null(adopt_recall_mutex(table, "gone", 4, &other, "key", 1));
 	world_end();
 }
 END_TEST
@@ -942,7 +943,7 @@ START_TEST(a_lasting_lease_is_not_adopted_without_its_owner)
 	lock.owner = table_nobody(table);
 	strcpy(claim.value, left);
 	strcpy(lock.token, left);
-	table_adopt(table, world_mutex(), &lock, &claim);
+	adopt_lock(table, world_mutex(), &lock, &claim);
 	world_answer_ok(STORE_ACQUIRE, 0);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_OK);

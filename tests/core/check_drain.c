@@ -24,7 +24,7 @@ static bool can_finish(void)
 static void drain_for_ms(int64_t ms)
 {
 	table_drain(table, world_now_us + ms * MS_US);
-	table_finish_drain(table);
+	table_drain_finish(table);
 }
 
 static void wait_as(struct call *call, struct client *client, struct lock_request request)
@@ -112,7 +112,7 @@ START_TEST(parked_waiters_keep_newest_and_priority)
 	wait_as(&acquire_b, &b, (struct lock_request){.options.priority = 1});
 	wait_as(&acquire_c, &c, (struct lock_request){.options.newest = 2});
 	OUTCOME(acquire_a, OUTCOME_SUPERSEDED);
-	table_end_drain(table);
+	table_drain_end(table);
 	world_answer_ok(STORE_ACQUIRE, 7);
 	OUTCOME(acquire_b, OUTCOME_OK);
 	request_cancel(&acquire_c.request);

@@ -30,7 +30,7 @@ static void lose_key(bool in_crash)
 	struct store_watch *watch = &world_mutex()->listener->watch;
 
 	if (in_crash)
-		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	else
 		watch->message(watch, STORE_MESSAGE_FORGOTTEN);
 	world_pass_ms(0);

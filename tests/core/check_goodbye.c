@@ -17,7 +17,7 @@ static void count_unconfirmed(void *arg, const struct mutex *mutex, const char *
 {
 	struct unconfirmed *unconfirmed = arg;
 
-	ck_assert(mutex_value_is_unconfirmed(mutex, value));
+	ck_assert(goodbye_is_unconfirmed(mutex, value));
 	unconfirmed->n++;
 	unconfirmed->until_us = until_us;
 }
@@ -26,8 +26,8 @@ static struct unconfirmed find_unconfirmed(void)
 {
 	struct unconfirmed unconfirmed = {0};
 
-	mutex_list_unconfirmed(world_mutex(), count_unconfirmed, &unconfirmed);
-	ck_assert_int_eq(mutex_has_unconfirmed(world_mutex()), unconfirmed.n > 0);
+	goodbye_list_unconfirmed(world_mutex(), count_unconfirmed, &unconfirmed);
+	ck_assert_int_eq(goodbye_has_unconfirmed(world_mutex()), unconfirmed.n > 0);
 	return unconfirmed;
 }
 
@@ -49,14 +49,14 @@ START_TEST(ended_lock_is_a_stray_until_the_store_confirms)
 
 	world_hold_ttl(&acquire_a, &a, 60000, false);
 	ck_assert_uint_eq(find_unconfirmed().n, 0);
-	ck_assert(!mutex_value_is_unconfirmed(world_mutex(), acquire_a.token));
-	ck_assert_int_eq(lock_stays_until_us(table_lock_of(table, &a.holder)), end_us);
+	ck_assert(!goodbye_is_unconfirmed(world_mutex(), acquire_a.token));
+	ck_assert_int_eq(goodbye_stays_until_us(table_lock_of(table, &a.holder)), end_us);
 	world_pass_ms(1000);
-	lock_give_up(table_lock_of(table, &a.holder));
+	goodbye_give_up_lock(table_lock_of(table, &a.holder));
 	ck_assert_int_eq(find_unconfirmed().until_us, end_us);
 	world_reply(STORE_RELEASE, STORE_OK);
 	ck_assert_uint_eq(find_unconfirmed().n, 0);
-	ck_assert(!mutex_value_is_unconfirmed(world_mutex(), acquire_a.token));
+	ck_assert(!goodbye_is_unconfirmed(world_mutex(), acquire_a.token));
 }
 END_TEST
 
@@ -64,7 +64,7 @@ START_TEST(a_handoff_may_leave_either_value)
 {
 	world_hold(&acquire_a, &a);
 	world_acquire(&acquire_b, &b, 1000);
-	lock_give_up(table_lock_of(table, &a.holder));
+	goodbye_give_up_lock(table_lock_of(table, &a.holder));
 	ck_assert_uint_eq(find_unconfirmed().n, 2);
 	world_answer_ok(STORE_REPLACE, 8);
 	OUTCOME(acquire_b, OUTCOME_OK);
@@ -83,7 +83,7 @@ START_TEST(a_lost_acquire_is_a_stray_while_it_can_still_arrive)
 	}
 	OUTCOME(acquire_a, OUTCOME_UNAVAILABLE);
 	ck_assert_uint_eq(find_unconfirmed().n, 1);
-	ck_assert(!mutex_value_is_unconfirmed(world_mutex(), "another value"));
+	ck_assert(!goodbye_is_unconfirmed(world_mutex(), "another value"));
 	confirm_cleanup(false);
 	ck_assert_uint_eq(find_unconfirmed().n, 1);
 	confirm_cleanup(true);
@@ -100,7 +100,7 @@ START_TEST(a_later_request_gets_a_short_lease_that_covers_its_hold)
 		.options = {.ttl_ms = rows[_i].ttl_ms, .hold_ms = rows[_i].hold_ms},
 	};
 
-	request_cut_lease(world_mutex(), &request);
+	goodbye_cut_request(world_mutex(), &request);
 	ck_assert_int_eq(request.options.ttl_ms, rows[_i].cut_ms);
 	ck_assert_int_eq(request.options.renew, rows[_i].cut_ms < rows[_i].ttl_ms);
 }
@@ -139,7 +139,7 @@ static unsigned confirm_releases(void)
 {
 	struct unconfirmed unconfirmed = {0};
 
-	table_confirm_releases(table, count_unconfirmed, &unconfirmed);
+	release_again_confirm(table, count_unconfirmed, &unconfirmed);
 	return unconfirmed.n;
 }
 
@@ -164,7 +164,7 @@ START_TEST(repeat_goes_on_until_the_new_master_has_answered)
 	world_expect(STORE_RELEASE)->is_unreplicated = true;
 	world_reply(STORE_RELEASE, STORE_UNKNOWN);
 	ck_assert_uint_eq(find_unconfirmed().n, 1);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	world_pass_ms(200);
 	ck_assert(!world_expect(STORE_RELEASE)->release.awaits_replicas);
 	while (world_n_open() > 0) {
@@ -178,7 +178,7 @@ END_TEST
 START_TEST(release_before_a_known_failover_is_repeated_at_once)
 {
 	world_n_confirming = 0;
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	ck_assert_uint_eq(confirm_releases(), 1);
 	ck_assert(!world_expect(STORE_RELEASE)->release.awaits_replicas);
 	confirm_cleanup(true);

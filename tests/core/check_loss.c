@@ -141,7 +141,7 @@ START_TEST(each_subscription_arms_the_counter_once)
 	for (int i = 0; i < 2; i++) {
 		subscribe();
 		expect_check(true, STORE_OK);
-		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_pass_ms(0);
 		expect_check(false, STORE_OK);
 	}
@@ -175,7 +175,7 @@ END_TEST
 START_TEST(the_first_use_of_a_store_is_not_delayed)
 {
 	world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	answer_without_counter(STORE_OK, false);
 	expect_done(1, OUTCOME_OK);
 }
@@ -275,7 +275,7 @@ START_TEST(waiter_allows_for_a_live_holder_after_a_server_restart)
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 	else
 		answer_without_counter(STORE_HELD, _i == 1);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	world_watch_ready();
 	answer_without_counter(STORE_OK, false);
 	if (_i < 2)

@@ -153,7 +153,7 @@ START_TEST(exiting_holder_has_no_margin)
 {
 	acquire(&acquire_a, &a, renewed);
 	world_answer_ok(STORE_ACQUIRE, 7);
-	lock_cut_lease(view_find_any_lock(world_mutex(), acquire_a.token));
+	goodbye_cut_lease(view_find_any_lock(world_mutex(), acquire_a.token));
 	ck_assert_int_eq(world_expect(STORE_EXTEND)->margin_ms, 0);
 	world_reply(STORE_EXTEND, STORE_OK);
 }

@@ -328,7 +328,7 @@ START_TEST(siblings_return_from_a_restart_in_their_order)
 	upgrade_hold(0);
 	if (_i)
 		NEST(1, 0);
-	table_expect_waiters(table);
+	resume_expect_waiters(table);
 	NEST(4, 0, .options.since_us = 30);
 	NEST(5, 0);
 	if (_i)
@@ -475,7 +475,7 @@ START_TEST(only_the_locks_of_a_job_remember_its_command)
 	upgrade_hold(0);
 	NEST(1, 0, .options.job = true);
 	for (int i = 0; i < 4; i++)
-		holder_set_command(&client_of(i % 2)->holder, 4711);
+		job_set_command(&client_of(i % 2)->holder, 4711);
 	upgrade();
 	ck_assert_int_eq(lock_of(0)->command_pid, 0);
 	ck_assert_int_eq(lock_of(1)->command_pid, 4711);
@@ -496,7 +496,7 @@ START_TEST(child_expires_only_with_an_unrenewed_lease)
 	ck_assert_int_eq(lock_expiry_reason(lock_of(3)), LOST_EXPIRED);
 	release_lock(2);
 	ck_assert_int_eq(lock_expiry_reason(lock_of(3)), LOST_UNAVAILABLE);
-	table_count_loss(table, LOST_EXPIRED);
+	job_count_loss(table, LOST_EXPIRED);
 	ck_assert_uint_eq(table->stats.lost[LOST_EXPIRED], 1);
 }
 END_TEST

@@ -486,7 +486,7 @@ START_TEST(queue_is_ordered_by_position_instead_of_arrival)
 	world_pass_ms(1);
 	acquire_newest(&acquire_d, &d, 2);
 	queue = &world_mutex()->pending->queue;
-	ck_assert_ptr_eq(queue_first(queue), &acquire_d.request);
+	ck_assert_ptr_eq(order_first(queue), &acquire_d.request);
 	ck_assert_ptr_eq(TAILQ_FIRST(&queue->writers), &acquire_d.request);
 	/* It came last, and the shared one is behind it. */
 	ck_assert_int_gt(acquire_d.request.arrived_us, acquire_c.request.arrived_us);

@@ -778,7 +778,7 @@ START_TEST(value_is_removed_until_no_server_may_have_it)
 		world_pass_ms(1);
 		answer_removal(acquire_a.token, STORE_GONE, true);
 	}
-	table_store_event(table, &world_store, STORE_EVENT_UP);
+	release_again_store_event(table, &world_store, STORE_EVENT_UP);
 	world_pass_ms(0);
 	answer_removal(acquire_a.token, STORE_GONE, false);
 	world_pass_ms(60000);
@@ -883,7 +883,7 @@ START_TEST(lock_lost_on_most_servers_is_removed_from_the_others)
 	world_be_several(false);
 	world_begin();
 	world_hold(&acquire_a, &a);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_GONE);
 	ck_assert_uint_eq(a.n_lost, 1);
@@ -944,7 +944,7 @@ START_TEST(failover_repeats_the_release_of_released_and_replaced_values)
 	world_answer_ok(STORE_REPLACE, 8);
 	OUTCOME(acquire_b, OUTCOME_OK);
 	world_release_ok(acquire_b.token);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	world_pass_ms(99);
 	ck_assert_uint_eq(world_n_open(), 0);
 	world_pass_ms(1);
@@ -970,7 +970,7 @@ START_TEST(failover_restores_a_slots_cooldown_at_its_own_key)
 	world_release(&release, acquire_a.token);
 	snprintf(key, sizeof(key), "%s", world_expect(STORE_COOLDOWN)->key->key);
 	world_reply(STORE_COOLDOWN, STORE_OK);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	world_pass_ms(100);
 	ck_assert_str_eq(world_expect(STORE_COOLDOWN)->key->key, key);
 	world_reply(STORE_COOLDOWN, STORE_OK);
@@ -986,7 +986,7 @@ START_TEST(failover_repeats_the_release_after_a_failed_replace)
 	world_release(&release, acquire_a.token);
 	request_cancel(&acquire_b.request);
 	world_reply(STORE_REPLACE, STORE_HELD);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	world_pass_ms(100);
 	expect_removal(acquire_a.token, STORE_OK);
 	world_end();
@@ -999,7 +999,7 @@ START_TEST(several_failovers_share_the_cleanup_of_a_value)
 	world_hold(&acquire_a, &a);
 	world_release_ok(acquire_a.token);
 	for (int i = 0; i < 5; i++) {
-		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_pass_ms(100);
 		ck_assert_uint_le(world_n_open(), 1);
 		if (world_first())
@@ -1020,7 +1020,7 @@ START_TEST(cleanup_from_before_a_failover_is_sent_again)
 	world_hold(&acquire_a, &a);
 	world_release_ok(acquire_a.token);
 	for (int i = 0; i < 3; i++) {
-		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_pass_ms(150);
 		ck_assert_uint_eq(world_n_open(), 1);
 	}
@@ -1038,7 +1038,7 @@ START_TEST(waiter_gets_a_lock_that_a_failover_had_restored)
 	world_begin();
 	world_hold(&acquire_a, &a);
 	world_release_ok(acquire_a.token);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	world_acquire(&acquire_b, &b, 60000);
 	world_reply(STORE_ACQUIRE, STORE_HELD);
 	world_watch_ready();

@@ -172,7 +172,7 @@ START_TEST(try_needs_no_comparison_of_a_parent_that_has_ended)
 	nest_in(begin_with((struct lock_options){0}));
 	world_release(&release, acquire_a.token);
 	world_pass_ms(1);
-	ck_assert(!mutex_has_unchecked_lock(world_mutex(), world_now_us));
+	ck_assert(!renew_has_unchecked_lock(world_mutex(), world_now_us));
 }
 END_TEST
 
@@ -197,7 +197,7 @@ START_TEST(detached_slot_is_compared_for_a_try)
 	world_request(&acquire_a, REQUEST_ACQUIRE);
 	world_give_slot(1, 7);
 	world_pass_ms(1);
-	ck_assert(mutex_has_unchecked_lock(world_mutex(), world_now_us));
+	ck_assert(renew_has_unchecked_lock(world_mutex(), world_now_us));
 }
 END_TEST
 
@@ -208,10 +208,10 @@ START_TEST(refused_client_does_not_repeat_a_comparison)
 	world_pass_ms(3400);
 	if (_i)
 		world_reply(STORE_CHECK, STORE_REFUSED);
-	mutex_check_old(world_mutex());
+	renew_check_old(world_mutex());
 	if (!_i)
 		world_reply(STORE_CHECK, STORE_OK);
-	ck_assert_int_gt(slot_renewal_due_us(&world_mutex()->first_slot), world_now_us);
+	ck_assert_int_gt(renew_due_us(&world_mutex()->first_slot), world_now_us);
 }
 END_TEST
 
@@ -223,7 +223,7 @@ START_TEST(idle_daemon_compares_at_multiples_of_800_ms)
 		world_pass_ms(100);
 		world_extend(&extend, acquire_a.token, 0);
 		world_reply(STORE_EXTEND, STORE_OK);
-		ck_assert_int_eq(slot_renewal_due_us(lock->slot) % (800 * MS_US), 0);
+		ck_assert_int_eq(renew_due_us(lock->slot) % (800 * MS_US), 0);
 	}
 }
 END_TEST
@@ -239,10 +239,10 @@ START_TEST(many_mutexes_are_compared_on_a_finer_grid)
 	int64_t due_us;
 
 	table->by_name->hh.tbl->num_items = grids[_i].n_mutexes; /* for HASH_COUNT() */
-	due_us = slot_renewal_due_us(slot);
-	while (slot_renewal_due_us(slot) == due_us)
+	due_us = renew_due_us(slot);
+	while (renew_due_us(slot) == due_us)
 		slot->claim.confirmed_us += MS_US;
-	ck_assert_int_eq(slot_renewal_due_us(slot) - due_us, grids[_i].grid_ms * MS_US);
+	ck_assert_int_eq(renew_due_us(slot) - due_us, grids[_i].grid_ms * MS_US);
 	table->by_name->hh.tbl->num_items = 1;
 }
 END_TEST
@@ -252,8 +252,8 @@ START_TEST(immediate_comparison_is_due_now)
 {
 	const struct lock *lock = begin_with((struct lock_options){0});
 
-	mutex_check_by(world_mutex(), 0);
-	ck_assert_int_eq(slot_renewal_due_us(lock->slot), world_now_us);
+	renew_check_by(world_mutex(), 0);
+	ck_assert_int_eq(renew_due_us(lock->slot), world_now_us);
 }
 END_TEST
 
@@ -358,7 +358,7 @@ START_TEST(stopping_daemon_renews_a_claim_with_a_lock_that_stays)
 						  .options = {.shared = true, .renew = true}};
 	world_request(&acquire_b, REQUEST_ACQUIRE);
 	table_stop(table);
-	ck_assert_int_ne(slot_renewal_due_us(lock->slot), CLOCK_NEVER);
+	ck_assert_int_ne(renew_due_us(lock->slot), CLOCK_NEVER);
 }
 END_TEST
 
@@ -429,7 +429,7 @@ START_TEST(hold_does_not_renew_an_adopted_lock_without_an_owner)
 	lock.owner = table_nobody(table);
 	lock.lease = lease_make(world_now_us, 10 * SECOND_US);
 	lock.hold_until_us = claim.lease.end_us;
-	table_adopt(table, world_mutex(), &lock, &claim);
+	adopt_lock(table, world_mutex(), &lock, &claim);
 	pass_ms(5000, STORE_REFUSED);
 	ck_assert_int_eq(view_lock_end_us(view_first_lock(world_mutex())), lock.lease.end_us);
 }
@@ -494,7 +494,7 @@ START_TEST(goodbye_overrides_an_extend_whose_reply_was_lost)
 
 	world_extend(&extend, acquire_a.token, HOUR_MS);
 	world_reply(STORE_EXTEND, STORE_UNKNOWN);
-	lock_cut_lease(lock);
+	goodbye_cut_lease(lock);
 	ck_assert_int_eq(world_expect(STORE_EXTEND)->ttl_ms, GOODBYE_TTL_MS);
 	world_reply(STORE_EXTEND, STORE_OK);
 }

@@ -111,7 +111,7 @@ START_TEST(failover_removes_both_values_of_a_handover_again)
 	fail_handover();
 	request_cancel(&acquire_b.request);
 	expect_release(unreplicated, STORE_OK);
-	table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
 	pass_until_command();
 	expect_release(unreplicated, STORE_HELD);
 	expect_release(acquire_a.token, STORE_OK);

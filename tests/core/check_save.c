@@ -875,11 +875,11 @@ START_TEST(a_lock_adopted_at_a_former_key_stays_there)
 	struct mutex *mutex;
 
 	upgrade_begin();
-	mutex = table_recall(table, "m", 1, &world_store, "former", 3);
+	mutex = adopt_recall_mutex(table, "m", 1, &world_store, "former", 3);
 	strcpy(claim.value, left);
 	strcpy(lock.token, left);
 	lock.owner = &client_of(0)->holder;
-	ck_assert_ptr_nonnull(table_adopt(table, mutex, &lock, &claim));
+	ck_assert_ptr_nonnull(adopt_lock(table, mutex, &lock, &claim));
 	world_pass_ms(0);
 	world_reply(STORE_CHECK, STORE_OK);
 	upgrade();

@@ -970,7 +970,7 @@ START_TEST(next_start_removes_the_shared_locks_of_a_dead_process)
 			      .value = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="};
 
 	world_begin();
-	table_remove_claim(table, world_mutex(), &claim, 0);
+	adopt_remove_claim(table, world_mutex(), &claim, 0);
 	ck_assert(world_expect(STORE_RELEASE)->shared);
 	ck_assert_str_eq(world_first()->value, claim.value);
 	world_reply(STORE_RELEASE, STORE_OK);

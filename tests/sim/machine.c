@@ -485,7 +485,7 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 static void job_reconnect(struct job *job)
 {
 	check_lock_without_client(job);
-	if (!lock_resume(TAILQ_FIRST(&job->holder.owned), &job->holder,
+	if (!resume_lock(TAILQ_FIRST(&job->holder.owned), &job->holder,
 			 &(struct credentials){.uid = job->uid}))
 		machine_fail(job->machine, "a lock was not resumed");
 }

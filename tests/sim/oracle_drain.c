@@ -64,7 +64,7 @@ static void finish(struct daemon *daemon)
 	daemon->drain.is_waiting = false;
 	daemon->drain.began_us = local_now(daemon);
 	note_change(daemon);
-	table_finish_drain(daemon->table);
+	table_drain_finish(daemon->table);
 	/* A try from before is served as usual. */
 	TAILQ_FOREACH (request, &daemon->requests, entry)
 		request->is_exempt = request->request.wait_us == 0;
@@ -83,7 +83,7 @@ static void end(struct daemon *daemon)
 	daemon->drain.until_us = 0;
 	daemon->drain.is_waiting = false;
 	note_change(daemon);
-	table_end_drain(daemon->table);
+	table_drain_end(daemon->table);
 }
 
 static void toggle(struct world *world, struct event *event)
@@ -126,7 +126,7 @@ void drain_recover(struct daemon *daemon)
 	/* The state file has a drain, but not the end of the last lock. */
 	if (!daemon->drain.until_us)
 		daemon->drain.busy_until_us = 0;
-	table_restore_drain(daemon->table, daemon->drain.until_us, daemon->drain.is_waiting);
+	table_drain_restore(daemon->table, daemon->drain.until_us, daemon->drain.is_waiting);
 }
 
 void drain_choose_exempt(struct sim_request *request)

@@ -11,7 +11,7 @@ void holder_init(struct holder *holder, const struct holder_class *class, enum h
 	TAILQ_INIT(&holder->acquired);
 }
 
-void lock_tie(struct lock *lock, struct holder *owner, struct holder *acquirer)
+void holder_tie_lock(struct lock *lock, struct holder *owner, struct holder *acquirer)
 {
 	lock->owner = owner;
 	TAILQ_INSERT_TAIL(&owner->owned, lock, owned_entry);
@@ -23,7 +23,7 @@ void lock_tie(struct lock *lock, struct holder *owner, struct holder *acquirer)
 	}
 }
 
-void lock_forget_acquirer(struct lock *lock)
+void holder_forget_acquirer(struct lock *lock)
 {
 	if (!lock->acquirer)
 		return;
@@ -32,11 +32,11 @@ void lock_forget_acquirer(struct lock *lock)
 	lock->acquirer = NULL;
 }
 
-void lock_untie(struct lock *lock)
+void holder_untie_lock(struct lock *lock)
 {
 	struct holder *owner = lock->owner;
 
-	lock_forget_acquirer(lock);
+	holder_forget_acquirer(lock);
 	lock->owner = NULL;
 	TAILQ_REMOVE(&owner->owned, lock, owned_entry);
 	if (--owner->n_owned == 0 && owner->class && owner->class->idle)

@@ -159,13 +159,13 @@ static inline bool lock_is_reported_lost(const struct lock *lock)
 }
 
 /* Adds the lock to the lists of its owner and its acquirer. @acquirer: may be NULL */
-void lock_tie(struct lock *lock, struct holder *owner, struct holder *acquirer);
+void holder_tie_lock(struct lock *lock, struct holder *owner, struct holder *acquirer);
 /* Removes the lock from the list of its acquirer. */
-void lock_forget_acquirer(struct lock *lock);
+void holder_forget_acquirer(struct lock *lock);
 /*
  * Removes the lock from the lists of its owner and its acquirer. Calls the owner's idle() if the
  * owner has no lock left.
  */
-void lock_untie(struct lock *lock);
+void holder_untie_lock(struct lock *lock);
 
 #endif

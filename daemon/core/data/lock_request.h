@@ -87,7 +87,7 @@ struct lock_request {
 	/* ACQUIRE; `renew` is ignored for HOLDER_NOBODY. EXTEND and RELEASE use `ttl_ms`. */
 	struct lock_options options;
 	bool may_overtake; /* ACQUIRE: its priority may overtake other users, too */
-	bool is_exiting;   /* ACQUIRE: set by request_cut_lease() */
+	bool is_exiting;   /* ACQUIRE: set by goodbye_cut_request() */
 	const char *note;  /* ACQUIRE: text for INFO; NULL: none */
 	/* ACQUIRE with keep=: the client's job, for its kept place; NULL: not known. */
 	const char *command, *dir;

@@ -88,7 +88,7 @@ static void replace_ok(struct slot *slot, bool may_follow)
 	slot_answer_release(slot, OUTCOME_OK);
 }
 
-void slot_replace_done(struct slot *slot)
+void claim_replies_replace_done(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
 	struct store_op *op = slot->main.op;
@@ -111,9 +111,9 @@ void slot_replace_done(struct slot *slot)
 		return;
 	case STORE_REFUSED:
 	case STORE_UNKNOWN:
-		mutex_note_failure(mutex, op);
+		queue_note_failure(mutex, op);
 		slot_answer_release(slot, OUTCOME_UNAVAILABLE);
-		mutex_store_failed(mutex);
+		queue_store_failed(mutex);
 		if (op->status == STORE_UNKNOWN) {
 			slot->main.repeated = slot->claim.prolonged = true;
 			claim_note_late_command(&slot->claim, op->ttl_ms, mutex_now_us(mutex));
@@ -131,7 +131,7 @@ void slot_replace_done(struct slot *slot)
 
 /* ------------------------------------------------------------------ too few replicas */
 
-void slot_give_up_value(struct slot *slot)
+void claim_replies_give_up_value(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
 	struct queue *queue = &mutex_pending(mutex)->queue;
@@ -155,9 +155,9 @@ void slot_give_up_value(struct slot *slot)
 
 	/* This host has had its turn. Otherwise its old waiters would keep all later hosts out. */
 	queue->served_queued_us = now_us;
-	mutex_note_failure(mutex, op);
+	queue_note_failure(mutex, op);
 	slot_answer_release(slot, OUTCOME_UNAVAILABLE);
-	mutex_store_failed(mutex);
+	queue_store_failed(mutex);
 }
 
 /* ------------------------------------------------------------------ replies to RELEASE */
@@ -202,7 +202,7 @@ static void released(struct slot *slot)
 	slot_end(slot);
 }
 
-void slot_release_done(struct slot *slot)
+void claim_replies_release_done(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
 	struct store_op *op = slot->main.op;
@@ -223,10 +223,10 @@ void slot_release_done(struct slot *slot)
 		return;
 	case STORE_REFUSED:
 	case STORE_UNKNOWN:
-		mutex_note_failure(mutex, op);
+		queue_note_failure(mutex, op);
 		slot->main.repeated |= op->status == STORE_UNKNOWN;
 		slot_answer_release(slot, OUTCOME_UNAVAILABLE);
-		mutex_store_failed(mutex);
+		queue_store_failed(mutex);
 		if (now_us >= claim_expiry_us(&slot->claim) && slot_expires_with_lease(slot)) {
 			/* Stop retrying: the value has expired by now. */
 			slot->next[0] = '\0';

@@ -24,7 +24,7 @@ static int64_t client_fence(const struct slot *slot)
 	return slot->claim.fence * FENCE_STEP + slot->claim.passes_in_lease;
 }
 
-void slot_grant(struct slot *slot, struct lock_request *request, const struct lease *lease)
+void grant_lock(struct slot *slot, struct lock_request *request, const struct lease *lease)
 {
 	struct mutex *mutex = slot->mutex;
 	struct table *table = mutex->table;
@@ -59,15 +59,15 @@ void slot_grant(struct slot *slot, struct lock_request *request, const struct le
 	lock_rearm_timer(lock);
 }
 
-struct lease request_lease_from_now(const struct mutex *mutex, const struct lock_request *request)
+struct lease grant_lease_from_now(const struct mutex *mutex, const struct lock_request *request)
 {
 	return lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
 }
 
-enum fair_choice slot_next_choice(const struct slot *slot)
+enum fair_choice grant_next_choice(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
-	const struct lock_request *next = queue_first(&mutex->pending->queue);
+	const struct lock_request *next = order_first(&mutex->pending->queue);
 	const int64_t now_us = mutex_now_us(mutex);
 	const int64_t pass_us = slot->claim.internal ? 0 : slot->key_set->store->round_trip_us;
 	const enum fair_choice choice =
@@ -84,7 +84,7 @@ enum fair_choice slot_next_choice(const struct slot *slot)
 	return choice;
 }
 
-bool slot_awaits_writer(const struct slot *slot)
+bool grant_awaits_writer(const struct slot *slot)
 {
 	const struct queue *queue = &slot->mutex->pending->queue;
 	const struct lock_request *writer = TAILQ_FIRST(&queue->writers);
@@ -95,7 +95,7 @@ bool slot_awaits_writer(const struct slot *slot)
 	 * example) waits until a renewal without the announcement has checked that.
 	 */
 	return slot->writer_elsewhere || (slot->writer_announced && writer &&
-					  writer->arrived_us < queue_first(queue)->arrived_us);
+					  writer->arrived_us < order_first(queue)->arrived_us);
 }
 
 /* Can more clients join this shared lock? */
@@ -104,8 +104,8 @@ static bool is_open(const struct slot *slot)
 	const struct mutex *mutex = slot->mutex;
 	const bool is_ending = mutex->leaving || mutex->next_key_set || mutex->table->stopping;
 
-	return slot->claim.shared && !is_ending && !slot_awaits_writer(slot) &&
-	       !mutex_is_gathering(mutex);
+	return slot->claim.shared && !is_ending && !grant_awaits_writer(slot) &&
+	       !queue_is_gathering(mutex);
 }
 
 /*
@@ -122,14 +122,14 @@ static int64_t reopens_us(const struct slot *slot)
 static bool is_emptying(const struct slot *slot)
 {
 	return slot->n_locks > 0 && mutex_now_us(slot->mutex) < reopens_us(slot) &&
-	       slot_next_choice(slot) != FAIR_LOCAL;
+	       grant_next_choice(slot) != FAIR_LOCAL;
 }
 
-int64_t slot_reopens_us(const struct slot *slot)
+int64_t grant_reopens_us(const struct slot *slot)
 {
-	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
+	const struct lock_request *first = order_first(&slot->mutex->pending->queue);
 
-	if (mutex_is_gathering(slot->mutex))
+	if (queue_is_gathering(slot->mutex))
 		return slot->mutex->table->gather_until_us;
 	return first && first->options.shared && is_open(slot) && is_emptying(slot)
 		       ? reopens_us(slot)
@@ -151,7 +151,7 @@ static int64_t first_ttl_ms(const struct slot *slot, const struct lock_request *
 	return ttl_ms;
 }
 
-bool slot_cannot_promise(const struct slot *slot, const struct lock_request *request)
+bool grant_cannot_promise(const struct slot *slot, const struct lock_request *request)
 {
 	return slot->claim.late_ttl_ms && slot->claim.late_ttl_ms < first_ttl_ms(slot, request);
 }
@@ -164,12 +164,12 @@ static int64_t allowed_shortfall_us(const struct slot *slot, const struct lock_r
 {
 	const int64_t ttl_ms = first_ttl_ms(slot, request);
 
-	if (!slot->claim.late_ttl_ms || slot_cannot_promise(slot, request))
+	if (!slot->claim.late_ttl_ms || grant_cannot_promise(slot, request))
 		return 0;
 	return min_i64(ttl_ms / 3, SHARED_SLACK_MS) * MS_US + slot->key_set->store->round_trip_us;
 }
 
-bool slot_lacks_time(const struct slot *slot, const struct lock_request *request)
+bool grant_lacks_time(const struct slot *slot, const struct lock_request *request)
 {
 	if (slot->n_locks == 0)
 		return false;
@@ -179,28 +179,28 @@ bool slot_lacks_time(const struct slot *slot, const struct lock_request *request
 	       slot->claim.lease.end_us + allowed_shortfall_us(slot, request);
 }
 
-void slot_share_out(struct slot *slot)
+void grant_share_out(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
 	struct lock_request *request;
 	bool later = false;
 
 	/* With several slots there is no shared mode. */
-	if (!queue_first(&mutex->pending->queue) || view_slot_limit(mutex) > 1)
+	if (!order_first(&mutex->pending->queue) || view_slot_limit(mutex) > 1)
 		return;
-	while ((request = mutex_first_waiter(mutex)) && request->options.shared && is_open(slot)) {
-		const struct lease lease = request_lease_from_now(mutex, request);
+	while ((request = queue_first_waiter(mutex)) && request->options.shared && is_open(slot)) {
+		const struct lease lease = grant_lease_from_now(mutex, request);
 
 		if (is_emptying(slot)) {
-			mutex_note_wait_for_holders(mutex);
+			queue_note_wait_for_holders(mutex);
 			later = true;
 			break;
 		}
-		later = slot_lacks_time(slot, request);
+		later = grant_lacks_time(slot, request);
 		if (later)
 			break;
-		slot_grant(slot, request, &lease);
+		grant_lock(slot, request, &lease);
 	}
 	if (!slot_may_be_free(slot))
-		mutex_refuse_all_tries(mutex, !later);
+		queue_refuse_all_tries(mutex, !later);
 }

@@ -7,7 +7,7 @@
 #include "core/slot/lock.h"
 #include "core/state/view.h"
 
-void holder_set_command(const struct holder *session, pid_t pid)
+void job_set_command(const struct holder *session, pid_t pid)
 {
 	struct lock *lock;
 
@@ -51,7 +51,7 @@ const char *lock_loss_cause(const struct lock *lock, enum lost_reason reason)
 	return reason == LOST_UNAVAILABLE ? view_failure(lock->mutex) : NULL;
 }
 
-void table_count_loss(struct table *table, enum lost_reason reason)
+void job_count_loss(struct table *table, enum lost_reason reason)
 {
 	table->stats.lost[reason]++;
 }

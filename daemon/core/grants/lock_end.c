@@ -18,7 +18,7 @@
 #include "core/state/view.h"
 #include "proto/basics.h"
 
-void slot_release_lock(struct lock *lock, struct lock_request *request)
+void lock_end_now(struct lock *lock, struct lock_request *request)
 {
 	struct slot *slot = lock->slot;
 
@@ -69,7 +69,7 @@ static void outlive_holder(struct slot *slot)
 	if (claim->internal && slot->blocked_us &&
 	    lease_left_us(&claim->lease, slot->blocked_us) > 0) {
 		/* Keep the claim until the holder's lease is over even on the slowest clock. */
-		slot_keep_while_blocked(slot);
+		next_action_keep_while_blocked(slot);
 		return;
 	}
 	if (!claim->internal)
@@ -85,7 +85,7 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 	struct claim *claim = &slot->claim;
 	const int64_t free_us = lock->lease.from_us + lock->lease.ttl_us;
 	const int64_t claim_free_us = claim->lease.from_us + claim->lease.ttl_us;
-	const int64_t stopped_us = min_i64(free_us, claim_free_us) + lock_margin_us(lock);
+	const int64_t stopped_us = min_i64(free_us, claim_free_us) + margin_length_us(lock);
 
 	nest_lose_children(lock, reason);
 	if (lock->parent) {
@@ -105,7 +105,7 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 		outlive_holder(slot);
 }
 
-void slot_lose(struct slot *slot, enum lost_reason reason)
+void lock_end_by_loss(struct slot *slot, enum lost_reason reason)
 {
 	struct lock *lock;
 
@@ -127,7 +127,7 @@ void slot_lose(struct slot *slot, enum lost_reason reason)
 	slot_end(slot);
 }
 
-void lock_run_due(struct lock *lock)
+void lock_end_run_due(struct lock *lock)
 {
 	const int64_t now_us = mutex_now_us(lock->mutex);
 
@@ -162,7 +162,7 @@ void lock_run_due(struct lock *lock)
 	lock_rearm_timer(lock);
 }
 
-void lock_release(struct mutex *mutex, struct lock_request *request)
+void lock_end_by_release(struct mutex *mutex, struct lock_request *request)
 {
 	struct lock *lock = view_find_any_lock(mutex, request->token);
 
@@ -171,14 +171,14 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	} else if (lock && lock->is_forgotten) {
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
-		slot_release_lock(lock, NULL);
+		lock_end_now(lock, NULL);
 	} else if (lock) {
 		if (view_lock_left_us(lock) == 0 && !lock->shutdown_sent) {
-			lock_run_due(lock);
+			lock_end_run_due(lock);
 			request_answer(request, OUTCOME_UNLOCK_FAIL);
 		} else {
 			notify_released(lock, request);
-			slot_release_lock(lock, request);
+			lock_end_now(lock, request);
 		}
 	} else if (strlen(request->token) != TOKEN_LEN ||
 		   settings_want_internal(&mutex->section->settings) ||

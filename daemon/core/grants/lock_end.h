@@ -7,12 +7,12 @@
 /* Is the value sure to be gone from every server when its lease is over? */
 bool slot_expires_with_lease(const struct slot *slot);
 /* Ends a lock. @request: the RELEASE, which may be answered later; NULL: the owner is gone */
-void slot_release_lock(struct lock *lock, struct lock_request *request);
+void lock_end_now(struct lock *lock, struct lock_request *request);
 /* Handles the loss of the claim: ends all its locks and notifies their holders. */
-void slot_lose(struct slot *slot, enum lost_reason reason);
+void lock_end_by_loss(struct slot *slot, enum lost_reason reason);
 /* Handles the timer of a lock: ends the lock, renews it, or warns its holder of the expiry. */
-void lock_run_due(struct lock *lock);
+void lock_end_run_due(struct lock *lock);
 /* Handles a RELEASE. */
-void lock_release(struct mutex *mutex, struct lock_request *request);
+void lock_end_by_release(struct mutex *mutex, struct lock_request *request);
 
 #endif

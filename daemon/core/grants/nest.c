@@ -79,11 +79,11 @@ void nest_retire(struct lock *lock, int64_t until_us)
 {
 	struct table *table = lock->mutex->table;
 
-	drain_note_end(lock);
+	drain_locks_note_end(lock);
 	nest_restore_ended(lock, until_us);
 	table_credit_lock(table, &lock->credentials, lock->owner);
-	lock_untie(lock);
-	lock_tie(lock, &table->nobody, NULL);
+	holder_untie_lock(lock);
+	holder_tie_lock(lock, &table->nobody, NULL);
 	table_charge_lock(table, &lock->credentials, lock->owner);
 	lock_journal(lock);
 	lock_rearm_timer(lock);
@@ -102,7 +102,7 @@ static int64_t longest_child_ttl_us(const struct lock *parent)
 	return ttl_us;
 }
 
-bool lock_is_detached(const struct lock *lock)
+bool nest_is_detached(const struct lock *lock)
 {
 	return lock->owner->kind == HOLDER_NOBODY && !lock->ended;
 }
@@ -121,7 +121,7 @@ int64_t nest_detached_ttl_ms(const struct lock *parent)
 	if (!parent->nest)
 		return 0;
 	TAILQ_FOREACH (child, &parent->nest->children, slot_entry)
-		ttl_ms = max_i64(ttl_ms, lock_is_detached(child) ? remaining_ttl_ms(child)
+		ttl_ms = max_i64(ttl_ms, nest_is_detached(child) ? remaining_ttl_ms(child)
 								 : nest_detached_ttl_ms(child));
 	return ttl_ms;
 }
@@ -130,7 +130,7 @@ int64_t nest_renewal_ttl_us(const struct lock *lock)
 {
 	if (!lock->ended)
 		return lock->lease.ttl_us;
-	/* The leases of other children would undo mutex_expect_shutdown(). */
+	/* The leases of other children would undo goodbye_expect_shutdown(). */
 	if (lock->mutex->table->has_no_successor)
 		return max_i64(lock->lease.ttl_us, nest_detached_ttl_ms(lock) * MS_US);
 	return max_i64(lock->lease.ttl_us, longest_child_ttl_us(lock));

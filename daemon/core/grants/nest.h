@@ -55,7 +55,7 @@ void nest_retire(struct lock *lock, int64_t until_us);
 /* Like nest_retire() for a loaded lock, whose owner and journal entry are up to date. */
 void nest_restore_ended(struct lock *lock, int64_t until_us);
 /* True if the lock has no holder and ends only with its lease, so that it outlasts the host. */
-bool lock_is_detached(const struct lock *lock);
+bool nest_is_detached(const struct lock *lock);
 /* The ttl that a lock needs from now on for the detached locks inside it; 0: there are none. */
 int64_t nest_detached_ttl_ms(const struct lock *parent);
 /* The lease with which a lock is renewed. One that has ended gets what its children asked for. */

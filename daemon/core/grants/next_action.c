@@ -38,7 +38,7 @@ static enum keep_reason keep_reason(const struct slot *slot)
 	const struct mutex *mutex = slot->mutex;
 	const struct mutex_settings *settings = &mutex->section->settings;
 
-	if (queue_first(&mutex->pending->queue))
+	if (order_first(&mutex->pending->queue))
 		return settings->handoff == HANDOFF_LOCAL ? KEEP_HANDOFF : KEEP_NOT;
 	if (slot->state != MUTEX_HELD)
 		return slot->state == MUTEX_HANDING_ON && slot->reacquired_soon ? KEEP_RETURN
@@ -67,12 +67,12 @@ static void keep(struct slot *slot, enum keep_reason reason)
 		mutex_wake_waits(slot->mutex);
 }
 
-void slot_keep_while_blocked(struct slot *slot)
+void next_action_keep_while_blocked(struct slot *slot)
 {
 	keep(slot, KEEP_NOT);
 }
 
-void mutex_stop_keeping(struct mutex *mutex, bool only_shared)
+void next_action_stop_keeping(struct mutex *mutex, bool only_shared)
 {
 	struct slot *slot;
 
@@ -200,12 +200,12 @@ static bool owes_cooldown(const struct slot *slot)
 /* Has a reload changed the key or the slots, or does the daemon stop? */
 static bool must_move(const struct slot *slot)
 {
-	return slot->state != MUTEX_ACQUIRING && !slot_stays_here(slot);
+	return slot->state != MUTEX_ACQUIRING && !next_action_stays_here(slot);
 }
 
 static bool is_turn_of_others(const struct slot *slot)
 {
-	return !is_new(slot) && slot_next_choice(slot) != FAIR_LOCAL;
+	return !is_new(slot) && grant_next_choice(slot) != FAIR_LOCAL;
 }
 
 /*
@@ -236,7 +236,7 @@ static bool is_turn_of_others(const struct slot *slot)
 enum next_action next_action(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
-	const struct lock_request *first = queue_first(&mutex->pending->queue);
+	const struct lock_request *first = order_first(&mutex->pending->queue);
 	const int64_t now_us = mutex_now_us(mutex);
 
 	if (slot->unwanted)
@@ -245,12 +245,12 @@ enum next_action next_action(const struct slot *slot)
 		return NEXT_WAIT;
 	if (has_expired(slot) || owes_cooldown(slot) || slot->writer_elsewhere || must_move(slot))
 		return NEXT_RELEASE;
-	if (slot->claim.is_guess || mutex_is_gathering(mutex) || is_turn_of_others(slot))
+	if (slot->claim.is_guess || queue_is_gathering(mutex) || is_turn_of_others(slot))
 		return NEXT_RELEASE;
 	return first ? next_for_waiter(slot, first) : next_without_waiter(slot);
 }
 
-bool slot_stays_here(const struct slot *slot)
+bool next_action_stays_here(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
 	/* The mutex may have gained slots and lost them again since this claim was made. */
@@ -266,11 +266,11 @@ static void grant_first(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
 	struct claim *claim = &slot->claim;
-	struct lock_request *first = queue_first(&mutex->pending->queue);
+	struct lock_request *first = order_first(&mutex->pending->queue);
 	struct lease lease = lease_with_claim(slot, first);
 
 	if (claim->shared) {
-		slot_share_out(slot);
+		grant_share_out(slot);
 		if (!slot->n_locks)
 			slot_start_release(slot);
 		return;
@@ -278,17 +278,17 @@ static void grant_first(struct slot *slot)
 	if (claim->internal && (!is_new(slot) || !is_made_for(slot, first))) {
 		/* The lock's lease starts now. If the claim's lease is shorter, it is renewed. */
 		claim->passes_in_lease += !is_new(slot);
-		lease = request_lease_from_now(mutex, first);
+		lease = grant_lease_from_now(mutex, first);
 	}
-	slot_grant(slot, first, &lease);
+	grant_lock(slot, first, &lease);
 	if (view_is_full(mutex, TAILQ_FIRST(&mutex->pending->queue.tries)))
-		mutex_refuse_all_tries(mutex, true);
+		queue_refuse_all_tries(mutex, true);
 }
 
 static void replace(struct slot *slot)
 {
 	/* If no client waits, the claim is for the releasing client, whose next ACQUIRE follows. */
-	const bool reacquired_soon = !queue_first(&slot->mutex->pending->queue);
+	const bool reacquired_soon = !order_first(&slot->mutex->pending->queue);
 
 	if (reacquired_soon)
 		slot->claim.ttl_ms = request_claim_ttl_ms(slot->mutex, slot->release_request);
@@ -303,9 +303,9 @@ static void replace(struct slot *slot)
 static enum fair_choice choice_after_release(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
-	const enum fair_choice choice = slot_next_choice(slot);
+	const enum fair_choice choice = grant_next_choice(slot);
 	const bool reacquires = slot->release_request && slot->release_request->reacquires;
-	const bool is_wanted_here = queue_first(&mutex->pending->queue) || reacquires ||
+	const bool is_wanted_here = order_first(&mutex->pending->queue) || reacquires ||
 				    mutex->section->settings.linger_ms != 0;
 
 	if (is_new(slot) || (choice == FAIR_PAUSE && !is_wanted_here))
@@ -343,13 +343,13 @@ static void proceed(struct slot *slot)
 		slot->choice = choice_after_release(slot);
 		/* So far, requests waited because the shared lock was closed, not for the store. */
 		if (slot->claim.shared && slot->choice != FAIR_LOCAL)
-			mutex_note_wait_for_holders(slot->mutex);
+			queue_note_wait_for_holders(slot->mutex);
 		slot_start_release(slot);
 		break;
 	}
 }
 
-void mutex_proceed(struct mutex *mutex)
+void next_action_run(struct mutex *mutex)
 {
 	struct slot *slot;
 
@@ -357,7 +357,7 @@ void mutex_proceed(struct mutex *mutex)
 		if (!slot_is_unheld(slot))
 			continue;
 		/* Called for its side effect: cancels first waiters whose owners are gone. */
-		mutex_first_waiter(mutex);
+		queue_first_waiter(mutex);
 		proceed(slot);
 	}
 }

@@ -16,12 +16,12 @@ enum next_action {
 /* Decides what happens to a claim without a holder, and changes nothing. */
 enum next_action next_action(const struct slot *slot);
 /* Carries out next_action() for each claim without a holder. */
-void mutex_proceed(struct mutex *mutex);
+void next_action_run(struct mutex *mutex);
 /* Lets a claim without a holder linger until slot->blocked_us. */
-void slot_keep_while_blocked(struct slot *slot);
-/* Makes the next mutex_proceed() release the kept claims for which no client waits. */
-void mutex_stop_keeping(struct mutex *mutex, bool only_shared);
+void next_action_keep_while_blocked(struct slot *slot);
+/* Makes the next next_action_run() release the kept claims for which no client waits. */
+void next_action_stop_keeping(struct mutex *mutex, bool only_shared);
 /* May another local client get the claim? Not if a reload changed its keys or the daemon stops. */
-bool slot_stays_here(const struct slot *slot);
+bool next_action_stays_here(const struct slot *slot);
 
 #endif

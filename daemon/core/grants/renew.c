@@ -43,10 +43,10 @@ constexpr int64_t RETRY_MIN_US = 10 * MS_US;
 /* Must the shared claim's lease be extended before the first waiter can join the lock? */
 static bool is_to_be_prolonged(const struct slot *slot)
 {
-	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
+	const struct lock_request *first = order_first(&slot->mutex->pending->queue);
 
-	return slot->claim.shared && !slot_awaits_writer(slot) && first && first->options.shared &&
-	       slot_lacks_time(slot, first);
+	return slot->claim.shared && !grant_awaits_writer(slot) && first && first->options.shared &&
+	       grant_lacks_time(slot, first);
 }
 
 /*
@@ -55,7 +55,7 @@ static bool is_to_be_prolonged(const struct slot *slot)
  */
 static bool has_writer_waiting(const struct slot *slot)
 {
-	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
+	const struct lock_request *first = order_first(&slot->mutex->pending->queue);
 
 	return slot->claim.shared && first && !first->options.shared && !request_is_try(first) &&
 	       !slot->key_set->store->in_process;
@@ -145,7 +145,7 @@ static int64_t shared_ttl_ms(const struct slot *slot)
 
 	/* The waiter's lease begins at the answer, so add the last round trip. */
 	if (is_to_be_prolonged(slot))
-		ttl_ms = SHARED_TTL_MS(request_ttl_ms(mutex, queue_first(&mutex->pending->queue))) +
+		ttl_ms = SHARED_TTL_MS(request_ttl_ms(mutex, order_first(&mutex->pending->queue))) +
 			 (lease->by_us - lease->from_us) / MS_US;
 	/* A former holder may still be stopping. */
 	if (slot->blocked_us > mutex_now_us(mutex))
@@ -182,7 +182,7 @@ static int64_t prolongation_due_us(const struct slot *slot)
 	if (!is_to_be_prolonged(slot))
 		return CLOCK_NEVER;
 	/* No EXTEND is of use while a shorter one may still arrive, so don't repeat it at once. */
-	if (slot_cannot_promise(slot, queue_first(&slot->mutex->pending->queue)))
+	if (grant_cannot_promise(slot, order_first(&slot->mutex->pending->queue)))
 		return claim->confirmed_us + SOON_US;
 	return 0;
 }
@@ -227,7 +227,7 @@ static bool is_unchecked(const struct slot *slot, int64_t since_us)
 	       !slot->renewal_backoff_us && slot->claim.confirmed_us < since_us;
 }
 
-bool mutex_has_unchecked_lock(const struct mutex *mutex, int64_t since_us)
+bool renew_has_unchecked_lock(const struct mutex *mutex, int64_t since_us)
 {
 	const struct slot *slot;
 
@@ -282,7 +282,7 @@ static int64_t check_due_us(const struct slot *slot)
 	return due_us - due_us % grid_us;
 }
 
-int64_t slot_renewal_due_us(const struct slot *slot)
+int64_t renew_due_us(const struct slot *slot)
 {
 	if (slot->n_locks == 0)
 		return CLOCK_NEVER;
@@ -364,24 +364,24 @@ static void renewal_start(struct slot *slot, bool extend)
 		slot_journal_late_ttl(slot);
 }
 
-void slot_run_renewal(struct slot *slot, int64_t now_us)
+void renew_run(struct slot *slot, int64_t now_us)
 {
 	struct lock *lock = TAILQ_FIRST(&slot->locks);
 
 	if (now_us >= renewal_end_us(slot))
 		/* The lock ends now, whatever the store would answer. */
-		lock_run_due(lock);
-	else if (now_us >= slot_renewal_due_us(slot))
+		lock_end_run_due(lock);
+	else if (now_us >= renew_due_us(slot))
 		renewal_start(slot, now_us >= extension_due_us(slot));
 }
 
-void slot_trim_claim(struct slot *slot)
+void renew_trim_claim(struct slot *slot)
 {
 	if (slot_may_outlast_lease(slot) || is_too_long(slot, renewal_ttl_ms(slot)))
 		renewal_start(slot, true);
 }
 
-void slot_check_now(struct slot *slot)
+void renew_check_now(struct slot *slot)
 {
 	if (slot->state != MUTEX_HELD)
 		return;
@@ -390,18 +390,18 @@ void slot_check_now(struct slot *slot)
 	slot->renewal_retry_us = mutex_now_us(slot->mutex);
 }
 
-void mutex_check_by(struct mutex *mutex, int64_t by_us)
+void renew_check_by(struct mutex *mutex, int64_t by_us)
 {
 	struct slot *slot;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
-		slot_check_now(slot);
+		renew_check_now(slot);
 		if (slot->state == MUTEX_HELD && by_us > mutex_now_us(mutex))
 			slot->renewal_retry_us = min_i64(by_us, extension_due_us(slot));
 	}
 }
 
-void mutex_check_old(struct mutex *mutex)
+void renew_check_old(struct mutex *mutex)
 {
 	const int64_t now_us = mutex_now_us(mutex);
 	struct slot *slot;
@@ -413,7 +413,7 @@ void mutex_check_old(struct mutex *mutex)
 			slot->renewal_retry_us = now_us;
 }
 
-void mutex_check_soon(struct mutex *mutex)
+void renew_check_soon(struct mutex *mutex)
 {
 	struct slot *slot;
 
@@ -458,7 +458,7 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 		lock->expiring_sent = false;
 }
 
-/* Handles an EXTEND that the store has carried out. Parameters: see slot_note_extension(). */
+/* Handles an EXTEND that the store has carried out. Parameters: see renew_note_extension(). */
 static void prolong_claim(struct slot *slot, const struct task *task, struct lock *lock,
 			  int64_t holder_ttl_us)
 {
@@ -491,8 +491,8 @@ static void prolong_claim(struct slot *slot, const struct task *task, struct loc
 		slot->renewal_retry_us = min_i64(slot->renewal_retry_us, extension_due_us(slot));
 }
 
-void slot_note_extension(struct slot *slot, const struct task *task, struct lock *lock,
-			 int64_t holder_ttl_us)
+void renew_note_extension(struct slot *slot, const struct task *task, struct lock *lock,
+			  int64_t holder_ttl_us)
 {
 	const struct store_op *op = &task->op;
 
@@ -542,18 +542,18 @@ static void renewal_failed(struct slot *slot, const struct store_op *op)
 	if (pause_us >= 4 * GRID_US)
 		slot->renewal_retry_us -= slot->renewal_retry_us % GRID_US;
 	if (is_to_be_prolonged(slot)) {
-		mutex_note_failure(mutex, op);
-		mutex_store_failed(mutex);
+		queue_note_failure(mutex, op);
+		queue_store_failed(mutex);
 	}
 }
 
-void slot_lose_key(struct slot *slot, const struct store_op *op)
+void renew_lose_key(struct slot *slot, const struct store_op *op)
 {
 	slot->key_is_gone = op->status == STORE_GONE;
 	if (forgotten_keep(slot, op))
 		return;
 	listen_note_loss(slot);
-	slot_lose(slot, LOST_REPLACED);
+	lock_end_by_loss(slot, LOST_REPLACED);
 }
 
 static void note_reply(struct slot *slot, struct task *task)
@@ -563,8 +563,8 @@ static void note_reply(struct slot *slot, struct task *task)
 	struct lock *lock = slot->claim.shared ? NULL : TAILQ_FIRST(&slot->locks);
 
 	if (op->verb == STORE_EXTEND)
-		slot_note_extension(slot, task, lock,
-				    lock && lock->renew ? nest_renewal_ttl_us(lock) : 0);
+		renew_note_extension(slot, task, lock,
+				     lock && lock->renew ? nest_renewal_ttl_us(lock) : 0);
 	if (!slot->n_locks)
 		return;
 	switch (op->status) {
@@ -578,17 +578,17 @@ static void note_reply(struct slot *slot, struct task *task)
 		slot->writer_elsewhere = op->writer_waits && !op->writer_ms;
 		slot->writer_announced = op->writer_ms > 0;
 		if (slot->claim.shared && (op->verb == STORE_EXTEND || slot->claim.is_guess))
-			mutex_note_success(mutex);
+			queue_note_success(mutex);
 		slot->claim.is_guess = false;
 		slot->claim.is_armed |= op->fence.arms;
 		forgotten_note_success(slot, op);
 		if (op->verb == STORE_EXTEND && grace_must_arm(slot))
-			slot_check_now(slot);
+			renew_check_now(slot);
 		host_queue_note_contenders(mutex, op);
 		break;
 	case STORE_HELD:
 	case STORE_GONE:
-		slot_lose_key(slot, op);
+		renew_lose_key(slot, op);
 		break;
 	case STORE_REFUSED:
 	case STORE_UNKNOWN:
@@ -599,7 +599,7 @@ static void note_reply(struct slot *slot, struct task *task)
 	}
 }
 
-void renewal_done(struct task *task)
+void renew_done(struct task *task)
 {
 	struct slot *slot = task_find_slot(task);
 

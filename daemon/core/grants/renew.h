@@ -7,39 +7,39 @@
  */
 #include "core/slot/task.h"
 
-/* When slot_run_renewal() is needed next. */
-int64_t slot_renewal_due_us(const struct slot *slot);
+/* When renew_run() is needed next. */
+int64_t renew_due_us(const struct slot *slot);
 /* Renews a held claim, or compares it with the store, if that is due. */
-void slot_run_renewal(struct slot *slot, int64_t now_us);
+void renew_run(struct slot *slot, int64_t now_us);
 /* Renews a held claim now if it lasts much longer than its locks need, which shortens it. */
-void slot_trim_claim(struct slot *slot);
+void renew_trim_claim(struct slot *slot);
 /* Compares a held claim with the store as soon as the event has been handled. */
-void slot_check_now(struct slot *slot);
+void renew_check_now(struct slot *slot);
 /* Plans a comparison of all held claims with the store, at by_us or earlier; 0: now. */
-void mutex_check_by(struct mutex *mutex, int64_t by_us);
+void renew_check_by(struct mutex *mutex, int64_t by_us);
 /*
  * Compares the held claims that the store last confirmed over a second ago. Called when a client is
  * refused: without waiters there is no subscription, so a release through another daemon would go
  * unnoticed.
  */
-void mutex_check_old(struct mutex *mutex);
+void renew_check_old(struct mutex *mutex);
 /*
  * True if a lock was last compared with the store before since_us. Its key may have been deleted or
  * released on another host, so only the store can tell whether it is still held.
  */
-bool mutex_has_unchecked_lock(const struct mutex *mutex, int64_t since_us);
+bool renew_has_unchecked_lock(const struct mutex *mutex, int64_t since_us);
 /* Compares all slots with the store soon, since a message does not say which one was released. */
-void mutex_check_soon(struct mutex *mutex);
+void renew_check_soon(struct mutex *mutex);
 /* Handles the answer to a renewal or comparison, and frees the task. */
-void renewal_done(struct task *task);
+void renew_done(struct task *task);
 /*
  * Updates the claim's lease after the store has answered an EXTEND.
  * @lock: the lock whose own lease changes, too; NULL: none
  * @holder_ttl_us: the new lease of @lock; 0: unchanged
  */
-void slot_note_extension(struct slot *slot, const struct task *task, struct lock *lock,
-			 int64_t holder_ttl_us);
+void renew_note_extension(struct slot *slot, const struct task *task, struct lock *lock,
+			  int64_t holder_ttl_us);
 /* Reports the slot's locks as lost, since the store has answered HELD or GONE about their claim. */
-void slot_lose_key(struct slot *slot, const struct store_op *op);
+void renew_lose_key(struct slot *slot, const struct store_op *op);
 
 #endif

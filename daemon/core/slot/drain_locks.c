@@ -44,7 +44,7 @@ static void entry_free(struct table *table, struct drain_entry *entry)
 	free(entry);
 }
 
-void drain_note_end(const struct lock *lock)
+void drain_locks_note_end(const struct lock *lock)
 {
 	struct drain *drain = &lock->mutex->table->drain;
 
@@ -57,7 +57,7 @@ void drain_note_end(const struct lock *lock)
 	strcpy(drain->last.name, view_name(lock->mutex));
 }
 
-void drain_note_release_answered(struct table *table)
+void drain_locks_note_release_answered(struct table *table)
 {
 	table->drain.quiet_us = clock_now_us(table->env.clock) + DRAIN_QUIET_US;
 }
@@ -120,7 +120,7 @@ const struct lock *drain_lock_of(const struct table *table, pid_t pid, unsigned 
 	return lock && lock->drain_pid == pid ? lock : NULL;
 }
 
-unsigned drain_n_owned(const struct table *table)
+unsigned drain_locks_n_owned(const struct table *table)
 {
 	return drain_locks_find(table, NO_OWNER);
 }

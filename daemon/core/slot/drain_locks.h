@@ -8,9 +8,9 @@
 constexpr int64_t DRAIN_QUIET_US = 2 * SECOND_US;
 
 /* Notes that the lock's client may soon ask for its next lock. Also needed without a drain. */
-void drain_note_end(const struct lock *lock);
+void drain_locks_note_end(const struct lock *lock);
 /* Begins that time anew when a release is answered, since the client has waited for the store. */
-void drain_note_release_answered(struct table *table);
+void drain_locks_note_release_answered(struct table *table);
 
 /* Adds the lock, unless it has ended and is only kept for its children. There must be a drain. */
 void drain_locks_add(struct lock *lock);
@@ -27,6 +27,6 @@ unsigned drain_locks_find(const struct table *table, pid_t pid);
 /* The lock at this index, if that process holds it; otherwise NULL. */
 const struct lock *drain_lock_of(const struct table *table, pid_t pid, unsigned index);
 /* The number of locks that have an owner. */
-unsigned drain_n_owned(const struct table *table);
+unsigned drain_locks_n_owned(const struct table *table);
 
 #endif

@@ -46,7 +46,7 @@ bool grace_keeps(const struct lock_request *request)
 	const bool would_share =
 		mutex->pending->wait.attempt->claim.shared && request->options.shared;
 
-	return request == queue_first(&mutex->pending->queue) || would_share ||
+	return request == order_first(&mutex->pending->queue) || would_share ||
 	       view_slot_limit(mutex) > 1;
 }
 
@@ -127,7 +127,7 @@ bool grace_delays(struct slot *slot)
 	if (needs_new_period(mutex, op))
 		begin(mutex, op);
 	wait->holder_seen_us = 0;
-	if (now_us >= wait->grace_until_us || !queue_first(&mutex->pending->queue))
+	if (now_us >= wait->grace_until_us || !order_first(&mutex->pending->queue))
 		return false;
 	if (op->fence.wanted && grace_has_key_counter(slot))
 		offer_key(slot);
@@ -156,7 +156,7 @@ void grace_update(struct mutex *mutex)
 
 	if (now_us >= wait->grace_until_us)
 		return;
-	if (queue_first(&mutex->pending->queue)) {
+	if (order_first(&mutex->pending->queue)) {
 		refuse_other_tries(mutex);
 		return;
 	}

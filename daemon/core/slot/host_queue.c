@@ -46,7 +46,7 @@ unsigned host_queue_position(const struct mutex *mutex)
 
 bool host_queue_may_enter(const struct mutex *mutex)
 {
-	const struct lock_request *first = queue_first(&mutex->pending->queue);
+	const struct lock_request *first = order_first(&mutex->pending->queue);
 
 	return first && !request_is_try(first) && hears_turns(mutex);
 }
@@ -113,7 +113,7 @@ static void note_return(struct mutex *mutex)
 
 	if (entry->released_us)
 		entry->client_returns =
-			queue_first(&mutex->pending->queue)->arrived_us <= return_due_us(mutex);
+			order_first(&mutex->pending->queue)->arrived_us <= return_due_us(mutex);
 	entry->released_us = 0;
 }
 
@@ -137,7 +137,7 @@ static bool can_pass_on(const struct slot *slot, const struct store_op *op)
  */
 static int64_t entry_time_us(const struct queue *queue)
 {
-	return max_i64(queue_first(queue)->queued_us, queue->served_queued_us);
+	return max_i64(order_first(queue)->queued_us, queue->served_queued_us);
 }
 
 /* Tells other hosts how many clients wait here, and since when. */
@@ -182,7 +182,7 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 			return;
 		/* Enter the queue now: the next local waiter may be older than other hosts'. */
 		queuing->enter = (host_queue_may_enter(mutex) || expects_return(mutex)) &&
-				 !mutex->next_key_set && !mutex_lacks_replicas(mutex);
+				 !mutex->next_key_set && !queue_lacks_replicas(mutex);
 		queuing->expected = mutex->fairness.queued_us != 0;
 		break;
 	case STORE_COOLDOWN:
@@ -311,7 +311,7 @@ static void send_list(struct mutex *mutex, unsigned n)
 
 	task->op.queuing.list = true;
 	if (n > 0) {
-		const char *announce = queue_first(&mutex->pending->queue)->announce;
+		const char *announce = order_first(&mutex->pending->queue)->announce;
 
 		announce_waiters(mutex, &task->op.queuing);
 		task->op.announce = task->announce = announce ? xstrdup(announce) : NULL;
@@ -324,7 +324,7 @@ static void list_waiters(struct mutex *mutex)
 {
 	struct listed_waiters *listed = &mutex->subscription->listed;
 	const unsigned n = count_unqueued(mutex);
-	const int64_t first_queued_us = n > 0 ? queue_first(&mutex->pending->queue)->queued_us : 0;
+	const int64_t first_queued_us = n > 0 ? order_first(&mutex->pending->queue)->queued_us : 0;
 	const int64_t now_us = mutex_now_us(mutex);
 
 	if (listed->due_us && now_us >= listed->due_us) {

@@ -169,7 +169,7 @@ void lock_report_end(const struct lock *lock, const enum lost_reason *lost,
 void lock_notify_lost_at_release(struct lock *lock, enum lost_reason reason,
 				 struct lock_request *release)
 {
-	if (reason != LOST_RELEASED) /* slot_release_lock() follows */
+	if (reason != LOST_RELEASED) /* lock_end_now() follows */
 		lock_report_end(lock, &reason, release);
 	if (!lock_is_reported_lost(lock) && !lock->ended)
 		tell_loss(lock, reason);
@@ -235,7 +235,7 @@ void lock_add_to_slot(struct slot *slot, struct lock *lock, struct holder *owner
 		lock->index->lock = lock;
 		HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->token, TOKEN_LEN, lock->index);
 	}
-	lock_tie(lock, owner, acquirer);
+	holder_tie_lock(lock, owner, acquirer);
 	if (mutex->table->drain.until_us)
 		drain_locks_add(lock);
 	table_charge_lock(mutex->table, &lock->credentials, owner);
@@ -320,7 +320,7 @@ void lock_free(struct lock *lock)
 	if (lock->unreported)
 		lock->unreported->lock = NULL;
 	HISTOGRAM_COUNT(table->stats.hold_buckets, table->stats.hold_us_sum, held_us);
-	drain_note_end(lock);
+	drain_locks_note_end(lock);
 	if (lock->placeholder)
 		placeholder_reservation_ended(lock);
 	if (!lock->parent)
@@ -328,7 +328,7 @@ void lock_free(struct lock *lock)
 	table_credit_lock(table, &lock->credentials, lock->owner);
 	if (table->drain.until_us)
 		drain_locks_remove(lock);
-	lock_untie(lock);
+	holder_untie_lock(lock);
 	free(lock->note);
 	free(lock);
 }

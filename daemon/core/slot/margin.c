@@ -17,7 +17,7 @@ static bool has_margins(const struct store *store)
 	return !store->in_process;
 }
 
-bool request_needs_margin(const struct lock_request *request, const struct store *store)
+bool margin_is_needed_by_request(const struct lock_request *request, const struct store *store)
 {
 	const bool has_owner = !request->owner || request->owner->kind != HOLDER_NOBODY;
 
@@ -25,7 +25,7 @@ bool request_needs_margin(const struct lock_request *request, const struct store
 	       needs_margin(request->options.renew && has_owner, request->options.job);
 }
 
-bool lock_needs_margin(const struct lock *lock, const struct store *store)
+bool margin_is_needed(const struct lock *lock, const struct store *store)
 {
 	return has_margins(store) && needs_margin(lock->renew, lock->job);
 }
@@ -33,7 +33,7 @@ bool lock_needs_margin(const struct lock *lock, const struct store *store)
 void margin_note_grant(struct slot *slot, const struct lock_request *request)
 {
 	struct claim *claim = &slot->claim;
-	const bool is_needed = request_needs_margin(request, slot->key_set->store);
+	const bool is_needed = margin_is_needed_by_request(request, slot->key_set->store);
 
 	if (is_needed && !claim->has_margin) {
 		claim->has_margin = claim->is_margin_due = true;
@@ -43,12 +43,12 @@ void margin_note_grant(struct slot *slot, const struct lock_request *request)
 	}
 }
 
-int64_t lock_margin_us(const struct lock *lock)
+int64_t margin_length_us(const struct lock *lock)
 {
 	const struct slot *slot = lock->slot;
 
 	if (lock->parent || !slot->claim.has_margin ||
-	    !lock_needs_margin(lock, slot->key_set->store))
+	    !margin_is_needed(lock, slot->key_set->store))
 		return 0;
 	return lease_notice_us(&lock->lease);
 }
@@ -58,14 +58,14 @@ void margin_keep_until(struct lock *lock, int64_t until_us)
 	struct slot *slot = lock->slot;
 
 	slot->blocked_us = max_i64(slot->blocked_us, until_us);
-	if (lock_margin_us(lock))
+	if (margin_length_us(lock))
 		lock->hold_until_us = max_i64(lock->hold_until_us, until_us);
 }
 
 void margin_start(struct lock *lock)
 {
 	struct claim *claim = &lock->slot->claim;
-	const int64_t margin_us = lock_margin_us(lock);
+	const int64_t margin_us = margin_length_us(lock);
 	const int64_t until_us = mutex_now_us(lock->mutex) + margin_us;
 
 	if (!margin_us)

@@ -13,12 +13,12 @@
 #include "core/state/state.h"
 
 /* Does the lock that this ACQUIRE gets need a margin? */
-bool request_needs_margin(const struct lock_request *request, const struct store *store);
-bool lock_needs_margin(const struct lock *lock, const struct store *store);
+bool margin_is_needed_by_request(const struct lock_request *request, const struct store *store);
+bool margin_is_needed(const struct lock *lock, const struct store *store);
 /* Before a grant: makes the claim's margin fit the request, which may not be the one it was for. */
 void margin_note_grant(struct slot *slot, const struct lock_request *request);
 /* The time that the holder of a lock gets to stop after its lease has ended; 0: none. */
-int64_t lock_margin_us(const struct lock *lock);
+int64_t margin_length_us(const struct lock *lock);
 /* Keeps others out until then, after a lock that is about to end. Its margin is included. */
 void margin_keep_until(struct lock *lock, int64_t until_us);
 /* Keeps others out for the margin, since the holder has found its lease over before the daemon. */

@@ -11,13 +11,13 @@
  *			and among equals the one whose last grant is oldest. Each user passes a
  *			waiter for several slots at most once.
  *	kept places	See placeholder.h.
- *	parked waiters	They come last in queue->line, and are never queue_first(). See park.h.
+ *	parked waiters	They come last in queue->line, and are never order_first(). See park.h.
  *
  * Each request brings one place to queue->line. A user's ordinary waiters pool their places: the
  * user's nth waiter occupies the user's nth place, whichever request that place is stored in. So a
  * new waiter with a priority moves any number of others back without touching them.
  *
- * The rest of the core serves queue_first(). Unless a comment says otherwise, the functions take
+ * The rest of the core serves order_first(). Unless a comment says otherwise, the functions take
  * O(log n) for n waiters, plus O(users) if users take turns or have used a priority.
  */
 #include "core/state/state.h"
@@ -31,7 +31,7 @@ struct queue_user {
 	TAILQ_ENTRY(queue_user) entry;
 };
 
-static inline struct lock_request *queue_first(const struct queue *queue)
+static inline struct lock_request *order_first(const struct queue *queue)
 {
 	return queue->first;
 }
@@ -85,7 +85,7 @@ struct lock_request *order_newest(const struct lock_request *request);
 /* Compares two requests with newest=. */
 bool order_is_newer(const struct lock_request *request, const struct lock_request *other);
 
-/* Updates queue_first(). With turns = users, it also changes when a lock begins or ends. */
+/* Updates order_first(). With turns = users, it also changes when a lock begins or ends. */
 void order_choose_first(struct mutex *mutex);
 /* Notes a grant; with turns = users, it ends the user's turn. Call it before order_remove(). */
 void order_note_grant(struct lock_request *request);

@@ -273,7 +273,7 @@ void request_refuse(struct lock_request *request, enum outcome outcome)
 
 /* ------------------------------------------------------------------ answers to many */
 
-void mutex_fail_tries(struct mutex *mutex, int64_t max_ttl_ms)
+void queue_fail_tries(struct mutex *mutex, int64_t max_ttl_ms)
 {
 	struct lock_request *request, *next;
 
@@ -298,13 +298,13 @@ static void refuse_with_holder(struct lock_request *request, const struct store_
 	request_refuse(request, OUTCOME_ALREADY_LOCKED);
 }
 
-void mutex_refuse_tries_of(struct mutex *mutex, const struct store_op *op, bool any_mode)
+void queue_refuse_tries_of(struct mutex *mutex, const struct store_op *op, bool any_mode)
 {
 	/*
 	 * `request` walks through the tries. `front` walks along from the head of the queue, and
 	 * stops at the first waiter. So a try behind a waiter is never equal to `front`.
 	 */
-	struct lock_request *front = queue_first(&mutex->pending->queue), *request, *next;
+	struct lock_request *front = order_first(&mutex->pending->queue), *request, *next;
 
 	for (request = TAILQ_FIRST(&mutex->pending->queue.tries); request; request = next) {
 		/* A waiter before the try would get the mutex first, in any mode. */
@@ -321,7 +321,7 @@ void mutex_refuse_tries_of(struct mutex *mutex, const struct store_op *op, bool 
 	}
 }
 
-void mutex_refuse_all_tries(struct mutex *mutex, bool shared)
+void queue_refuse_all_tries(struct mutex *mutex, bool shared)
 {
 	struct lock_request *request, *next;
 
@@ -332,7 +332,7 @@ void mutex_refuse_all_tries(struct mutex *mutex, bool shared)
 	}
 }
 
-void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome)
+void queue_refuse_waiters(struct mutex *mutex, enum outcome outcome)
 {
 	struct lock_request *request;
 
@@ -344,7 +344,7 @@ void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome)
 	order_update(mutex);
 }
 
-void mutex_refuse_unfit(struct mutex *mutex)
+void queue_refuse_unfit(struct mutex *mutex)
 {
 	const unsigned n_slots = mutex->section->settings.n_slots;
 	struct lock_request *request, *next;
@@ -371,14 +371,14 @@ void mutex_refuse_unfit(struct mutex *mutex)
 	}
 }
 
-struct lock_request *mutex_first_waiter(struct mutex *mutex)
+struct lock_request *queue_first_waiter(struct mutex *mutex)
 {
 	struct lock_request *request;
 
-	while ((request = queue_first(&mutex->pending->queue))) {
+	while ((request = order_first(&mutex->pending->queue))) {
 		if (request->user) {
 			order_choose_first(mutex);
-			request = queue_first(&mutex->pending->queue);
+			request = order_first(&mutex->pending->queue);
 		}
 		if (placeholder_skip(request))
 			continue;
@@ -391,7 +391,7 @@ struct lock_request *mutex_first_waiter(struct mutex *mutex)
 
 /* ------------------------------------------------------------------ failures */
 
-void mutex_note_failure(struct mutex *mutex, const struct store_op *op)
+void queue_note_failure(struct mutex *mutex, const struct store_op *op)
 {
 	struct failure *failure = &mutex_pending(mutex)->failure;
 
@@ -410,7 +410,7 @@ void mutex_note_failure(struct mutex *mutex, const struct store_op *op)
 		xstrndup(op->text ? op->text : mutex->key_set->store->name, REQUEST_TEXT_SIZE - 1);
 }
 
-void mutex_note_success(struct mutex *mutex)
+void queue_note_success(struct mutex *mutex)
 {
 	struct pending *pending;
 
@@ -422,14 +422,14 @@ void mutex_note_success(struct mutex *mutex)
 	pending->wait.backoff_us = 0;
 }
 
-bool mutex_lacks_replicas(const struct mutex *mutex)
+bool queue_lacks_replicas(const struct mutex *mutex)
 {
 	return mutex->pending->failure.any && mutex->pending->failure.lacks_replicas;
 }
 
-void mutex_store_failed(struct mutex *mutex)
+void queue_store_failed(struct mutex *mutex)
 {
-	mutex_fail_tries(mutex, INT64_MAX);
+	queue_fail_tries(mutex, INT64_MAX);
 	if (mutex->pending->failure.lasting)
-		mutex_refuse_waiters(mutex, OUTCOME_UNAVAILABLE);
+		queue_refuse_waiters(mutex, OUTCOME_UNAVAILABLE);
 }

@@ -77,15 +77,15 @@ static inline bool request_is_gathering(const struct lock_request *request)
 }
 
 /* No lock is granted meanwhile, or the fastest to reconnect would win (promise 2). */
-static inline bool mutex_is_gathering(const struct mutex *mutex)
+static inline bool queue_is_gathering(const struct mutex *mutex)
 {
-	const struct lock_request *first = queue_first(&mutex->pending->queue);
+	const struct lock_request *first = order_first(&mutex->pending->queue);
 
 	return first && request_is_gathering(first);
 }
 
 /* Notes that until now other holders have delayed the waiters, and not a slow store. */
-static inline void mutex_note_wait_for_holders(struct mutex *mutex)
+static inline void queue_note_wait_for_holders(struct mutex *mutex)
 {
 	if (mutex->pending->queue.n > 0)
 		mutex->fairness.yielded_us = mutex_now_us(mutex);
@@ -137,32 +137,32 @@ void request_refuse(struct lock_request *request, enum outcome outcome);
  * Answers UNAVAILABLE to the tries that arrived before the last answered attempt was sent.
  * @max_ttl_ms: tries that ask for a longer lease are spared
  */
-void mutex_fail_tries(struct mutex *mutex, int64_t max_ttl_ms);
+void queue_fail_tries(struct mutex *mutex, int64_t max_ttl_ms);
 /*
  * Answers "locked" to the tries that ask for the mode which the store has just denied. A try behind
  * a waiter gets this answer in any mode, since the waiter comes first.
  * @op: the attempt that was denied
  * @any_mode: the mutex is locked for both modes
  */
-void mutex_refuse_tries_of(struct mutex *mutex, const struct store_op *op, bool any_mode);
+void queue_refuse_tries_of(struct mutex *mutex, const struct store_op *op, bool any_mode);
 /* Answers all tries with "locked": a local client holds the mutex. @shared: shared tries, too */
-void mutex_refuse_all_tries(struct mutex *mutex, bool shared);
+void queue_refuse_all_tries(struct mutex *mutex, bool shared);
 /* Answers all waiting ACQUIREs and WAITs, and frees the placeholders. */
-void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome);
+void queue_refuse_waiters(struct mutex *mutex, enum outcome outcome);
 /* Applies a new configuration to the queue: answers the requests that it does not allow. */
-void mutex_refuse_unfit(struct mutex *mutex);
+void queue_refuse_unfit(struct mutex *mutex);
 /*
  * The request to serve next; NULL: none. First removes requests from the head whose owner has
  * ended, and placeholders that may not reserve the mutex.
  */
-struct lock_request *mutex_first_waiter(struct mutex *mutex);
+struct lock_request *queue_first_waiter(struct mutex *mutex);
 /* Remembers why the store refused or lost a command, or what data it found, for later answers. */
-void mutex_note_failure(struct mutex *mutex, const struct store_op *op);
+void queue_note_failure(struct mutex *mutex, const struct store_op *op);
 /* Forgets the failure, since the store has answered. */
-void mutex_note_success(struct mutex *mutex);
+void queue_note_success(struct mutex *mutex);
 /* Has the last attempt or handoff failed because too few replicas confirmed it? */
-bool mutex_lacks_replicas(const struct mutex *mutex);
-/* After mutex_note_failure(): answers the tries, and all waiters if the failure is permanent. */
-void mutex_store_failed(struct mutex *mutex);
+bool queue_lacks_replicas(const struct mutex *mutex);
+/* After queue_note_failure(): answers the tries, and all waiters if the failure is permanent. */
+void queue_store_failed(struct mutex *mutex);
 
 #endif

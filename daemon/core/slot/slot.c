@@ -52,7 +52,7 @@ void slot_deinit(struct slot *slot)
 		free(slot);
 }
 
-struct slot *mutex_add_slot(struct mutex *mutex)
+struct slot *slot_add(struct mutex *mutex)
 {
 	struct slot *slot = xcalloc(1, sizeof(*slot));
 
@@ -60,7 +60,7 @@ struct slot *mutex_add_slot(struct mutex *mutex)
 	return slot;
 }
 
-struct slot *mutex_free_slot(struct mutex *mutex)
+struct slot *slot_find_free(struct mutex *mutex)
 {
 	struct slot *slot;
 
@@ -69,7 +69,7 @@ struct slot *mutex_free_slot(struct mutex *mutex)
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
 		if (slot->state == MUTEX_FREE)
 			return slot;
-	return mutex_add_slot(mutex);
+	return slot_add(mutex);
 }
 
 static void trace(const struct mutex *mutex, enum mutex_state from)
@@ -396,7 +396,7 @@ void slot_prepare_command(struct slot *slot, enum store_verb verb)
 {
 	struct mutex *mutex = slot->mutex;
 	const struct mutex_settings *settings = &mutex->section->settings;
-	struct lock_request *request = mutex_first_waiter(mutex);
+	struct lock_request *request = queue_first_waiter(mutex);
 	struct store_op *op;
 
 	free(slot->announce);
@@ -407,7 +407,7 @@ void slot_prepare_command(struct slot *slot, enum store_verb verb)
 	if (request)
 		slot->claim.ttl_ms = request_claim_ttl_ms(mutex, request);
 	if (request)
-		slot->claim.has_margin = request_needs_margin(request, slot->key_set->store);
+		slot->claim.has_margin = margin_is_needed_by_request(request, slot->key_set->store);
 	slot->claim.is_margin_due = false;
 	if (request && verb == STORE_ACQUIRE)
 		slot->last_holder = request->credentials;
@@ -433,8 +433,8 @@ void slot_note_answer(struct slot *slot)
 		slot->mutex->table->stats.settled++;
 	slot->main.backoff_us = 0;
 	/* A release does not wait for the replicas, so it does not show that they are back. */
-	if (slot->state != MUTEX_RELEASING || !mutex_lacks_replicas(slot->mutex))
-		mutex_note_success(slot->mutex);
+	if (slot->state != MUTEX_RELEASING || !queue_lacks_replicas(slot->mutex))
+		queue_note_success(slot->mutex);
 }
 
 void slot_start_replace(struct slot *slot)
@@ -470,7 +470,7 @@ void slot_answer_release(struct slot *slot, enum outcome outcome)
 		return;
 	slot->release_request = NULL;
 	if (slot->mutex->table->drain.until_us)
-		drain_note_release_answered(slot->mutex->table);
+		drain_locks_note_release_answered(slot->mutex->table);
 	request_refuse(request, outcome);
 }
 

@@ -38,9 +38,9 @@ static inline bool slot_may_be_free(const struct slot *slot)
 
 void slot_init(struct slot *slot, struct mutex *mutex);
 void slot_deinit(struct slot *slot);
-struct slot *mutex_add_slot(struct mutex *mutex);
+struct slot *slot_add(struct mutex *mutex);
 /* A free slot, allocated if the configuration allows one more; NULL: none. */
-struct slot *mutex_free_slot(struct mutex *mutex);
+struct slot *slot_find_free(struct mutex *mutex);
 void slot_set_state(struct slot *slot, enum mutex_state state);
 void mutex_set_waiting(struct mutex *mutex, enum mutex_state state);
 /* Stops waiting for other hosts, since the mutex may be free. */

@@ -39,7 +39,7 @@ bool take_first_fits(struct mutex *mutex)
 	const unsigned limit = view_slot_limit(mutex);
 	struct lock_request *first;
 
-	while ((first = mutex_first_waiter(mutex))) {
+	while ((first = queue_first_waiter(mutex))) {
 		const unsigned n = take_n_to_acquire(first);
 
 		if (take_n_held(mutex) + n <= limit)
@@ -48,7 +48,7 @@ bool take_first_fits(struct mutex *mutex)
 			request_answer(first, OUTCOME_ALREADY_LOCKED);
 		} else if (mutex->pending->queue.n_tries > 0) {
 			/* That may change whose turn it is, so check again. */
-			mutex_refuse_all_tries(mutex, true);
+			queue_refuse_all_tries(mutex, true);
 		} else {
 			break;
 		}
@@ -103,7 +103,7 @@ void take_refuse_deadlocked(struct mutex *mutex)
 {
 	struct lock_request *first, *request;
 
-	while ((first = mutex_first_waiter(mutex)) && (request = find_deadlocked(first)))
+	while ((first = queue_first_waiter(mutex)) && (request = find_deadlocked(first)))
 		request_answer_text(
 			request, OUTCOME_DEADLOCK,
 			"the first waiter needs a slot that an enclosing command holds");

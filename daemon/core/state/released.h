@@ -30,7 +30,7 @@ struct released {
 struct released_list {
 	struct released **ring; /* RELEASED_MAX entries; NULL: no value was removed yet */
 	uint64_t n;		/* number of values so far; value i is at ring[i % RELEASED_MAX] */
-	uint64_t n_repeated;	/* table_confirm_releases() has dealt with the values before this
+	uint64_t n_repeated;	/* release_again_confirm() has dealt with the values before this
 				   number */
 };
 

@@ -265,7 +265,7 @@ struct mutex {
 	unsigned n_locks;		  /* locks that clients hold, in all slots */
 	struct shared_lock *shared_locks; /* uthash, by token; parents before children */
 	unsigned n_jobs;		  /* locks with job=yes, children included */
-	enum drain_phase drain_phase;	  /* drain_phase_of(), as of its last event */
+	enum drain_phase drain_phase;	  /* park_phase_of(), as of its last event */
 	bool delays_drain;		  /* it counts in table->drain.n_busy */
 	int64_t fence_seen;		  /* the highest fence that the store has given */
 	uint32_t fence_origin;		  /* the last store_fence.origin; 0: none */
@@ -330,7 +330,7 @@ struct table {
 	LIST_HEAD(, loss_listener) losses; /* the listeners that wait for the end of a session */
 	struct holder nobody;
 	struct absent *absent; /* owned; uthash */
-	/* After a start, waiters may return until rejoin_until_us: see mutex_is_gathering(). */
+	/* After a start, waiters may return until rejoin_until_us: see queue_is_gathering(). */
 	int64_t gather_until_us, rejoin_until_us;
 	/* Mutexes of the previous process that are not loaded yet; NULL: none. */
 	struct backlog *backlog;

@@ -314,7 +314,7 @@ static bool load_other_slot(struct table_loader *load)
 
 	if (state <= MUTEX_FREE || is_waiting(state))
 		return loader_refuse(load, "unknown slot state");
-	return load_slot(load, mutex_add_slot(load->mutex), (enum mutex_state)state);
+	return load_slot(load, slot_add(load->mutex), (enum mutex_state)state);
 }
 
 bool mutex_load_unlink_lock(struct table_loader *load)
@@ -342,7 +342,7 @@ static struct holder *get_owner(const struct table_loader *load)
 		return loader_holder(load, "owner");
 	if (record_get_rows(load->record, absent_rows, &saved))
 		return NULL;
-	return table_add_absent(load->table, &saved.id, saved.unseen_us);
+	return resume_add_absent(load->table, &saved.id, saved.unseen_us);
 }
 
 /* The lock in the field "parent"; NULL: there is none, or it can't have children. */
@@ -546,8 +546,8 @@ static bool meet_configuration(struct table_loader *load)
 		mutex->next_key_set = load->next_key_set;
 	load->next_key_set = NULL;
 	if (mutex->leaving)
-		mutex_refuse_waiters(mutex, OUTCOME_UNKNOWN_MUTEX);
-	mutex_refuse_unfit(mutex);
+		queue_refuse_waiters(mutex, OUTCOME_UNKNOWN_MUTEX);
+	queue_refuse_unfit(mutex);
 	return true;
 }
 

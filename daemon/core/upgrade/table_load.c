@@ -19,7 +19,7 @@ static void load_table(struct table_loader *load)
 	load->table->unsettled_until_us = loader_number(load, "unsettled_us", TIME_MAX);
 	record_get_rows(load->record, table_stats_rows, &load->table->stats);
 	load->table->drain.quiet_us = loader_number(load, "drain_quiet_us", TIME_MAX);
-	table_restore_drain(load->table, loader_number(load, "drain_until_us", TIME_MAX),
+	table_drain_restore(load->table, loader_number(load, "drain_until_us", TIME_MAX),
 			    loader_number(load, "drain_is_waiting", 1));
 }
 
@@ -46,7 +46,7 @@ static bool load_released(struct table_loader *load)
 	if (record_get_rows(load->record, released_rows, released) ||
 	    strlen(released->value) != TOKEN_LEN)
 		return loader_refuse(load, "invalid token in record of a released lock");
-	table->release_again = table->released.n; /* see table_store_event() */
+	table->release_again = table->released.n; /* see release_again_store_event() */
 	return true;
 }
 

@@ -62,8 +62,8 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	const bool first = mutex->pending->wait.state == MUTEX_FREE && !looked &&
 			   !host_queue_position(mutex) &&
 			   !(mutex->fairness.queued_us && host_queue_may_enter(mutex));
-	const struct lock_request *request = mutex_first_waiter(mutex);
-	struct slot *slot = mutex_free_slot(mutex);
+	const struct lock_request *request = queue_first_waiter(mutex);
+	struct slot *slot = slot_find_free(mutex);
 	struct pending *pending = mutex_pending(mutex);
 	struct store_op *op;
 
@@ -72,7 +72,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 		mutex_reset_wait(mutex);
 		return;
 	}
-	if (mutex_is_gathering(mutex)) {
+	if (queue_is_gathering(mutex)) {
 		mutex->fairness.yield_until_us =
 			max_i64(mutex->fairness.yield_until_us, mutex->table->gather_until_us);
 		mutex_set_waiting(mutex, MUTEX_YIELDING);
@@ -84,7 +84,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	slot->claim.shared = request->options.shared;
 	slot->claim.internal = request->options.shared || settings_want_internal(settings);
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
-		mutex_note_wait_for_holders(mutex);
+		queue_note_wait_for_holders(mutex);
 	if (mutex->subscription)
 		mutex->subscription->stagger.due_us = 0;
 	pending->wait.retry_at_once = false;
@@ -112,7 +112,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	slot_submit(slot);
 }
 
-void mutex_start_attempt(struct mutex *mutex)
+void acquire_start(struct mutex *mutex)
 {
 	start_attempt(mutex, false);
 }
@@ -153,7 +153,7 @@ static bool must_poll(const struct mutex *mutex, const struct store_op *op)
 	return is_foreign && mutex_now_us(mutex) < newest->arrived_us + POLL_FOR_US;
 }
 
-int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
+int64_t acquire_next_look_us(struct mutex *mutex, const struct store_op *op)
 {
 	struct entropy *entropy = mutex->table->env.entropy;
 	const int64_t left_us = op->pttl_ms >= 0 ? op->pttl_ms * MS_US : INT64_MAX / 2;
@@ -181,7 +181,7 @@ static void wait_elsewhere(struct mutex *mutex, int64_t look_us)
 	/* Tries that arrived after the last attempt was sent need a new attempt. */
 	if (!mutex->pending->failure.any && !mutex->pending->wait.retry_until_us &&
 	    (mutex->pending->wait.retry_at_once || mutex->pending->queue.n_tries > 0))
-		mutex_start_attempt(mutex);
+		acquire_start(mutex);
 }
 
 /* Makes the waiters pause after a failure of the store. The pause doubles each time. */
@@ -287,10 +287,10 @@ static void accept_denial(struct mutex *mutex, const struct store_op *op, int64_
 
 	wait->n_contested = 0;
 	wait->retry_until_us = 0;
-	mutex_refuse_tries_of(mutex, op, blocks_any_mode(op));
+	queue_refuse_tries_of(mutex, op, blocks_any_mode(op));
 	if (needs_second_attempt(mutex, op) || has_regained_slots(mutex, op))
 		wait->retry_at_once = true;
-	look_us = now_us + host_queue_look_us(mutex, op, next_look_us(mutex, op));
+	look_us = now_us + host_queue_look_us(mutex, op, acquire_next_look_us(mutex, op));
 	if (wait->outdated_seen_us) /* the hosts ahead in the queue may not remove that mark */
 		look_us = min_i64(look_us, now_us + LOOK_US);
 	if (mutex->subscription && mutex->subscription->stagger.due_us)
@@ -326,7 +326,8 @@ static bool is_one_too_many(const struct slot *slot)
 {
 	const struct store_op *op = slot->main.op;
 
-	return slot->mutex->next_key_set || (slot->main.repeated && !slot_stays_here(slot)) ||
+	return slot->mutex->next_key_set ||
+	       (slot->main.repeated && !next_action_stays_here(slot)) ||
 	       (op->slots.n > 0 && op->slots.limit > mutex_n_slots(slot->mutex));
 }
 
@@ -357,10 +358,10 @@ static void attempt_granted(struct slot *slot)
 	 * with a longer ttl may still succeed, so it waits for the next attempt.
 	 */
 	if (lease_left_us(&claim->lease, now_us) == 0)
-		mutex_fail_tries(mutex, op->ttl_ms);
+		queue_fail_tries(mutex, op->ttl_ms);
 }
 
-void mutex_attempt_done(struct slot *slot)
+void acquire_done(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
 	struct store_op *op = slot->main.op;
@@ -387,12 +388,12 @@ void mutex_attempt_done(struct slot *slot)
 		slot_claim_is_gone(slot, op);
 		slot_vacate(slot);
 		if (op_found_data(op))
-			mutex_note_failure(mutex, op);
+			queue_note_failure(mutex, op);
 		held_elsewhere(mutex, op);
 		return;
 	case STORE_REFUSED:
-		mutex_note_failure(mutex, op);
-		mutex_store_failed(mutex);
+		queue_note_failure(mutex, op);
+		queue_store_failed(mutex);
 		/* If some servers may have this value already, retry with the same value. */
 		slot->main.repeated |= op->leftover;
 		if (slot->main.repeated) {
@@ -404,8 +405,8 @@ void mutex_attempt_done(struct slot *slot)
 		back_off(mutex);
 		return;
 	case STORE_UNKNOWN:
-		mutex_note_failure(mutex, op);
-		mutex_store_failed(mutex);
+		queue_note_failure(mutex, op);
+		queue_store_failed(mutex);
 		slot->main.repeated = true;
 		claim_note_late_command(claim, op->ttl_ms, now_us);
 		claim_note_unsettled(claim, op->ttl_ms, now_us);
@@ -414,7 +415,7 @@ void mutex_attempt_done(struct slot *slot)
 	}
 }
 
-void mutex_slots_looked_at(struct slot *slot)
+void acquire_slots_looked_at(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
 	struct store_op *op = slot->main.op;
@@ -428,21 +429,21 @@ void mutex_slots_looked_at(struct slot *slot)
 	}
 	/* A LOOK stores nothing. So treat a lost answer as a refusal, which needs no cleanup. */
 	op->status = op_is_answered(op) ? STORE_HELD : STORE_REFUSED;
-	mutex_attempt_done(slot);
+	acquire_done(slot);
 }
 
-void mutex_try_again(struct mutex *mutex)
+void acquire_try_again(struct mutex *mutex)
 {
 	/* Keep the pause, or hosts would wake each other with the values that they give up. */
-	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && mutex_lacks_replicas(mutex))
+	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && queue_lacks_replicas(mutex))
 		return;
 	if (mutex->pending->wait.state != MUTEX_FREE && !mutex->pending->wait.attempt)
-		mutex_start_attempt(mutex);
+		acquire_start(mutex);
 	else if (mutex->pending->wait.attempt)
 		mutex_pending(mutex)->wait.retry_at_once = true;
 }
 
-void mutex_look_within(struct mutex *mutex, int64_t within_us)
+void acquire_look_within(struct mutex *mutex, int64_t within_us)
 {
 	const int64_t look_us = mutex_now_us(mutex) + within_us;
 
@@ -461,10 +462,10 @@ static void note_free(struct mutex *mutex)
 		mutex->fairness.yield_until_us = 0;
 }
 
-void mutex_note_free(struct mutex *mutex)
+void acquire_note_free(struct mutex *mutex)
 {
 	note_free(mutex);
-	mutex_try_again(mutex);
+	acquire_try_again(mutex);
 }
 
 /*
@@ -485,7 +486,7 @@ static int64_t stagger_after_release(struct mutex *mutex)
 	return delay_us + store_command_jitter_us(mutex->table->env.entropy, delay_us);
 }
 
-void mutex_hear_free(struct mutex *mutex)
+void acquire_hear_free(struct mutex *mutex)
 {
 	const unsigned position = host_queue_position(mutex);
 	const int64_t delay_us = stagger_after_release(mutex);
@@ -498,12 +499,12 @@ void mutex_hear_free(struct mutex *mutex)
 	else if (delay_us && mutex->pending->queue.n_tries == 0)
 		mutex_pending(mutex)->wait.look_us = mutex_now_us(mutex) + delay_us;
 	else if (position <= 1 || mutex->pending->wait.state != MUTEX_ELSEWHERE)
-		mutex_try_again(mutex);
+		acquire_try_again(mutex);
 	else if (position < STORE_POSITION_FAR)
-		mutex_look_within(mutex, host_queue_patience_us(position - 1));
+		acquire_look_within(mutex, host_queue_patience_us(position - 1));
 }
 
-void mutex_acquire_next(struct mutex *mutex)
+void acquire_next(struct mutex *mutex)
 {
 	if (mutex->pending->wait.attempt || mutex->pending->wait.state != MUTEX_FREE ||
 	    mutex->n_used_slots >= view_slot_limit(mutex))
@@ -512,7 +513,7 @@ void mutex_acquire_next(struct mutex *mutex)
 		mutex_reset_wait(mutex);
 		return;
 	}
-	if (mutex_lacks_replicas(mutex) && mutex->pending->queue.n_tries == 0) {
+	if (queue_lacks_replicas(mutex) && mutex->pending->queue.n_tries == 0) {
 		back_off(mutex);
 		return;
 	}
@@ -521,5 +522,5 @@ void mutex_acquire_next(struct mutex *mutex)
 		subscription_start(mutex);
 		return;
 	}
-	mutex_start_attempt(mutex);
+	acquire_start(mutex);
 }

@@ -49,10 +49,10 @@ static void break_slot(struct slot *slot, enum store_status status)
 		 * The BREAK found no lock, but it may have removed this one from some servers of a
 		 * quorum. A comparison tells whether the lock is still valid.
 		 */
-		slot_check_now(slot);
+		renew_check_now(slot);
 	} else if (slot->state == MUTEX_HELD) {
 		listen_note_loss(slot);
-		slot_lose(slot, LOST_BROKEN);
+		lock_end_by_loss(slot, LOST_BROKEN);
 	} else if (slot->state == MUTEX_LINGERING) {
 		slot->claim.hold_until_us = 0;
 		slot_remove_claim(slot);
@@ -116,7 +116,7 @@ void break_finish(struct task *task)
 	}
 	if (!any && task_is_at_current_keys(task)) {
 		mutex_pending(mutex)->wait.cooldown_until_us = 0;
-		mutex_note_free(mutex);
+		acquire_note_free(mutex);
 	}
 	task_free(task);
 }

@@ -91,7 +91,7 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 	slot_journal_late_ttl(slot);
 }
 
-void lock_extend(struct mutex *mutex, struct lock_request *request)
+void extend_lock(struct mutex *mutex, struct lock_request *request)
 {
 	struct lock *lock = view_find_any_lock(mutex, request->token);
 
@@ -177,7 +177,7 @@ static void note_extend_reply(struct slot *slot, struct task *task)
 
 	if (slot->extension == task)
 		slot->extension = NULL;
-	slot_note_extension(slot, task, slot->claim.internal ? NULL : lock, op->ttl_ms * MS_US);
+	renew_note_extension(slot, task, slot->claim.internal ? NULL : lock, op->ttl_ms * MS_US);
 	if (lock && next)
 		shorten(lock, requested_ttl_ms(lock, next));
 	/* The store does not answer, so the EXTENDs that wait for the next command fail, too. */
@@ -185,7 +185,7 @@ static void note_extend_reply(struct slot *slot, struct task *task)
 		TAILQ_CONCAT(&task->requests, &slot->extend_next, entry);
 	answer_extensions(task, slot);
 	if (lock && op_is_answered(op) && op->status != STORE_OK)
-		slot_lose_key(slot, op);
+		renew_lose_key(slot, op);
 	else
 		extend_next(slot);
 }

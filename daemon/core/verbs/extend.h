@@ -5,7 +5,7 @@
 #include "core/slot/task.h"
 
 /* Handles an EXTEND of a client. */
-void lock_extend(struct mutex *mutex, struct lock_request *request);
+void extend_lock(struct mutex *mutex, struct lock_request *request);
 /* Handles the store's answer to a client's EXTEND, and frees the task. */
 void extend_done(struct task *task);
 

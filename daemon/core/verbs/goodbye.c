@@ -15,7 +15,7 @@
 
 /* ------------------------------------------------------------------ locks */
 
-void lock_give_up(struct lock *lock)
+void goodbye_give_up_lock(struct lock *lock)
 {
 	mutex_report(lock->mutex, (struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
 }
@@ -43,32 +43,32 @@ static void cut_lease(struct lock *lock, int64_t ttl_ms)
 		lock->slot->claim.has_margin = lock->slot->claim.is_margin_due = false;
 	holder_restart_unseen(lock->owner, lease.from_us);
 	lock_set_lease(lock, &lease);
-	slot_trim_claim(lock->slot);
+	renew_trim_claim(lock->slot);
 	mutex_report(lock->mutex, (struct mutex_event){.kind = EVENT_CHANGED});
 }
 
-void lock_cut_lease(struct lock *lock)
+void goodbye_cut_lease(struct lock *lock)
 {
 	if (!lock->parent && !lock_has_children(lock))
 		cut_lease(lock, GOODBYE_TTL_MS);
 }
 
-void mutex_expect_shutdown(struct mutex *mutex)
+void goodbye_expect_shutdown(struct mutex *mutex)
 {
 	for (struct lock *lock = NULL; (lock = view_next_any_lock(mutex, lock));) {
 		const struct claim *claim = &lock->slot->claim;
 		const int64_t ttl_ms = max_i64(SHUTDOWN_TTL_MS, nest_detached_ttl_ms(lock));
 
-		if (lock_is_detached(lock))
+		if (nest_is_detached(lock))
 			continue;
 		cut_lease(lock, ttl_ms);
 		/* An internal claim may still have the long lease of an earlier lock. */
 		if (claim->internal && !claim->shared && claim->lease.ttl_us > ttl_ms * MS_US)
-			slot_trim_claim(lock->slot);
+			renew_trim_claim(lock->slot);
 	}
 }
 
-void request_cut_lease(const struct mutex *mutex, struct lock_request *request)
+void goodbye_cut_request(const struct mutex *mutex, struct lock_request *request)
 {
 	const int64_t ttl_ms = max_i64(GOODBYE_TTL_MS, request_hold_ms(mutex, request));
 
@@ -95,7 +95,7 @@ static int64_t stays_until_us(const struct slot *slot)
 	return known_us;
 }
 
-int64_t lock_stays_until_us(const struct lock *lock)
+int64_t goodbye_stays_until_us(const struct lock *lock)
 {
 	return stays_until_us(lock->slot);
 }
@@ -114,7 +114,7 @@ static bool is_open_cleanup(const struct task *task)
 	return task->kind == TASK_CLEANUP && !(task->answered && is_settled);
 }
 
-void mutex_list_unconfirmed(const struct mutex *mutex, unconfirmed_fn *fn, void *arg)
+void goodbye_list_unconfirmed(const struct mutex *mutex, unconfirmed_fn *fn, void *arg)
 {
 	const struct slot *slot;
 	const struct task *task;
@@ -133,7 +133,7 @@ void mutex_list_unconfirmed(const struct mutex *mutex, unconfirmed_fn *fn, void 
 	}
 }
 
-bool mutex_has_unconfirmed(const struct mutex *mutex)
+bool goodbye_has_unconfirmed(const struct mutex *mutex)
 {
 	const struct slot *slot;
 	const struct task *task;
@@ -149,7 +149,7 @@ bool mutex_has_unconfirmed(const struct mutex *mutex)
 	return false;
 }
 
-bool mutex_value_is_unconfirmed(const struct mutex *mutex, const char *value)
+bool goodbye_is_unconfirmed(const struct mutex *mutex, const char *value)
 {
 	const struct slot *slot = view_find_slot(mutex, value);
 	const struct task *task;

@@ -36,8 +36,8 @@ static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 	return true;
 }
 
-struct task *look_start(struct mutex *mutex, enum task_kind kind,
-			const struct lock_request *request)
+struct task *inspect_look(struct mutex *mutex, enum task_kind kind,
+			  const struct lock_request *request)
 {
 	struct task *task = task_new(mutex, kind, STORE_LOOK);
 
@@ -98,7 +98,7 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = mutex->pending->inspection;
 	const bool must_check = request->kind == REQUEST_EXISTS &&
-				mutex_has_unchecked_lock(mutex, request->arrived_us);
+				renew_has_unchecked_lock(mutex, request->arrived_us);
 
 	if (request->scans) {
 		scan_start(mutex, request);
@@ -106,15 +106,16 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	}
 	/* Another daemon may have released or broken the lock, so compare it with the store. */
 	if (request->kind == REQUEST_EXISTS)
-		mutex_check_old(mutex);
+		renew_check_old(mutex);
 	/* Release a lingering shared claim first: a LOOK would take it for another host's lock. */
-	mutex_stop_keeping(mutex, true);
-	mutex_proceed(mutex);
+	next_action_stop_keeping(mutex, true);
+	next_action_run(mutex);
 	if ((!must_check && answer_from_here(mutex, request)) ||
 	    request_exceeds_limit(mutex, request))
 		return;
 	if (!task || !can_share_look(task, request))
-		task = mutex_pending(mutex)->inspection = look_start(mutex, TASK_INSPECT, request);
+		task = mutex_pending(mutex)->inspection =
+			inspect_look(mutex, TASK_INSPECT, request);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
 }
 
@@ -184,7 +185,7 @@ static const char *announced(const struct store_op *op, uint64_t taken)
 	return op->look.found[__builtin_ctzll(taken)].holder;
 }
 
-bool look_is_locked(const struct task *task, uint64_t *taken)
+bool inspect_is_locked(const struct task *task, uint64_t *taken)
 {
 	const struct store_op *op = &task->op;
 
@@ -209,7 +210,7 @@ static void report_found(struct task *task)
 	struct mutex *mutex = task->mutex;
 	const struct store_op *op = &task->op;
 	uint64_t taken;
-	const bool locked = look_is_locked(task, &taken);
+	const bool locked = inspect_is_locked(task, &taken);
 	struct lock_request *request;
 
 	TAILQ_FOREACH (request, &task->requests, entry) {
@@ -234,7 +235,7 @@ static void report_found(struct task *task)
 	}
 }
 
-void look_check_missing(const struct task *task)
+void inspect_check_missing(const struct task *task)
 {
 	const struct store_op *op = &task->op;
 	const int64_t sent_us = task->command.sent_us;
@@ -248,7 +249,7 @@ void look_check_missing(const struct task *task)
 		if (slot->state == MUTEX_HELD && slot_no && !is_known &&
 		    key_set_equal(task->key_set, slot->key_set) &&
 		    !(op->look.taken & UINT64_C(1) << (slot_no - 1)))
-			slot_check_now(slot);
+			renew_check_now(slot);
 	}
 }
 
@@ -334,7 +335,7 @@ void inspect_done(struct task *task)
 	if (op_is_answered(op)) {
 		report_found(task);
 		task_report_data(task);
-		look_check_missing(task);
+		inspect_check_missing(task);
 	}
 	if (may_linger(task) && (!task->retry_until_us || now_us < task->retry_until_us)) {
 		if (!task->retry_until_us)

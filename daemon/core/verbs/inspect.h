@@ -13,11 +13,11 @@ void inspect_done(struct task *task);
  * Sends a LOOK at all slots. With linger_ms, it asks other daemons to release lingering claims.
  * @request: NULL for the WAITs
  */
-struct task *look_start(struct mutex *mutex, enum task_kind kind,
-			const struct lock_request *request);
+struct task *inspect_look(struct mutex *mutex, enum task_kind kind,
+			  const struct lock_request *request);
 /* Does a LOOK say that the mutex is locked? @taken: out, a bit for each slot that is held */
-bool look_is_locked(const struct task *task, uint64_t *taken);
+bool inspect_is_locked(const struct task *task, uint64_t *taken);
 /* Compares a slot with the store if this daemon holds it, but the LOOK has found it free. */
-void look_check_missing(const struct task *task);
+void inspect_check_missing(const struct task *task);
 
 #endif

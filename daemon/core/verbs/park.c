@@ -37,9 +37,9 @@ void park_update(struct mutex *mutex)
 {
 	struct lock_request *request;
 
-	if (mutex->drain_phase == drain_phase_of(mutex))
+	if (mutex->drain_phase == park_phase_of(mutex))
 		return;
-	mutex->drain_phase = drain_phase_of(mutex);
+	mutex->drain_phase = park_phase_of(mutex);
 	TAILQ_FOREACH (request, &mutex->pending->queue.members, entry) {
 		request->is_exempt &= mutex->drain_phase == DRAIN_DONE;
 		park_update_request(request);
@@ -108,7 +108,7 @@ bool park_awaits(const struct lock_request *request)
 {
 	const struct mutex *mutex = request->mutex;
 
-	if (drain_phase_of(mutex) == DRAIN_DONE)
+	if (park_phase_of(mutex) == DRAIN_DONE)
 		return request->is_exempt || request_is_try(request);
 	/* A drain waits for those behind a lock exactly as long as it waits for that lock. */
 	if (take_n_held(mutex) + request_n_slots(request) > mutex_n_slots(mutex))
@@ -124,7 +124,7 @@ static bool has_awaited_request(const struct mutex *mutex)
 	const struct queue *queue = &mutex->pending->queue;
 	const struct lock_request *request;
 
-	if (drain_phase_of(mutex) == DRAIN_DONE)
+	if (park_phase_of(mutex) == DRAIN_DONE)
 		return queue->n > 0;
 	if (queue->n_tries > 0)
 		return true;

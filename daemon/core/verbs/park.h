@@ -13,7 +13,7 @@
 #include "core/slot/task.h"
 
 /* A mutex that no other host could take never gets beyond DRAIN_WAITING. */
-static inline enum drain_phase drain_phase_of(const struct mutex *mutex)
+static inline enum drain_phase park_phase_of(const struct mutex *mutex)
 {
 	const struct drain *drain = &mutex->table->drain;
 
@@ -23,7 +23,7 @@ static inline enum drain_phase drain_phase_of(const struct mutex *mutex)
 }
 
 /*
- * Parks or unparks the waiters if mutex->drain_phase differs from drain_phase_of(). Answers no
+ * Parks or unparks the waiters if mutex->drain_phase differs from park_phase_of(). Answers no
  * request and ends no lock, so it is safe at the beginning of any event.
  */
 void park_update(struct mutex *mutex);

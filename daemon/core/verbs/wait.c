@@ -50,7 +50,7 @@ void wait_request_restore(struct mutex *mutex, struct lock_request *request, int
 	TAILQ_INSERT_TAIL(&pending->wait_requests, request, entry);
 	pending->n_wait_requests++;
 	pending->wait_check_us = 0;
-	mutex_stop_keeping(mutex, true); /* as for EXISTS */
+	next_action_stop_keeping(mutex, true); /* as for EXISTS */
 	timer_set(&mutex->table->timers, &request->timer, due_us);
 }
 
@@ -98,7 +98,7 @@ void wait_request_timed_out(struct lock_request *request)
 		await_first_answer(request);
 }
 
-void mutex_check_waits(struct mutex *mutex)
+void wait_check(struct mutex *mutex)
 {
 	struct pending *pending;
 
@@ -118,10 +118,10 @@ void mutex_check_waits(struct mutex *mutex)
 	if (mutex_now_us(mutex) < pending->wait_check_us)
 		return;
 	pending->wait_check_us = CLOCK_NEVER;
-	pending->wait_check = look_start(mutex, TASK_WAIT_CHECK, NULL);
+	pending->wait_check = inspect_look(mutex, TASK_WAIT_CHECK, NULL);
 }
 
-int64_t mutex_wait_check_due_us(const struct mutex *mutex)
+int64_t wait_check_due_us(const struct mutex *mutex)
 {
 	return mutex->pending->n_wait_requests && !mutex->pending->wait_check &&
 			       !are_all_slots_held_here(mutex)
@@ -141,15 +141,15 @@ void wait_check_done(struct task *task)
 	pending->wait_check = NULL;
 	/* The failure of an ACQUIRE stays: a server that is full still answers a LOOK. */
 	if (task_is_at_current_keys(task) && op_is_answered(op) && pending->queue.n == 0)
-		mutex_note_success(mutex);
+		queue_note_success(mutex);
 	if (!task_is_at_current_keys(task)) {
 		pending->wait_check_us = 0;
 	} else if (!op_is_answered(op)) {
-		mutex_note_failure(mutex, op);
+		queue_note_failure(mutex, op);
 		answer_wait_requests(mutex, OUTCOME_UNAVAILABLE, sent_us, !op->lasting);
 		pending->wait_check_us =
 			now_us + store_command_back_off_us(entropy, &pending->wait.backoff_us);
-	} else if (!look_is_locked(task, &taken)) {
+	} else if (!inspect_is_locked(task, &taken)) {
 		answer_wait_requests(mutex, OUTCOME_OK, sent_us, false);
 		pending->wait_check_us = 0;
 	} else {
@@ -158,9 +158,9 @@ void wait_check_done(struct task *task)
 		answer_wait_requests(mutex, OUTCOME_ALREADY_LOCKED, sent_us, true);
 		/* A message or a new WAIT may have asked for another LOOK since this one began. */
 		pending->wait_check_us =
-			min_i64(pending->wait_check_us, now_us + next_look_us(mutex, op));
+			min_i64(pending->wait_check_us, now_us + acquire_next_look_us(mutex, op));
 	}
 	if (op_is_answered(op))
-		look_check_missing(task);
+		inspect_check_missing(task);
 	task_free(task);
 }

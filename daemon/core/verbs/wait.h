@@ -12,9 +12,9 @@ void wait_request_timed_out(struct lock_request *request);
 /* Handles request_hang_up() for a WAIT. */
 void wait_request_hung_up(struct lock_request *request);
 /* Sends a LOOK on behalf of all WAITs, if that is due. */
-void mutex_check_waits(struct mutex *mutex);
-/* When mutex_check_waits() is needed next, or CLOCK_NEVER. */
-int64_t mutex_wait_check_due_us(const struct mutex *mutex);
+void wait_check(struct mutex *mutex);
+/* When wait_check() is needed next, or CLOCK_NEVER. */
+int64_t wait_check_due_us(const struct mutex *mutex);
 /* Handles the answer to the LOOK of all WAITs, and frees the task. */
 void wait_check_done(struct task *task);
 

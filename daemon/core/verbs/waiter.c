@@ -24,7 +24,7 @@ static void waiter_convert_to_try(struct mutex *mutex, struct lock_request *requ
 	timer_set(&mutex->table->timers, &request->timer,
 		  request_due_us(request, mutex_now_us(mutex)));
 	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && !mutex->pending->wait.retry_until_us)
-		mutex_start_attempt(mutex);
+		acquire_start(mutex);
 }
 
 /* Did the request spend most of its time waiting for other holders, and not for a slow store? */
@@ -48,7 +48,7 @@ static bool can_join_claim(const struct mutex *mutex, const struct lock_request 
 	const struct slot *slot = &mutex->first_slot;
 	const bool is_blocked = slot_is_blocked(slot) && slot->blocked_us > mutex_now_us(mutex);
 
-	if (!request->options.shared || !slot->claim.shared || slot_awaits_writer(slot))
+	if (!request->options.shared || !slot->claim.shared || grant_awaits_writer(slot))
 		return false;
 	if (is_blocked && request_is_try(request))
 		return false;
@@ -143,7 +143,7 @@ static void enqueue(struct mutex *mutex, struct lock_request *request)
 	struct lock *kept = queue_join(request, mutex->pending->queue.round + !shares);
 
 	if (kept)
-		slot_release_lock(kept, NULL);
+		lock_end_now(kept, NULL);
 	timer_set(&mutex->table->timers, &request->timer,
 		  request_due_us(request, request->arrived_us));
 }
@@ -190,7 +190,7 @@ static bool awaits_comparison(const struct mutex *mutex, const struct lock_reque
 			      queue->n_tries < mutex->section->settings.max_waiters;
 
 	return has_room && queue_n_waiting(queue) == 0 &&
-	       mutex_has_unchecked_lock(mutex, request->arrived_us);
+	       renew_has_unchecked_lock(mutex, request->arrived_us);
 }
 
 /* Do clients of this daemon hold the mutex, so that a try fails without a command? */
@@ -211,7 +211,7 @@ void waiter_refuse_hopeless_tries(struct mutex *mutex)
 {
 	struct lock_request *request;
 
-	/* Under a shared claim, slot_share_out() decides. */
+	/* Under a shared claim, grant_share_out() decides. */
 	while (!mutex->first_slot.claim.shared &&
 	       (request = TAILQ_FIRST(&mutex->pending->queue.tries)) &&
 	       is_taken_here(mutex, request))
@@ -234,7 +234,7 @@ void waiter_add(struct mutex *mutex, struct lock_request *request)
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
 	} else if (request_is_try(request) && is_taken_here(mutex, request)) {
 		/* The store may have lost the local client's lock, so check that lock soon. */
-		mutex_check_old(mutex);
+		renew_check_old(mutex);
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
 	} else if (!queue_refuse_new(request)) {
 		/* The answer to these requests does not depend on the waiters before them. */
@@ -243,11 +243,11 @@ void waiter_add(struct mutex *mutex, struct lock_request *request)
 		enqueue(mutex, request);
 		if (grace_has_begun(mutex) && !request->is_parked)
 			grace_tell(request);
-		mutex_proceed(mutex);
+		next_action_run(mutex);
 		if (mutex->pending->wait.state == MUTEX_ELSEWHERE && asks_now &&
 		    request->state == REQUEST_WAITING && !request->is_parked &&
 		    !mutex->pending->wait.retry_until_us)
-			mutex_start_attempt(mutex);
+			acquire_start(mutex);
 	}
 }
 

@@ -174,7 +174,7 @@ static bool reclaims(const struct call *call, const struct request *request,
 		     const struct lock *lock)
 {
 	return request->options.reclaim && lock->owner == call->request.owner &&
-	       mutex_find_reclaimable(call->mutex, lock->owner, &request->options) == lock;
+	       resume_find_reclaimable(call->mutex, lock->owner, &request->options) == lock;
 }
 
 /* Would this request wait for a holder that waits for the request? */
@@ -206,6 +206,6 @@ void enclosing_end_forgotten(const struct call *call, const struct request *requ
 	for (; lock && lock->is_forgotten; lock = next) {
 		next = view_next_any_lock(call->mutex, lock);
 		if (comes_from_holder(call, request, lock))
-			lock_give_up(lock);
+			goodbye_give_up_lock(lock);
 	}
 }

@@ -69,7 +69,7 @@ static bool is_behind_larger(const struct lock_request *waiter)
 	const unsigned n_held = take_n_held(mutex), n_slots = mutex_n_slots(mutex);
 
 	return n_held + request_n_slots(waiter) <= n_slots &&
-	       n_held + request_n_slots(queue_first(&mutex->pending->queue)) > n_slots;
+	       n_held + request_n_slots(order_first(&mutex->pending->queue)) > n_slots;
 }
 
 /* The client's oldest ACQUIRE that waits for the mutex; NULL: none. */

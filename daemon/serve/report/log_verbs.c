@@ -68,7 +68,7 @@ void command_job(struct session *session, const struct request *request)
 	if (request_has(request, OPTION_CHILD)) {
 		job->exempts_detached = true;
 		job->command_pid = (pid_t)request->child;
-		holder_set_command(&session->holder, job->command_pid);
+		job_set_command(&session->holder, job->command_pid);
 	}
 	session_ok(session, request->tag);
 }
