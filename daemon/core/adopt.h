@@ -37,8 +37,8 @@ void adopt_remove_claim(struct table *table, struct mutex *mutex, const struct c
 
 /*
  * adopt_later - schedule the removals and adoptions of a backlog, spread over time
- * @removals: owned by the table; its take_over() calls adopt_remove_claim() or adopt_lock()
- * @urgent: links to the entries that do not wait for @from_us; valid as long as @removals,
+ * @inherited: owned by the table; its take_over() calls adopt_remove_claim() or adopt_lock()
+ * @urgent: links to the entries that do not wait for @from_us; valid as long as @inherited,
  *	whose take_over() decrements urgent->n
  * @from_us: when the table begins to handle the other entries, at most 100 per millisecond
  *
@@ -46,7 +46,7 @@ void adopt_remove_claim(struct table *table, struct mutex *mutex, const struct c
  * needs an entry of the kind BACKLOG_KEY: the store lost the claim in the crash, and a new
  * configuration may give its key to another mutex.
  */
-void adopt_later(struct table *table, struct backlog *removals, struct holder_backlog *urgent,
+void adopt_later(struct table *table, struct backlog *inherited, struct holder_backlog *urgent,
 		 int64_t from_us);
 
 /*

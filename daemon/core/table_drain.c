@@ -95,7 +95,7 @@ struct drain_progress table_drain_progress(const struct table *table)
 	/* A stop sends the waiters away, but they return to the next daemon. */
 	const bool expects_waiters = table->stopping || now_us < table->gather_until_us;
 	/* The locks and claims of the previous process are not all known yet. */
-	const bool is_recovering = table->backlog || table->removals;
+	const bool is_recovering = table->backlog || table->inherited;
 
 	return (struct drain_progress){
 		.n_owned = n_owned,

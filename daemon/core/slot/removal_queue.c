@@ -50,7 +50,7 @@ static void queue_run(struct removal_queue *queue)
 		queue->n_open = 0;
 		queue->counted_from_us = now_us;
 	}
-	/* A whole batch would make remove_some() read the state file more slowly. */
+	/* A whole batch would make take_some() read the state file more slowly. */
 	while (queue->n_open <= table->env.batch_size / 2 &&
 	       (task = TAILQ_FIRST(&queue->waiting))) {
 		TAILQ_REMOVE(&queue->waiting, task, removal_entry);

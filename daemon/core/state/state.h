@@ -335,13 +335,13 @@ struct table {
 	/* Mutexes of the previous process that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
 	/* Claims of a crashed process that are not handled yet; NULL: none. See adopt.h. */
-	struct backlog *removals;
-	/* While `removals` is set: links to its entries that are handled before removals_from_us.
+	struct backlog *inherited;
+	/* While `inherited` is set: links to its entries that are handled before inherited_from_us.
 	 */
 	struct holder_backlog *urgent;
-	int64_t removals_from_us;
-	struct timer removal_timer;
-	int64_t removed_us;			   /* when the last batch of removals began */
+	int64_t inherited_from_us;
+	struct timer inherited_timer;
+	int64_t inherited_taken_us;		   /* when the last batch was taken */
 	LIST_HEAD(, removal_queue) removal_queues; /* owned; see removal_queue.h */
 	struct presave_watch *presave;		   /* NULL: no upgrade writes ahead */
 	struct holder_list ending; /* holders that have ended, and still have locks */

@@ -447,7 +447,7 @@ void table_save_head(struct table_saver *save)
 
 	assert(TAILQ_EMPTY(&table->answers));
 	table_take_over(table, SIZE_MAX);
-	table_begin_removals(table, SIZE_MAX);
+	table_take_inherited(table, SIZE_MAX);
 	record_begin(w, "table");
 	/* Until this time, commands of this process may still be carried out. */
 	record_put_number(w, "unsettled_us", now_us + STORE_UNSETTLED_US);
