@@ -55,11 +55,11 @@ struct history_user {
 };
 
 struct history {
-	struct history_entries entries; /* oldest first */
-	struct history_user *users;	/* those that have entries */
-	struct history_entry *begun;	/* those that have a lock_id */
-	struct history_entry *refusals; /* those that have a refusal_id */
-	struct history_entry *finished; /* those that have a finished_id */
+	struct history_entries entries;	  /* oldest first */
+	struct history_user *users;	  /* those that have entries */
+	struct history_entry *by_lock_id; /* those that have a lock_id */
+	struct history_entry *refusals;	  /* those that have a refusal_id */
+	struct history_entry *finished;	  /* those that have a finished_id */
 	size_t n_bytes, max_bytes;
 	uint64_t last_id;
 	struct history *successes; /* has the LAST lines; NULL in that history itself */
@@ -182,11 +182,11 @@ static struct history_entry *entry_parse(struct span line)
 	return entry;
 }
 
-static struct history_entry *begun_find(const struct history *history, uint64_t lock_id)
+static struct history_entry *lock_id_find(const struct history *history, uint64_t lock_id)
 {
 	struct history_entry *entry;
 
-	HASH_FIND(hh, history->begun, &lock_id, sizeof(lock_id), entry);
+	HASH_FIND(hh, history->by_lock_id, &lock_id, sizeof(lock_id), entry);
 	return entry;
 }
 
@@ -235,7 +235,7 @@ static void remove_entry(struct history *history, struct history_entry *entry)
 		return;
 	user = user_find(history, entry->uid);
 	if (entry->lock_id)
-		HASH_DEL(history->begun, entry);
+		HASH_DEL(history->by_lock_id, entry);
 	if (entry->refusal_id)
 		HASH_DEL(history->refusals, entry);
 	if (entry->finished_id)
@@ -282,7 +282,7 @@ static void link_entry(struct history *history, struct history_entry *entry)
 	struct history_user *user;
 
 	if (entry->lock_id)
-		HASH_ADD(hh, history->begun, lock_id, sizeof(entry->lock_id), entry);
+		HASH_ADD(hh, history->by_lock_id, lock_id, sizeof(entry->lock_id), entry);
 	user = user_find(history, entry->uid);
 	if (!user) {
 		user = xcalloc(1, sizeof(*user));
@@ -304,7 +304,7 @@ static void insert_success(struct history *successes, struct history_entry *entr
 {
 	struct history_entry *oldest;
 
-	remove_entry(successes, begun_find(successes, entry->lock_id));
+	remove_entry(successes, lock_id_find(successes, entry->lock_id));
 	while ((oldest = next_to_evict(successes, entry)))
 		remove_entry(successes, oldest);
 	entry->is_success = true;
@@ -357,7 +357,7 @@ static void insert(struct history *history, struct history_entry *entry)
 		return;
 	}
 	if (entry->lock_id)
-		remove_entry(history, begun_find(history, entry->lock_id));
+		remove_entry(history, lock_id_find(history, entry->lock_id));
 	else if (entry->is_job)
 		track_refusals(history, entry);
 	while ((oldest = next_to_evict(history, entry))) {
@@ -482,7 +482,7 @@ static bool load(struct history *history)
 			job_states_put(&history->jobs, &job);
 		else
 			remove_entry(history,
-				     begun_find(history, history_take_lock_id(&line, "END ")));
+				     lock_id_find(history, history_take_lock_id(&line, "END ")));
 	}
 	history->jobs.n_dropped = 0; /* an earlier daemon has reported these */
 	free(bytes);
@@ -590,12 +590,12 @@ uint64_t history_lock_id(const char *token)
 
 bool history_has_begun(const struct history *history, const char *token)
 {
-	return history->begun && begun_find(history, history_lock_id(token));
+	return history->by_lock_id && lock_id_find(history, history_lock_id(token));
 }
 
 void history_settle(struct history *history, uint64_t lock_id, enum history_state state)
 {
-	struct history_entry *entry = begun_find(history, lock_id);
+	struct history_entry *entry = lock_id_find(history, lock_id);
 
 	if (entry && entry->state == HISTORY_INHERITED)
 		entry->state = state;
@@ -697,7 +697,7 @@ void history_begin(struct history *history, const struct history_record *record)
 	struct history_entry *entry;
 	size_t len;
 
-	if (begun_find(history, record->lock_id))
+	if (lock_id_find(history, record->lock_id))
 		return;
 	len = (size_t)snprintf(line, sizeof(line), "BEGIN %016" PRIx64 " ", record->lock_id);
 	len += write_item(line + len, sizeof(line) - len, record, NULL);
@@ -716,7 +716,7 @@ static size_t write_end(char *line, size_t size, uint64_t lock_id)
 
 void history_discard(struct history *history, uint64_t lock_id)
 {
-	struct history_entry *begun = begun_find(history, lock_id);
+	struct history_entry *begun = lock_id_find(history, lock_id);
 	char line[HISTORY_LINE_MAX];
 
 	if (!begun)
@@ -727,7 +727,7 @@ void history_discard(struct history *history, uint64_t lock_id)
 
 void history_add(struct history *history, const struct history_record *record)
 {
-	struct history_entry *begun = begun_find(history, record->lock_id), *entry;
+	struct history_entry *begun = lock_id_find(history, record->lock_id), *entry;
 	char lines[HISTORY_LINE_MAX];
 	size_t at = 0, len;
 
