@@ -153,7 +153,7 @@ static int state_finish(struct upgrade *upgrade, int64_t since_us)
 /* ------------------------------------------------------------------ giving up an upgrade */
 
 /* Waits for the end of the child. Return: its status, as from waitpid(2). */
-static int trial_end(struct upgrade *upgrade)
+static int upgrade_check_end(struct upgrade *upgrade)
 {
 	int status = 0;
 
@@ -176,7 +176,7 @@ static void upgrade_cancel(struct server *server)
 	if (upgrade->pid) { /* kills the child and its children */
 		kill(-upgrade->pid, SIGKILL);
 		kill(upgrade->pid, SIGKILL);
-		trial_end(upgrade);
+		upgrade_check_end(upgrade);
 	}
 	state_end(upgrade);
 	server->upgrade = NULL;
@@ -185,9 +185,9 @@ static void upgrade_cancel(struct server *server)
 	free(upgrade);
 }
 
-/* ------------------------------------------------------------------ the trial */
+/* ------------------------------------------------------------------ the check */
 
-static void trial_read(struct upgrade *upgrade)
+static void upgrade_check_read(struct upgrade *upgrade)
 {
 	const ssize_t n = pread(upgrade->output_fd, upgrade->output, OUTPUT_SIZE - 1, 0);
 
@@ -195,7 +195,7 @@ static void trial_read(struct upgrade *upgrade)
 }
 
 /* Logs the child's output, and gives up the upgrade. */
-static void trial_fail(struct upgrade *upgrade)
+static void upgrade_check_fail(struct upgrade *upgrade)
 {
 	char *rest = upgrade->output, *line;
 
@@ -210,7 +210,7 @@ static void trial_fail(struct upgrade *upgrade)
  * Continues after a successful check, unless the new program is older than this one. It would skip
  * the records and fields that it does not know, and could then mishandle their locks.
  */
-static void trial_pass(struct upgrade *upgrade, const char *version)
+static void upgrade_check_pass(struct upgrade *upgrade, const char *version)
 {
 	if (strverscmp(version, PACKAGE_VERSION) < 0) {
 		log_error("upgrade: cannot downgrade to %s in place" GOING_ON UPGRADE_RESTART_HINT,
@@ -224,19 +224,19 @@ static void trial_pass(struct upgrade *upgrade, const char *version)
 	enter_writing(upgrade, UPGRADE_AGREED);
 }
 
-static void trial_exit_cb(evutil_socket_t, short, void *arg)
+static void upgrade_check_exit_cb(evutil_socket_t, short, void *arg)
 {
 	struct upgrade *upgrade = arg;
 	char *words;
 	int status;
 
 	server_tick(upgrade->server);
-	trial_read(upgrade);
-	status = trial_end(upgrade);
+	upgrade_check_read(upgrade);
+	status = upgrade_check_end(upgrade);
 	words = strstr(upgrade->output, ready_words);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
 		words += strlen(ready_words);
-		trial_pass(upgrade, strsep(&words, "\n"));
+		upgrade_check_pass(upgrade, strsep(&words, "\n"));
 		return;
 	}
 	if (WIFSIGNALED(status))
@@ -247,32 +247,32 @@ static void trial_exit_cb(evutil_socket_t, short, void *arg)
 		log_error("upgrade: %s cannot take over: the compatibility check exited with "
 			  "status %d" GOING_ON,
 			  upgrade->env.path, WEXITSTATUS(status));
-	trial_fail(upgrade);
+	upgrade_check_fail(upgrade);
 }
 
 /* The longest time for the check. A state with more mutexes takes longer to read. */
-static int trial_limit_s(const struct server *server)
+static int upgrade_check_limit_s(const struct server *server)
 {
 	return TRIAL_SECONDS + (int)(table_n_mutexes(server->table) / MUTEXES_A_SECOND);
 }
 
-static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
+static void upgrade_check_limit_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct upgrade *upgrade = arg;
 
 	server_tick(upgrade->server);
 	if (pidfd_ended(upgrade->pidfd)) { /* the child has just ended, so use its result */
-		trial_exit_cb(fd, what, upgrade);
+		upgrade_check_exit_cb(fd, what, upgrade);
 		return;
 	}
-	trial_read(upgrade);
+	upgrade_check_read(upgrade);
 	log_error("upgrade: the compatibility check of %s timed out after %d s" GOING_ON,
-		  upgrade->env.path, trial_limit_s(upgrade->server));
-	trial_fail(upgrade);
+		  upgrade->env.path, upgrade_check_limit_s(upgrade->server));
+	upgrade_check_fail(upgrade);
 }
 
 /* Inserts --handover-check into argv. Return: to be freed. */
-static char **trial_argv(char *const *argv)
+static char **upgrade_check_argv(char *const *argv)
 {
 	static char option[] = "--" UPGRADE_OPTION;
 	size_t n = 0;
@@ -292,7 +292,7 @@ static char **trial_argv(char *const *argv)
  * Makes the child's environment. The child gets no variables of the service manager, since only the
  * parent logs and notifies. Return: an array to be freed; its strings are borrowed.
  */
-static char **trial_environment(void)
+static char **upgrade_check_environment(void)
 {
 	static const char *const withheld[] = {"JOURNAL_STREAM=", "NOTIFY_SOCKET="};
 	static char state[] = UPGRADE_VARIABLE "=3";
@@ -313,7 +313,7 @@ static char **trial_environment(void)
 	return out;
 }
 
-struct trial_setup {
+struct upgrade_check_setup {
 	const char *path;
 	char **argv, **envp;
 	int state_fd, output_fd;
@@ -323,7 +323,7 @@ struct trial_setup {
  * Runs in the child, which shares the daemon's memory, so it makes only system calls. The new
  * program inherits two files: the state, and one for its output.
  */
-[[noreturn]] static void trial_exec(const struct trial_setup *start)
+[[noreturn]] static void upgrade_check_exec(const struct upgrade_check_setup *start)
 {
 	const struct rlimit output_limit = {1 << 20, 1 << 20};
 	const struct sigaction action = {.sa_handler = SIG_DFL};
@@ -352,22 +352,22 @@ struct trial_setup {
  * can stop it for seconds. posix_spawn(3) can't set resource limits, or make the child end with the
  * daemon.
  */
-static pid_t trial_vfork(const struct trial_setup *start)
+static pid_t upgrade_check_vfork(const struct upgrade_check_setup *start)
 {
 	const pid_t pid = vfork(); /* NOLINT(bugprone-unsafe-functions) */
 
 	if (pid == 0)
-		trial_exec(start); /* NOLINT(clang-analyzer-unix.Vfork) */
+		upgrade_check_exec(start); /* NOLINT(clang-analyzer-unix.Vfork) */
 	return pid;
 }
 
 /* Starts the child, with signals blocked until it resets the handlers. Return: its pid, or -1. */
-static pid_t trial_spawn(const struct upgrade *upgrade, int state_fd, int output_fd)
+static pid_t upgrade_check_spawn(const struct upgrade *upgrade, int state_fd, int output_fd)
 {
-	const struct trial_setup start = {
+	const struct upgrade_check_setup start = {
 		.path = upgrade->env.path,
-		.argv = trial_argv(upgrade->env.argv),
-		.envp = trial_environment(),
+		.argv = upgrade_check_argv(upgrade->env.argv),
+		.envp = upgrade_check_environment(),
 		.state_fd = state_fd,
 		.output_fd = output_fd,
 	};
@@ -378,7 +378,7 @@ static pid_t trial_spawn(const struct upgrade *upgrade, int state_fd, int output
 	upgrade_close_on_exec();
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, &before);
-	pid = trial_vfork(&start);
+	pid = upgrade_check_vfork(&start);
 	error = errno;
 	sigprocmask(SIG_SETMASK, &before, NULL);
 	free(start.argv);
@@ -387,9 +387,9 @@ static pid_t trial_spawn(const struct upgrade *upgrade, int state_fd, int output
 	return pid;
 }
 
-static bool trial_start(struct upgrade *upgrade)
+static bool upgrade_check_start(struct upgrade *upgrade)
 {
-	const struct timeval limit = {trial_limit_s(upgrade->server), 0};
+	const struct timeval limit = {upgrade_check_limit_s(upgrade->server), 0};
 	struct event_base *base = upgrade->server->base;
 	const int state_fd = state_finish(upgrade, 0);
 	int output_fd, pidfd;
@@ -397,8 +397,8 @@ static bool trial_start(struct upgrade *upgrade)
 
 	if (state_fd < 0)
 		return false;
-	output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
-	pid = output_fd < 0 ? -1 : trial_spawn(upgrade, state_fd, output_fd);
+	output_fd = memfd_create("redmutexd_check", MFD_CLOEXEC);
+	pid = output_fd < 0 ? -1 : upgrade_check_spawn(upgrade, state_fd, output_fd);
 	pidfd = pid > 0 ? process_open_pidfd(pid) : -1;
 	if (pidfd < 0) {
 		log_error("upgrade: cannot start %s for the compatibility check: %s" GOING_ON,
@@ -415,8 +415,8 @@ static bool trial_start(struct upgrade *upgrade)
 	upgrade->pid = pid;
 	upgrade->pidfd = pidfd;
 	upgrade->output_fd = output_fd;
-	event_assign(&upgrade->exit_event, base, pidfd, EV_READ, trial_exit_cb, upgrade);
-	event_assign(&upgrade->limit_event, base, -1, 0, trial_limit_cb, upgrade);
+	event_assign(&upgrade->exit_event, base, pidfd, EV_READ, upgrade_check_exit_cb, upgrade);
+	event_assign(&upgrade->limit_event, base, -1, 0, upgrade_check_limit_cb, upgrade);
 	event_add(&upgrade->exit_event, NULL);
 	event_add(&upgrade->limit_event, &limit);
 	return true;
@@ -516,7 +516,7 @@ static bool upgrade_step(struct server *server, bool has_more)
 	if ((upgrade->state != UPGRADE_QUIESCING && state_continue(upgrade)) || has_more)
 		return true;
 	if (upgrade->state == UPGRADE_WRITING) {
-		if (!trial_start(upgrade))
+		if (!upgrade_check_start(upgrade))
 			upgrade_cancel(server);
 		return false;
 	}
@@ -588,7 +588,7 @@ static struct store *idle_store(const struct store_env *env, const struct store_
 	return store_open(env, &local, listener);
 }
 
-int upgrade_check(const struct server_env *env, struct conf *conf, int fd)
+int upgrade_check_run(const struct server_env *env, struct conf *conf, int fd)
 {
 	struct server_env alone = *env;
 	char why[256] = "";

@@ -39,14 +39,14 @@ void upgrade_start(struct server *server, const struct upgrade_env *env);
 /* ------------------------------------------------------------------ in the new program */
 
 /*
- * upgrade_check - could this program continue with the state in fd?
+ * upgrade_check_run - could this program continue with the state in fd?
  * @env: for a temporary server, which opens neither the stores nor the socket
  * @conf: taken over
  *
  * Writes "ready to take over" to standard output, or the reason for a failure to standard error.
  * Return: the exit status. The caller has to pass it to _exit(2), since nothing is freed.
  */
-int upgrade_check(const struct server_env *env, struct conf *conf, int fd);
+int upgrade_check_run(const struct server_env *env, struct conf *conf, int fd);
 
 /*
  * upgrade_journal - find the state file that the previous program had open

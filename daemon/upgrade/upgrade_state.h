@@ -75,11 +75,11 @@ bool head_record_find(struct head_record *head, int fd, const char *type);
  * server_load - load the state
  * @server: new, and not listening
  * @fd: borrowed: a file with the records, which must not change any more
- * @rehearse: only check the state, with dummy descriptors and without serving clients
+ * @is_check: only check the state, with dummy descriptors and without serving clients
  * @why: out, on failure: what is wrong
  *
  * Return: false when the records are invalid. The server can't be used or freed then.
  */
-bool server_load(struct server *server, int fd, bool rehearse, char *why, size_t size);
+bool server_load(struct server *server, int fd, bool is_check, char *why, size_t size);
 
 #endif

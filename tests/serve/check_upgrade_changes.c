@@ -54,7 +54,7 @@ static void upgrade_fails(const char *text)
 	expect(client1, "OK");
 }
 
-START_TEST(a_program_that_fails_its_trial_is_not_executed)
+START_TEST(a_program_that_fails_its_check_is_not_executed)
 {
 	static const struct {
 		const char *script, *log;
@@ -165,7 +165,7 @@ START_TEST(lock_of_an_unconfigured_mutex_can_be_released)
 }
 END_TEST
 
-START_TEST(stop_during_the_trial_stops_the_daemon)
+START_TEST(stop_during_the_check_stops_the_daemon)
 {
 	put_script("#!/bin/sh\nsleep 1000\n");
 	kill(daemon_->pid, SIGUSR2);
@@ -176,7 +176,7 @@ START_TEST(stop_during_the_trial_stops_the_daemon)
 }
 END_TEST
 
-START_TEST(trial_option_alone_does_nothing)
+START_TEST(check_option_alone_does_nothing)
 {
 	char command[512];
 	int status;
@@ -192,7 +192,7 @@ START_TEST(trial_option_alone_does_nothing)
 }
 END_TEST
 
-/* Between its trial and its execution: it is too late to continue with the old program. */
+/* Between its check and its execution: it is too late to continue with the old program. */
 START_TEST(configuration_broken_at_the_last_moment_loses_nothing)
 {
 	char *lock = acquire(client1, "a"), *real = tested_program(), *script;
@@ -298,8 +298,8 @@ START_TEST(additions_of_another_release_are_ignored)
 }
 END_TEST
 
-/* Starts an upgrade to this program. Return: the trial waits until this pipe is closed. */
-static FILE *hold_trial(const char *next)
+/* Starts an upgrade to this program. Return: the check waits until this pipe is closed. */
+static FILE *hold_check(const char *next)
 {
 	char *fifo, *script;
 	FILE *gate;
@@ -342,7 +342,7 @@ static void expect_locks_end_with(struct client **holders, char **locks, int hol
 }
 
 /* The second time, a failed attempt comes first. */
-START_TEST(changes_during_the_trial_are_not_lost)
+START_TEST(changes_during_the_check_are_not_lost)
 {
 	struct client *holders[HOLDERS];
 	char *locks[ALL], *next = tested_program(), *taken;
@@ -354,10 +354,10 @@ START_TEST(changes_during_the_trial_are_not_lost)
 		locks[i] = acquire(holders[i / EACH], "fam-%d ttl=600000", i);
 	}
 	if (_i == 1) {
-		fclose(hold_trial("false"));
+		fclose(hold_check("false"));
 		await_log_count("cannot take over", 1);
 	}
-	gate = hold_trial(next);
+	gate = hold_check(next);
 	/* Half of the holders leave, so the last one needs another number. */
 	for (int i = 0; i < 3 * EACH; i++) {
 		if (i % EACH == 0)
@@ -414,7 +414,7 @@ START_TEST(an_upgrade_of_a_large_daemon_leaves_no_process_behind)
 		for (int k = 0; k < EACH_CLIENT; k++)
 			expect(clients[i], "@* OK *");
 	}
-	gate = hold_trial(real);
+	gate = hold_check(real);
 	ck_assert_int_eq(chmod(program, 0), 0);
 	fclose(gate);
 	await_log_count("cannot execute", 1);
@@ -446,19 +446,19 @@ int main(void)
 	tcase = tcase_create("no good");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup_upgrades, teardown_upgrades);
-	tcase_add_test(tcase, a_program_that_fails_its_trial_is_not_executed);
+	tcase_add_test(tcase, a_program_that_fails_its_check_is_not_executed);
 	tcase_add_test(tcase, program_that_is_silent_for_five_seconds_is_killed);
 	tcase_add_test(tcase, invalid_configuration_stops_the_upgrade);
 	tcase_add_test(tcase, changed_configuration_takes_effect_with_the_upgrade);
 	tcase_add_test(tcase, lock_of_an_unconfigured_mutex_can_be_released);
-	tcase_add_test(tcase, stop_during_the_trial_stops_the_daemon);
-	tcase_add_test(tcase, trial_option_alone_does_nothing);
+	tcase_add_test(tcase, stop_during_the_check_stops_the_daemon);
+	tcase_add_test(tcase, check_option_alone_does_nothing);
 	tcase_add_test(tcase, configuration_broken_at_the_last_moment_loses_nothing);
 	tcase_add_test(tcase, downgrade_is_refused);
 	tcase_add_test(tcase, state_of_a_daemon_before_1_2_0_is_refused);
 	tcase_add_test(tcase, additions_of_another_release_are_ignored);
 	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
-	tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, 0, 2);
+	tcase_add_loop_test(tcase, changes_during_the_check_are_not_lost, 0, 2);
 	suite_add_tcase(suite, tcase);
 	test_clock_enable();
 	return suite_run(suite);
