@@ -38,7 +38,6 @@ library_sources = \
 	client/lib/loop.c \
 	client/lib/nesting.c \
 	client/lib/output.c \
-	client/lib/refusal.c \
 	client/lib/reply.c \
 	client/lib/request.c \
 	client/lib/resume.c \
@@ -49,6 +48,7 @@ library_sources = \
 	client/lib/synchronize.c \
 	client/lib/system.c \
 	client/lib/threads.c \
+	client/lib/too_old.c \
 	client/lib/url.c \
 	client/lib/url_address.c \
 	client/lib/url_search.c \

@@ -92,7 +92,7 @@ static int connect_once(struct redmutex *rm, bool block)
 		return error;
 	rm->client = getpid();
 	rm->silent = rm->ending = rm->out_broken = false;
-	rm->refusal = (struct rm_refusal){.text = ""};
+	rm->too_old = (struct rm_too_old){.text = ""};
 	rm->last_request_id = random_request_id();
 	rm_drop_output(rm);
 	rm->in_start = rm->in_end = 0;

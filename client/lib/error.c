@@ -81,8 +81,8 @@ int rm_error(const struct redmutex *rm, int error)
 
 const char *rm_closed_text(const struct redmutex *rm)
 {
-	if (rm->refusal.text[0] != '\0')
-		return rm->refusal.text;
+	if (rm->too_old.text[0] != '\0')
+		return rm->too_old.text;
 	if (!rm_is_closed(rm) || rm->closing || rm->is_private)
 		return redmutex_strerror(REDMUTEX_ECLOSED);
 	return "the connection to the daemon was lost" PROTO_TEXT_HINT

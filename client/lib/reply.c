@@ -12,10 +12,10 @@
 #include "client/lib/encode.h"
 #include "client/lib/lease.h"
 #include "client/lib/output.h"
-#include "client/lib/refusal.h"
 #include "client/lib/request.h"
 #include "client/lib/resume.h"
 #include "client/lib/structs.h"
+#include "client/lib/too_old.h"
 #include "proto/name.h"
 #include "proto/number.h"
 
@@ -302,8 +302,8 @@ int rm_line(struct redmutex *rm, struct span line)
 		return 0;
 	if (!reply_parse(line, &reply))
 		return -1;
-	if (rm_is_refusing(rm)) {
-		rm_refusal_continue(rm, &reply);
+	if (rm_daemon_is_too_old(rm)) {
+		rm_too_old_continue(rm, &reply);
 		return 0;
 	}
 	if (reply.kind == REPLY_EVENT)
@@ -319,7 +319,7 @@ int rm_line(struct redmutex *rm, struct span line)
 		if (reply.kind == REPLY_ERR)
 			connection_refused(rm, &reply);
 		else
-			rm_refusal_check(rm, &reply);
+			rm_too_old_check(rm, &reply);
 		return 0;
 	}
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "client/lib/refusal.h"
+#include "client/lib/too_old.h"
 
 #include <string.h>
 
@@ -19,20 +19,20 @@ static void send_undo(struct redmutex *rm, struct request request)
 {
 	request.tag = span_of(UNDO_TAG);
 	if (rm_append(rm, &request) == 0)
-		rm->refusal.n_replies_due++;
+		rm->too_old.n_replies_due++;
 }
 
 /* Calls back. */
 static void end_when_undone(struct redmutex *rm)
 {
-	char text[sizeof(rm->refusal.text)]; /* a callback may reconnect */
+	char text[sizeof(rm->too_old.text)]; /* a callback may reconnect */
 
 	rm_flush(rm);
-	if (rm->refusal.n_replies_due == 0)
-		rm_lost(rm, REDMUTEX_EUNSUPPORTED, strcpy(text, rm->refusal.text));
+	if (rm->too_old.n_replies_due == 0)
+		rm_lost(rm, REDMUTEX_EUNSUPPORTED, strcpy(text, rm->too_old.text));
 }
 
-void rm_refusal_check(struct redmutex *rm, const struct reply *hello)
+void rm_too_old_check(struct redmutex *rm, const struct reply *hello)
 {
 	const struct rm_call *call;
 	char version[32];
@@ -40,12 +40,12 @@ void rm_refusal_check(struct redmutex *rm, const struct reply *hello)
 	rm_span_copy(reply_find(hello, MEMBER_VERSION), version, sizeof(version));
 	if (!old_daemon_is_refused(version))
 		return;
-	old_daemon_explain(version, rm_reply_number(hello, MEMBER_PID, 0), rm->refusal.text,
-			   sizeof(rm->refusal.text));
+	old_daemon_explain(version, rm_reply_number(hello, MEMBER_PID, 0), rm->too_old.text,
+			   sizeof(rm->too_old.text));
 	TAILQ_FOREACH (call, &rm->sent, entry) {
 		if (call->ask.verb != VERB_ACQUIRE)
 			continue;
-		rm->refusal.n_replies_due++;
+		rm->too_old.n_replies_due++;
 		send_undo(rm, (struct request){.verb = VERB_CANCEL, .target = span_of(call->tag)});
 	}
 	end_when_undone(rm);
@@ -61,7 +61,7 @@ static const struct rm_call *find_acquire(struct redmutex *rm, struct span tag)
 	return call != NULL && call->ask.verb == VERB_ACQUIRE ? call : NULL;
 }
 
-void rm_refusal_continue(struct redmutex *rm, const struct reply *reply)
+void rm_too_old_continue(struct redmutex *rm, const struct reply *reply)
 {
 	const struct rm_call *acquire = find_acquire(rm, reply->tag);
 
@@ -73,6 +73,6 @@ void rm_refusal_continue(struct redmutex *rm, const struct reply *reply)
 					       .token = reply->words[0],
 					       .given = OPTION_BIT(OPTION_REST),
 					       .no_cooldown = true});
-	rm->refusal.n_replies_due--;
+	rm->too_old.n_replies_due--;
 	end_when_undone(rm);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_LIB_REFUSAL_H
-#define REDMUTEX_LIB_REFUSAL_H
+#ifndef REDMUTEX_LIB_TOO_OLD_H
+#define REDMUTEX_LIB_TOO_OLD_H
 /*
  * Ends the connection to a daemon that is too old.
  *
@@ -10,10 +10,10 @@
  */
 #include "client/lib/internal.h"
 
-/* Sets rm->refusal.text if this reply to HELLO comes from such a daemon. Calls back. */
-void rm_refusal_check(struct redmutex *rm, const struct reply *hello);
+/* Sets rm->too_old.text if this reply to HELLO comes from such a daemon. Calls back. */
+void rm_too_old_check(struct redmutex *rm, const struct reply *hello);
 
-/* Handles a line that arrives while rm->refusal.text is set. Calls back. */
-void rm_refusal_continue(struct redmutex *rm, const struct reply *reply);
+/* Handles a line that arrives while rm->too_old.text is set. Calls back. */
+void rm_too_old_continue(struct redmutex *rm, const struct reply *reply);
 
 #endif
