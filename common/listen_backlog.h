@@ -6,6 +6,6 @@
  * For each listen(2), like Backlog= in the socket units. The kernel cuts it to net.core.somaxconn.
  * SOMAXCONN is too small, since it is 128 in musl and in glibc before 2.31.
  */
-enum { LISTEN_BACKLOG = 4096 };
+constexpr int LISTEN_BACKLOG = 4096;
 
 #endif

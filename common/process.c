@@ -15,7 +15,8 @@
 
 #include "proto/basics.h"
 
-enum { FLAG_EXITING = 0x4, FLAG_SIGNALED = 0x400 }; /* PF_*, see proc_pid_stat(5) */
+constexpr int FLAG_EXITING = 0x4;
+constexpr int FLAG_SIGNALED = 0x400; /* PF_*, see proc_pid_stat(5) */
 
 /* @status: out, if not NULL: the status of the file. Return: as process_file(). */
 static size_t read_text(const char *path, char *out, size_t size, struct stat *status)

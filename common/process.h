@@ -75,7 +75,7 @@ bool process_is_detached(const struct process *process, const struct process *gu
 int process_open_pidfd(pid_t pid);
 
 #define BOOT_ID_PATH "/proc/sys/kernel/random/boot_id"
-enum { BOOT_ID_SIZE = 37 };
+constexpr int BOOT_ID_SIZE = 37;
 
 /* boot_id_read - read the UUID of this boot, as text. Return: false if it can't be read. */
 bool boot_id_read(char id[BOOT_ID_SIZE]);

@@ -9,7 +9,7 @@
 
 #include "proto/basics.h"
 
-enum { WORD_MAX = 32 };
+constexpr int WORD_MAX = 32;
 
 /* The number of insertions, deletions, substitutions and swaps that turn one word into another. */
 static int edit_distance(const char *a, size_t a_len, const char *b, size_t b_len)

@@ -16,7 +16,8 @@
 #include "common/user_socket.h"
 #include "proto/error_texts.h"
 
-enum { LINKS_MAX = 40, PROC_MAGIC = 0x9fa0 };
+constexpr int LINKS_MAX = 40;
+constexpr int PROC_MAGIC = 0x9fa0;
 
 /* Each name is opened before it is checked, so that nobody can replace it in between. */
 struct path_walk {

@@ -15,7 +15,7 @@
  */
 #include <sys/types.h>
 
-enum { TRUSTED_WHY_SIZE = 400 };
+constexpr int TRUSTED_WHY_SIZE = 400;
 
 enum path_origin {
 	PATH_FOUND, /* the program has looked there by itself */

@@ -12,7 +12,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-enum { LOCK_PATIENCE_MS = 1000 };
+constexpr int LOCK_PATIENCE_MS = 1000;
 
 socklen_t url_doorbell_address(const char *clients_path, struct sockaddr_un *address)
 {

@@ -25,11 +25,9 @@
 /* The socket for clients is CONTROL.RANDOM.sock, so that a path never leads to another URL. */
 #define URL_DAEMON_SOCKET_SUFFIX ".sock"
 
-enum {
-	URL_DAEMON_NOTICE_MS = 250, /* between two notices */
-	URL_DAEMON_PATH_SIZE = 108, /* of sockaddr_un.sun_path */
-	URL_DAEMON_RANDOM_LEN = 12,
-};
+constexpr int URL_DAEMON_NOTICE_MS = 250; /* between two notices */
+constexpr int URL_DAEMON_PATH_SIZE = 108; /* of sockaddr_un.sun_path */
+constexpr int URL_DAEMON_RANDOM_LEN = 12;
 
 /* The URL and the certificates that a daemon serves. Unused bytes are 0. */
 struct url_target {

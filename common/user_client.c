@@ -17,7 +17,7 @@
 #include "common/user_socket.h"
 #include "proto/percent.h"
 
-enum { REPLY_MS = 10000 };
+constexpr int REPLY_MS = 10000;
 
 void user_client_close(struct user_client *client)
 {

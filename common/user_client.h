@@ -12,7 +12,7 @@
 #include "proto/reply.h"
 
 /* A daemon that does not answer HELLO within this time is busy or hangs, but it is running. */
-enum { USER_HELLO_MS = 1000 };
+constexpr int USER_HELLO_MS = 1000;
 
 /* Begins a warning of `redmutexd --user --background` that its caller passes on. */
 #define USER_TEXT_NO_UPGRADE "cannot upgrade the user daemon to " PACKAGE_VERSION

@@ -18,7 +18,7 @@
 
 /* The state directory and its parents, below the home. */
 static const char *const state_steps[] = {"/.local", "/.local/state", "/.local/state/redmutexd"};
-enum { N_STATE_STEPS = ARRAY_SIZE(state_steps) };
+constexpr int N_STATE_STEPS = ARRAY_SIZE(state_steps);
 
 /* ---- directories ---- */
 
@@ -33,7 +33,7 @@ static void take_home(const char *directory, char home[USER_HOME_SIZE])
 
 static void ask_getent_for_home(uid_t uid, char home[USER_HOME_SIZE])
 {
-	enum { HOME_FIELD = 6 };
+	constexpr int HOME_FIELD = 6;
 	FILE *output = getent_open("passwd", uid);
 	char *line = NULL, *field = NULL;
 	size_t size = 0;

@@ -29,7 +29,8 @@ enum user_directory {
 	N_USER_DIRECTORIES,
 };
 
-enum { USER_HOME_SIZE = 1024, USER_FILE_ID_SIZE = 48 };
+constexpr int USER_HOME_SIZE = 1024;
+constexpr int USER_FILE_ID_SIZE = 48;
 
 struct user_files {
 	char home[USER_HOME_SIZE]; /* from passwd(5); "": the user has no entry */

@@ -34,7 +34,7 @@ enum user_socket {
 	N_USER_SOCKETS,
 };
 
-enum { USER_SOCKET_SIZE = 108 }; /* of sockaddr_un.sun_path */
+constexpr int USER_SOCKET_SIZE = 108; /* of sockaddr_un.sun_path */
 
 /*
  * user_socket_name - the address of one of the sockets

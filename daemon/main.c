@@ -33,7 +33,7 @@
 
 #define DEFAULT_CONF SYSCONFDIR "/redmutexd.ini"
 
-enum { USER_EXIT_IDLE_S = 300 }; /* the default of --exit-idle-time with --user */
+constexpr int USER_EXIT_IDLE_S = 300; /* the default of --exit-idle-time with --user */
 
 static void print_help(void)
 {
@@ -114,7 +114,7 @@ struct options {
 /* Exits after --help, --version or an error. */
 static void parse_options(int argc, char **argv, struct options *options)
 {
-	enum { OPTION_EXIT_IDLE = 256 };
+	constexpr int OPTION_EXIT_IDLE = 256;
 	const struct option table[] = {
 		{"config", required_argument, NULL, 'c'},
 		{"test", no_argument, NULL, 't'},

@@ -7,11 +7,9 @@
  */
 #include <stdint.h>
 
-enum {
-	LOCK_PRIORITY_MAX = 100,
-	LOCK_KEEP_MAX_MS = 86400000, /* a day */
-	LOCK_TAKE_ALL = -1,
-};
+constexpr int LOCK_PRIORITY_MAX = 100;
+constexpr int LOCK_KEEP_MAX_MS = 86400000; /* a day */
+constexpr int LOCK_TAKE_ALL = -1;
 
 struct lock_options {
 	int64_t ttl_ms; /* the lease, also of EXTEND; 0: the default of the mutex */

@@ -7,7 +7,7 @@
 /* 1 to PROTO_NAME_MAX bytes of UTF-8 without control characters. Also for patterns. */
 bool name_valid(struct span name);
 
-enum { NAME_SIMPLE_MAX = 128 };
+constexpr int NAME_SIMPLE_MAX = 128;
 
 /* 1 to NAME_SIMPLE_MAX of A-Z a-z 0-9 . _ - : / */
 bool name_is_simple(struct span name);

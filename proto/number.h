@@ -14,7 +14,7 @@
  */
 bool number_parse(struct span word, int64_t min, int64_t max, int64_t *out);
 
-enum { NUMBER_LEN_MAX = 20 }; /* a sign and 19 digits */
+constexpr int NUMBER_LEN_MAX = 20; /* a sign and 19 digits */
 
 /* Writes a number in decimal, not terminated. Return: its length. */
 size_t number_print(int64_t number, char out[NUMBER_LEN_MAX]);

@@ -11,19 +11,17 @@
 
 #include "proto/span.h"
 
-enum {
-	PROTO_VERSION = 1,
-	PROTO_LINE_MAX = 1024,	/* bytes of a request line, its LF counted */
-	PROTO_REPLY_MAX = 4096, /* bytes of a reply line, its LF counted */
-	PROTO_TAG_MAX = 32,
-	PROTO_NAME_MAX = 255,	  /* bytes of a name or a pattern, decoded */
-	PROTO_TOKEN_LEN = 44,	  /* a token: 32 bytes in base64 */
-	PROTO_NOTE_MAX = 256,	  /* bytes of a note as sent, percent-encoded */
-	PROTO_JOB_TEXT_MAX = 400, /* command= and dir=, in their encoded form */
-	PROTO_CAUSE_MAX = 255,	  /* bytes of the cause of a loss, decoded */
-	PROTO_SLOTS_MAX = 64,	  /* slots of a mutex */
-	PROTO_PARENTS_MAX = 8,	  /* tokens in parent= */
-};
+constexpr int PROTO_VERSION = 1;
+constexpr int PROTO_LINE_MAX = 1024;  /* bytes of a request line, its LF counted */
+constexpr int PROTO_REPLY_MAX = 4096; /* bytes of a reply line, its LF counted */
+constexpr int PROTO_TAG_MAX = 32;
+constexpr int PROTO_NAME_MAX = 255;	/* bytes of a name or a pattern, decoded */
+constexpr int PROTO_TOKEN_LEN = 44;	/* a token: 32 bytes in base64 */
+constexpr int PROTO_NOTE_MAX = 256;	/* bytes of a note as sent, percent-encoded */
+constexpr int PROTO_JOB_TEXT_MAX = 400; /* command= and dir=, in their encoded form */
+constexpr int PROTO_CAUSE_MAX = 255;	/* bytes of the cause of a loss, decoded */
+constexpr int PROTO_SLOTS_MAX = 64;	/* slots of a mutex */
+constexpr int PROTO_PARENTS_MAX = 8;	/* tokens in parent= */
 
 /* Clients refuse a daemon of an earlier release. */
 #define PROTO_OLDEST_RELEASE "1.2.0"

@@ -44,7 +44,8 @@ size_t reply_error(char *out, size_t size, struct span tag, enum proto_error err
 
 enum reply_kind { REPLY_OK, REPLY_ERR, REPLY_ITEM, REPLY_EVENT };
 
-enum { REPLY_WORDS_MAX = 8, REPLY_MEMBERS_MAX = 32 };
+constexpr int REPLY_WORDS_MAX = 8;
+constexpr int REPLY_MEMBERS_MAX = 32;
 
 /*
  * A line that was read. Spans are borrowed from it. A word is a member if it begins with a key of

@@ -16,13 +16,11 @@
 #include "common/user_socket.h"
 #include "proto/basics.h"
 
-enum {
-	SILENCE_MS = 1000, /* until the notice that the daemon does not answer */
-	GRACE_MS = 3000,   /* the longest grace period */
-	GIVE_UP_MS = 10000,
-	START_POLL_MS = 200,	 /* between attempts to reach a daemon that has not started yet */
-	RESTART_WAIT_MS = 15000, /* how long a waiter waits for the service to come back */
-};
+constexpr int SILENCE_MS = 1000; /* until the notice that the daemon does not answer */
+constexpr int GRACE_MS = 3000;	 /* the longest grace period */
+constexpr int GIVE_UP_MS = 10000;
+constexpr int START_POLL_MS = 200; /* between attempts to reach a daemon that has not started yet */
+constexpr int RESTART_WAIT_MS = 15000; /* how long a waiter waits for the service to come back */
 
 /* The daemon has said why it may not reply before this time. */
 static int64_t explained_until_us;

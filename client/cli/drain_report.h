@@ -5,7 +5,7 @@
 #include "client/cli/text.h"
 #include "client/lib/redmutex.h"
 
-enum { DRAIN_ITEMS_MAX = 200 }; /* as many as the daemon lists */
+constexpr int DRAIN_ITEMS_MAX = 200; /* as many as the daemon lists */
 
 struct drain_report {
 	struct redmutex_drain drain;

@@ -16,7 +16,7 @@
 /* A renewed lock in the daemon's memory has a nominal lease, of which at least this is left. */
 constexpr int64_t NOMINAL_LEASE_MS = 15 * INT64_C(86400000);
 
-enum { KNOWN_USERS = 256 };
+constexpr int KNOWN_USERS = 256;
 
 /* ---- holders and waiters ---- */
 

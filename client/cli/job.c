@@ -16,7 +16,7 @@
 #include "common/secrets.h"
 #include "proto/basics.h"
 
-enum { WATCH_MS = 200 /* between two samples of the processor time */ };
+constexpr int WATCH_MS = 200; /* between two samples of the processor time */
 
 /* ---- the command line ---- */
 

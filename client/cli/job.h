@@ -10,7 +10,7 @@
 #include "client/cli/text.h"
 #include "common/process.h"
 
-enum { JOB_ARGUMENTS_SIZE = 8192 };
+constexpr int JOB_ARGUMENTS_SIZE = 8192;
 
 struct job {
 	struct process process;		    /* the one that the user has started */

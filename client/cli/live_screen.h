@@ -13,7 +13,7 @@ struct live_screen {
 	struct signal_source signals;
 };
 
-enum { LIVE_SCREEN_CONTINUE = -1 };
+constexpr int LIVE_SCREEN_CONTINUE = -1;
 
 /* live_screen_open - block all signals, and switch to the alternate screen */
 void live_screen_open(struct live_screen *screen);

@@ -61,7 +61,7 @@ static const struct {
 };
 
 /* --condition: systemd skips the unit for a status of 1 to 254, and reports 255 as a failure. */
-enum { CONDITION_FAILED = 255 };
+constexpr int CONDITION_FAILED = 255;
 
 static void print_overview(FILE *to)
 {

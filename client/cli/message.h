@@ -6,17 +6,15 @@
 #include "client/cli/util.h"
 
 /* Exit statuses, in addition to those of redmutex_exit_status(). */
-enum {
-	EXIT_DONE = 0,
-	EXIT_FREE = 1, /* `exists` */
-	EXIT_USAGE = 64,
-	EXIT_OS = 71,
-	EXIT_OUTPUT = 74,
-	EXIT_LOST = 76,
-	EXIT_CANNOT_EXECUTE = 126,
-	EXIT_NOT_FOUND = 127,
-	EXIT_SIGNAL = 128, /* plus the number of the signal */
-};
+constexpr int EXIT_DONE = 0;
+constexpr int EXIT_FREE = 1; /* `exists` */
+constexpr int EXIT_USAGE = 64;
+constexpr int EXIT_OS = 71;
+constexpr int EXIT_OUTPUT = 74;
+constexpr int EXIT_LOST = 76;
+constexpr int EXIT_CANNOT_EXECUTE = 126;
+constexpr int EXIT_NOT_FOUND = 127;
+constexpr int EXIT_SIGNAL = 128; /* plus the number of the signal */
 
 /* In a message, ends the problem and begins its one hint, which must be safe to paste. */
 #define HINT "\nhint: "

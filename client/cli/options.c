@@ -17,7 +17,7 @@
 #include "common/suggest.h"
 
 /* getopt_long() reports an option without a letter as this plus its index. */
-enum { FIRST_LONG_CODE = UCHAR_MAX + 1 };
+constexpr int FIRST_LONG_CODE = UCHAR_MAX + 1;
 
 void options_add(struct option_set *set, const struct option_spec *specs, size_t n)
 {

@@ -21,7 +21,7 @@ enum option_type {
 	OPTION_TYPE_FINAL,   /* sets a bool and ends the parsing, as --help does */
 };
 
-enum { OPTION_LIST_MAX = 32 };
+constexpr int OPTION_LIST_MAX = 32;
 
 struct option_list {
 	const char *values[OPTION_LIST_MAX];
@@ -65,7 +65,7 @@ struct option_spec {
 /* clang-format on */
 #define OPT_JSON(target) OPT_BOOL(0, "json", target, "Print JSON")
 
-enum { OPTIONS_MAX = 80 };
+constexpr int OPTIONS_MAX = 80;
 
 /* The options that a command accepts. */
 struct option_set {

@@ -13,12 +13,10 @@
 #include "client/cli/terminal.h"
 #include "proto/basics.h"
 
-enum {
-	GAP = 2,	/* between two columns */
-	NAME_SHARE = 5, /* a name may always take this fraction of the terminal */
-	LAST_WISH = 24, /* names are cut to give the last column this width */
-	LAST_MIN = 12,	/* minor columns are hidden to give the last column this width */
-};
+constexpr int GAP = 2;	      /* between two columns */
+constexpr int NAME_SHARE = 5; /* a name may always take this fraction of the terminal */
+constexpr int LAST_WISH = 24; /* names are cut to give the last column this width */
+constexpr int LAST_MIN = 12;  /* minor columns are hidden to give the last column this width */
 
 #define ROW_BOLD "1"
 

@@ -4,7 +4,7 @@
 /* A table with one fact to a column, fitted to the terminal. */
 #include <stddef.h>
 
-enum { TABLE_COLUMNS_MAX = 12 };
+constexpr int TABLE_COLUMNS_MAX = 12;
 
 enum table_column_flags {
 	COLUMN_NAME = 1,     /* if space is short, the middle of a long cell is cut out */

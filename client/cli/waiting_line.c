@@ -10,7 +10,7 @@
 #include "client/cli/message.h"
 #include "client/cli/terminal.h"
 
-enum { LOG_INTERVAL_MS = 30000 };
+constexpr int LOG_INTERVAL_MS = 30000;
 
 bool waiting_line_is_live(const struct waiting_line *line)
 {

@@ -18,10 +18,8 @@
 #include "client/lib/threads.h"
 #include "proto/basics.h"
 
-enum {
-	ROOM_MS = 10,	       /* between two tries to send while another thread reads */
-	LAST_ANSWER_MS = 1000, /* how long to wait for an answer after redmutex_interrupt() */
-};
+constexpr int ROOM_MS = 10;	     /* between two tries to send while another thread reads */
+constexpr int LAST_ANSWER_MS = 1000; /* how long to wait for an answer after redmutex_interrupt() */
 
 /* Sleeps until the outcome has come, this thread has to read, or the deadline has passed. */
 static void sleep_wait(struct redmutex *rm, struct rm_wait *wait, int64_t deadline_us)

@@ -35,16 +35,16 @@
 #include "proto/basics.h"
 #include "proto/error_texts.h"
 
-enum {
-	CONNECT_TIMEOUT_MS = 10000,
-	ANSWER_TIMEOUT_MS = 30000,
-	RETRY_FIRST_MS = 10, /* between two tries to connect, doubled each time */
-	RETRY_MAX_MS = 1000,
-	REFUSED_RETRY_MS = 100,
-	RETRY_STOPPED_MS = 250,
-	URL_RECONNECT_MS = 5000, /* the default with a URL, since any client can start the daemon */
-	LAST_SEND_MS = 1000, /* how long redmutex_close() tries to send the rest of the output */
-};
+constexpr int CONNECT_TIMEOUT_MS = 10000;
+constexpr int ANSWER_TIMEOUT_MS = 30000;
+constexpr int RETRY_FIRST_MS = 10; /* between two tries to connect, doubled each time */
+constexpr int RETRY_MAX_MS = 1000;
+constexpr int REFUSED_RETRY_MS = 100;
+constexpr int RETRY_STOPPED_MS = 250;
+/* The default with a URL, since any client can start the daemon. */
+constexpr int URL_RECONNECT_MS = 5000;
+/* How long redmutex_close() tries to send the rest of the output. */
+constexpr int LAST_SEND_MS = 1000;
 
 const char *redmutex_version(void)
 {

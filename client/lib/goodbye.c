@@ -27,11 +27,9 @@
 
 #define TAG "bye" /* the tags of calls are numbers */
 
-enum {
-	WAIT_MIN_MS = 100, /* for each connection, even if the process has used up its time */
-	REPLY_MS = 1000,   /* how much longer than wait= the daemon may take */
-	EXEC_MS = 20,	   /* for a child that was just forked to call execve(2) */
-};
+constexpr int WAIT_MIN_MS = 100; /* for each connection, even if the process has used up its time */
+constexpr int REPLY_MS = 1000;	 /* how much longer than wait= the daemon may take */
+constexpr int EXEC_MS = 20;	 /* for a child that was just forked to call execve(2) */
 
 static LIST_HEAD(, redmutex) connections;
 static pthread_mutex_t connections_mutex = PTHREAD_MUTEX_INITIALIZER;

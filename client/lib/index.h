@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { RM_INDEX_FIRST_SIZE = 16 };
+constexpr int RM_INDEX_FIRST_SIZE = 16;
 
 /* A member of the object that is to be found. */
 struct rm_index_entry {

@@ -10,7 +10,7 @@
 #include "proto/basics.h"
 #include "proto/error_texts.h"
 
-enum { SLOW_STOP_S = 10 }; /* from a loss until the warning that its block has not ended */
+constexpr int SLOW_STOP_S = 10; /* from a loss until the warning that its block has not ended */
 
 bool rm_kept_needs_promise(const struct redmutex *rm, const struct rm_call *call)
 {

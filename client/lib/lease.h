@@ -8,7 +8,7 @@
  * If the end of a lease is handled more than this late, the program was paused or made no call.
  * The daemon may have renewed the lease meanwhile.
  */
-enum { RM_LATE_US = 100000 };
+constexpr int RM_LATE_US = 100000;
 
 /* Finds a lock that is held or lost. */
 struct rm_lease *rm_lease_find(struct redmutex *rm, const char *token);

@@ -9,7 +9,7 @@
 #include "client/lib/request.h"
 #include "client/lib/system.h"
 
-enum { PROOF_WAIT_MS = 1000 }; /* in redmutex_can_resume() */
+constexpr int PROOF_WAIT_MS = 1000; /* in redmutex_can_resume() */
 
 int redmutex_can_resume(redmutex_t *rm)
 {

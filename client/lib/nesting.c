@@ -12,7 +12,7 @@
 #include "proto/basics.h"
 #include "proto/name.h"
 
-enum { TOKEN_STEP = PROTO_TOKEN_LEN + 1 };
+constexpr int TOKEN_STEP = PROTO_TOKEN_LEN + 1;
 
 /* True if a word of REDMUTEX_HELD, TOKEN:NAME, is about this name. */
 static bool is_about(struct span word, struct span name)

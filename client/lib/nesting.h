@@ -4,7 +4,7 @@
 /* Tells the daemon which locks a request comes from inside of. The daemon decides the rest. */
 #include "client/lib/internal.h"
 
-enum { RM_PARENTS_SIZE = PROTO_PARENTS_MAX * (PROTO_TOKEN_LEN + 1) };
+constexpr int RM_PARENTS_SIZE = PROTO_PARENTS_MAX * (PROTO_TOKEN_LEN + 1);
 
 /* Adds parent=, nest= and job= to a complete request. @parents: room for it */
 void rm_nesting_add(const struct rm_call *call, struct request *request,

@@ -17,13 +17,11 @@
 #include "client/lib/system.h"
 #include "proto/basics.h"
 
-enum {
-	/* A new daemon waits 250 ms for the waiters of the previous one, so retry often at first.
-	 */
-	EAGER_RETRY_MS = 100,
-	EAGER_MS = 15000,
-	HOLDER_WAIT_MS = 15000, /* how long the calls of a default connection wait for a daemon */
-};
+/* A new daemon waits 250 ms for the waiters of the previous one, so retry often at first. */
+constexpr int EAGER_RETRY_MS = 100;
+constexpr int EAGER_MS = 15000;
+/* How long the calls of a default connection wait for a daemon. */
+constexpr int HOLDER_WAIT_MS = 15000;
 
 void rm_resume_init(struct redmutex *rm, int64_t restart_wait_ms)
 {

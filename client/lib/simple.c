@@ -18,7 +18,7 @@
 #include "client/lib/system.h"
 #include "client/lib/warning.h"
 
-enum { RESTART_WAIT_MS = 15000 }; /* how long a call waits for its daemon to come back */
+constexpr int RESTART_WAIT_MS = 15000; /* how long a call waits for its daemon to come back */
 
 struct redmutex_simple {
 	struct redmutex *rm; /* owned */

@@ -12,10 +12,10 @@
 #include "client/lib/structs.h"
 #include "proto/basics.h"
 
-enum { SLEEP_MAX_MS = 3600000 };
+constexpr int SLEEP_MAX_MS = 3600000;
 
 /* The longest poll(2) while a lock is held: its timeout pauses in suspend, leases don't. */
-enum { LEASE_SLEEP_MAX_MS = 1000 };
+constexpr int LEASE_SLEEP_MAX_MS = 1000;
 
 bool rm_may_read(const struct redmutex *rm)
 {

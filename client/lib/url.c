@@ -19,13 +19,13 @@
 
 #define MEMORY_SCHEME "memory://"
 
-enum {
-	ATTEMPTS = 8,	       /* a daemon may exit between its reply and the connection */
-	START_PAUSE_MS = 1000, /* after a daemon has failed to log in, before the next one tries */
-	SILENT_MS = 10000,     /* until the warning that a login takes long; sooner on a terminal */
-	/* Ends a wait without a limit if no server answers: cron mails only after a job. */
-	ABSENCE_MS = 300000,
-};
+constexpr int ATTEMPTS = 8; /* a daemon may exit between its reply and the connection */
+/* After a daemon has failed to log in, before the next one tries. */
+constexpr int START_PAUSE_MS = 1000;
+/* Until the warning that a login takes long; sooner on a terminal. */
+constexpr int SILENT_MS = 10000;
+/* Ends a wait without a limit if no server answers: cron mails only after a job. */
+constexpr int ABSENCE_MS = 300000;
 
 /* The wait for a daemon's login. It begins with each search. */
 struct login_wait {

@@ -20,11 +20,9 @@
 
 constexpr uint64_t HASH_START = 0xcbf29ce484222325;
 
-enum {
-	DOORBELL_MS = 1000,
-	DIRECTORY_SIZE = 68, /* leaves room for /HASH-NUMBER.RANDOM.sock */
-	PARENT_MAX = DIRECTORY_SIZE - sizeof("/redmutex-url-4294967295.XXXXXX"),
-};
+constexpr int DOORBELL_MS = 1000;
+constexpr int DIRECTORY_SIZE = 68; /* leaves room for /HASH-NUMBER.RANDOM.sock */
+constexpr int PARENT_MAX = DIRECTORY_SIZE - sizeof("/redmutex-url-4294967295.XXXXXX");
 
 /* FNV-1a. Only processes of one user compare these hashes, so they need no key. */
 static uint64_t hash_bytes(uint64_t hash, const void *bytes, size_t len)

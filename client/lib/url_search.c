@@ -22,13 +22,11 @@
 #include "common/user_socket.h"
 #include "proto/basics.h"
 
-enum {
-	/* Daemons that exit leave gaps, so this many numbers are tried even after a free one. */
-	NUMBERS_TRIED = 16,
-	NUMBERS_MAX = 1000,
-	REPLY_MS = 10000, /* a daemon that is silent for longer is stopped, or hangs */
-	ROOM_MS = 10,	  /* between two tries to connect while the daemon's backlog is full */
-};
+/* Daemons that exit leave gaps, so this many numbers are tried even after a free one. */
+constexpr int NUMBERS_TRIED = 16;
+constexpr int NUMBERS_MAX = 1000;
+constexpr int REPLY_MS = 10000; /* a daemon that is silent for longer is stopped, or hangs */
+constexpr int ROOM_MS = 10; /* between two tries to connect while the daemon's backlog is full */
 
 struct rm_search {
 	struct url_daemon_request request;

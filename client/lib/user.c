@@ -21,12 +21,10 @@
 #include "common/user_files.h"
 #include "common/user_socket.h"
 
-enum {
-	ATTEMPTS = 8, /* a daemon may exit between being started and being contacted */
-	/* Between two starts in the background: the daemon may be unable to start here. */
-	START_PAUSE_MS = 5000,
-	WHY_SIZE = RM_TEXT_SIZE - 64,
-};
+constexpr int ATTEMPTS = 8; /* a daemon may exit between being started and being contacted */
+/* Between two starts in the background: the daemon may be unable to start here. */
+constexpr int START_PAUSE_MS = 5000;
+constexpr int WHY_SIZE = RM_TEXT_SIZE - 64;
 
 /* ---- errors ---- */
 

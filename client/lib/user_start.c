@@ -15,7 +15,7 @@
 #include "common/user_client.h"
 #include "common/user_socket.h"
 
-enum { START_MS = 30000 }; /* the longest silence of a daemon that does not serve yet */
+constexpr int START_MS = 30000; /* the longest silence of a daemon that does not serve yet */
 
 /* @out_fd: for the program's output; -1: none. Return: 0, or an errno. */
 static int spawn_daemon(int out_fd, pid_t *pid)

@@ -18,7 +18,8 @@
 
 #define PREFIX "redmutex: warning: "
 
-enum { WARNING_SIZE = 2 * RM_TEXT_SIZE }; /* below PIPE_BUF, so a writable pipe takes it whole */
+/* Below PIPE_BUF, so a writable pipe takes it whole. */
+constexpr int WARNING_SIZE = 2 * RM_TEXT_SIZE;
 
 /*
  * The standard error that the program was started with. A daemon may close that stream, and its

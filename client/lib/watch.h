@@ -5,7 +5,7 @@
 #include "client/lib/internal.h"
 
 /* How long to wait for the daemon's answer when a lease is over. */
-enum { RM_CHECK_WAIT_MS = 1000 };
+constexpr int RM_CHECK_WAIT_MS = 1000;
 
 /* Treats a lock as lost. The daemon may still renew it, so it is released. Calls back. */
 void rm_lease_expire(struct redmutex *rm, struct rm_lease *lease);

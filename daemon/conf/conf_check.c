@@ -16,7 +16,8 @@
 #include "store/url.h"
 #include "util/alloc.h"
 
-enum { KEY_MAX_LEN = 512, OUTPUT_MIN = 4 * PROTO_REPLY_MAX };
+constexpr int KEY_MAX_LEN = 512;
+constexpr int OUTPUT_MIN = 4 * PROTO_REPLY_MAX;
 
 /* The file and line of a key in the section; of the section's header if it inherits the key. */
 static struct conf_location location_of(const struct conf_section *section, const char *key)

@@ -11,7 +11,7 @@
 #include "util/alloc.h"
 
 /* A longer list gets a line for each item, since a whole list may not fit into a line of a file. */
-enum { LINE_MAX_LEN = 198 };
+constexpr int LINE_MAX_LEN = 198;
 
 /* The length of a list's first item. A name may contain spaces, so it ends with its comma. */
 static int item_len(const struct conf_row *row, const char *list)
@@ -116,7 +116,7 @@ static void add_text(char **text, const char *separator, const char *more)
 
 char *conf_summary(const struct conf *conf)
 {
-	enum { STORES_SHOWN = 8 };
+	constexpr int STORES_SHOWN = 8;
 	char *text = xasprintf("%zu section%s", conf->n_mutexes, conf->n_mutexes == 1 ? "" : "s");
 	const struct conf_mutex *first[STORES_SHOWN + 1]; /* the first section of each store */
 	size_t n = 0;

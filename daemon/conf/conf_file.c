@@ -18,7 +18,7 @@
 
 #define BLANKS " \t\xc2\xa0" /* with the bytes of a no-break space */
 
-enum { ENTRY_MAX = 4096 }; /* the most bytes of a line, without its comment */
+constexpr int ENTRY_MAX = 4096; /* the most bytes of a line, without its comment */
 
 /*
  * inih calls read_next() for each line, and then handle_entry() if the line is an entry (key =

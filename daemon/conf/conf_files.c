@@ -24,7 +24,7 @@
 /* Expanding them would add sections to a file that loads without them, and so change its keys. */
 #define NOT_EXPANDED "; '~' and variables are not expanded here, so write the full path"
 
-enum { FILE_MAX_MIB = 64 };
+constexpr int FILE_MAX_MIB = 64;
 
 static struct conf_location include_location(const struct conf_load *load)
 {

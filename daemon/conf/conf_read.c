@@ -17,10 +17,8 @@
 #include "store/url.h"
 #include "util/alloc.h"
 
-enum {
-	HEADER_MAX = 49, /* bytes between the brackets */
-	NAME_MAX_LEN = 40,
-};
+constexpr int HEADER_MAX = 49; /* bytes between the brackets */
+constexpr int NAME_MAX_LEN = 40;
 
 #define OTHER_NAMES "; for other names, set 'name =' in the section"
 

@@ -18,7 +18,7 @@
 #include "util/keyed_hash.h"
 
 /* A load stops after this number of errors, since the file is probably no configuration at all. */
-enum { CONF_ERRORS_MAX = 20 };
+constexpr int CONF_ERRORS_MAX = 20;
 
 struct conf_location {
 	size_t file; /* index in conf->files; 0: the main file */

@@ -13,7 +13,7 @@
 #include "proto/basics.h"
 
 /* Bytes of a path that fit into a struct sockaddr_un, see unix(7). */
-enum { SOCKET_PATH_MAX = 107 };
+constexpr int SOCKET_PATH_MAX = 107;
 
 /* The values of enums. Each string lists the spellings of one value, the usual one first. */
 static const char *const bool_words[] = {"no|off|false|n|0", "yes|on|true|y|1", NULL};

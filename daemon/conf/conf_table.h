@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { CONF_ERROR_MAX = 1024 };
+constexpr int CONF_ERROR_MAX = 1024;
 
 enum conf_kind {
 	CONF_REDMUTEXD, /* [redmutexd]; fields of a struct conf */

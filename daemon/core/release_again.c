@@ -14,7 +14,7 @@
 constexpr int64_t AGAIN_AFTER_US = 100 * MS_US;
 constexpr int64_t AGAIN_PAUSE_US = 5 * MS_US;
 /* release_again() pauses at this many tasks of a mutex, or clients would hit the task limit. */
-enum { AGAIN_OPEN_MAX = 100 };
+constexpr int AGAIN_OPEN_MAX = 100;
 
 /* @awaits_replicas: as in struct store_release */
 static void remove_again(struct mutex *mutex, const struct released *released, bool awaits_replicas)
@@ -62,7 +62,7 @@ static void release_again(struct timer *timer)
 /* An older removal has reached the replicas, or the daemon has heard of their promotion. */
 constexpr int64_t DOUBTED_US = 3 * SECOND_US;
 /* release_again_confirm() looks at no more removals than these. */
-enum { DOUBTED_MAX = 256 };
+constexpr int DOUBTED_MAX = 256;
 
 /* Do replicas confirm the mutex's locks at present? In a known outage, nobody waits for them. */
 static bool has_sure_replicas(const struct mutex *mutex)

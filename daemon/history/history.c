@@ -21,19 +21,17 @@
 #include "history/work_result.h"
 #include "util/alloc.h"
 
-enum {
-	/* The usual time is the median of 3 to 9 runs among the user's last 1,000 jobs. */
-	USUAL_RUNS_MIN = 3,
-	USUAL_RUNS_MAX = 9,
-	USUAL_ENTRIES_MAX = 1000,
-	LOCK_ID_LEN = 16,		    /* hexadecimal digits */
-	SLACK_BYTES = 2 * HISTORY_LINE_MAX, /* by how much an eviction can undercut a limit */
-	/* How long to wait for the file: clients notice a slow upgrade, but not a slow exit. */
-	FLUSH_MS = 100,
-	CLOSE_MS = 1000,
-	/* A success that lies further in the future has no known age, as in successes.lua. */
-	CLOCK_STEP_MAX_MS = 60000,
-};
+/* The usual time is the median of 3 to 9 runs among the user's last 1,000 jobs. */
+constexpr int USUAL_RUNS_MIN = 3;
+constexpr int USUAL_RUNS_MAX = 9;
+constexpr int USUAL_ENTRIES_MAX = 1000;
+constexpr int LOCK_ID_LEN = 16;			  /* hexadecimal digits */
+constexpr int SLACK_BYTES = 2 * HISTORY_LINE_MAX; /* by how much an eviction can undercut a limit */
+/* How long to wait for the file: clients notice a slow upgrade, but not a slow exit. */
+constexpr int FLUSH_MS = 100;
+constexpr int CLOSE_MS = 1000;
+/* A success that lies further in the future has no known age, as in successes.lua. */
+constexpr int CLOCK_STEP_MAX_MS = 60000;
 
 #define LAST_PREFIX "LAST "
 #define REFUSAL_PREFIX "REFUSED "

@@ -32,12 +32,10 @@
 #include "proto/reply.h"
 #include "util/keyed_hash.h"
 
-enum {
-	HISTORY_BYTES_MAX = 1 << 20,	     /* of all entries; the file has at most twice that */
-	HISTORY_SUCCESS_BYTES_MAX = 1 << 18, /* of all LAST lines */
-	HISTORY_LINE_MAX = PROTO_REPLY_MAX - 128, /* leaves room in a reply for a tag */
-	HISTORY_NO_STATUS = -1,
-};
+constexpr int HISTORY_BYTES_MAX = 1 << 20; /* of all entries; the file has at most twice that */
+constexpr int HISTORY_SUCCESS_BYTES_MAX = 1 << 18;	/* of all LAST lines */
+constexpr int HISTORY_LINE_MAX = PROTO_REPLY_MAX - 128; /* leaves room in a reply for a tag */
+constexpr int HISTORY_NO_STATUS = -1;
 
 /* The result= of a job that was refused its lock. */
 #define HISTORY_NOT_RUN "not_run"

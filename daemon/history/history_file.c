@@ -18,7 +18,8 @@
 #include "util/log.h"
 #include "util/thread.h"
 
-enum { MS_NS = 1000000, SECOND_NS = 1000000000 };
+constexpr int MS_NS = 1000000;
+constexpr int SECOND_NS = 1000000000;
 
 /* Bytes to write. */
 struct history_batch {

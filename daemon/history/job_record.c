@@ -8,18 +8,16 @@
 #include "proto/basics.h"
 #include "proto/line.h"
 
-enum {
-	MINUTE_MS = 60000,
-	LATE_MS = 30 * MINUTE_MS,
-	/* Longer than the ten minutes after which a job is usually tried again. */
-	FAILED_MS = 15 * MINUTE_MS,
-	MISSED_MS = 2 * MINUTE_MS, /* allows for the time between scrapes */
-	OVERRUN_MS = 30 * MINUTE_MS,
-	/* The next success would otherwise hide a missed period within seconds. */
-	MISS_SHOWN_MS = 15 * MINUTE_MS,
-	/* A fact from further in the future shows that one of two clocks is wrong. */
-	CLOCK_STEP_MAX_MS = MINUTE_MS,
-};
+constexpr int MINUTE_MS = 60000;
+constexpr int LATE_MS = 30 * MINUTE_MS;
+/* Longer than the ten minutes after which a job is usually tried again. */
+constexpr int FAILED_MS = 15 * MINUTE_MS;
+constexpr int MISSED_MS = 2 * MINUTE_MS; /* allows for the time between scrapes */
+constexpr int OVERRUN_MS = 30 * MINUTE_MS;
+/* The next success would otherwise hide a missed period within seconds. */
+constexpr int MISS_SHOWN_MS = 15 * MINUTE_MS;
+/* A fact from further in the future shows that one of two clocks is wrong. */
+constexpr int CLOCK_STEP_MAX_MS = MINUTE_MS;
 
 static const struct job_fact no_fact;
 

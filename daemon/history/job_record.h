@@ -41,7 +41,7 @@ struct job_record {
 };
 
 /* All facts together have 25 numbers, each of up to 16 digits. */
-enum { JOB_RECORD_SIZE = 25 * 17 };
+constexpr int JOB_RECORD_SIZE = 25 * 17;
 
 enum job_health { JOB_OK, JOB_RUNNING, JOB_IS_LATE, JOB_HAS_FAILED, JOB_OVERRUNNING, JOB_MISSED };
 

@@ -15,7 +15,8 @@
 #include "history/job_record.h"
 #include "proto/proto.h"
 
-enum { JOB_STATES_MAX = 500, JOB_LINE_MAX = 3 * PROTO_NAME_MAX + 200 + JOB_RECORD_SIZE };
+constexpr int JOB_STATES_MAX = 500;
+constexpr int JOB_LINE_MAX = 3 * PROTO_NAME_MAX + 200 + JOB_RECORD_SIZE;
 
 /* Times are in milliseconds since the Unix epoch; 0: never. */
 struct job_state {

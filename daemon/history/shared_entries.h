@@ -16,7 +16,7 @@
 #include "proto/reply.h"
 
 /* The most entries that one reader collects. Two full keys have about 800. */
-enum { SHARED_ENTRIES_MAX = 20000 };
+constexpr int SHARED_ENTRIES_MAX = 20000;
 
 struct shared_entry {
 	uint64_t lock_id;

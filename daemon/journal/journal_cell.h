@@ -15,18 +15,19 @@
 #include "core/data/lease.h"
 #include "core/mutex.h"
 
-enum {
-	JOURNAL_BOOT_SIZE = 8,
-	JOURNAL_CELL_SIZE = 320, /* has 80 bytes for the name, the key and the note together */
-	JOURNAL_NAME_MAX = 255,
-	JOURNAL_KEY_MAX = 255,	      /* a longer key is replaced by its hash */
-	JOURNAL_CLAIM_TEXT_MAX = 383, /* name plus key; if they are longer, the key is hashed */
-	JOURNAL_NOTE_MAX = 256,
-	JOURNAL_EXTRA_MAX = 160, /* for struct journal_extra and its checksum, in all releases */
-	JOURNAL_GRANT_TEXT_MAX = JOURNAL_EXTRA_MAX + JOURNAL_NOTE_MAX,
-	JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_GRANT_TEXT_MAX,
-	JOURNAL_MORE_MAX = 2, /* the most cells that continue the text of an entry */
-};
+constexpr int JOURNAL_BOOT_SIZE = 8;
+/* Has 80 bytes for the name, the key and the note together. */
+constexpr int JOURNAL_CELL_SIZE = 320;
+constexpr int JOURNAL_NAME_MAX = 255;
+constexpr int JOURNAL_KEY_MAX = 255; /* a longer key is replaced by its hash */
+/* Name plus key; if they are longer, the key is hashed. */
+constexpr int JOURNAL_CLAIM_TEXT_MAX = 383;
+constexpr int JOURNAL_NOTE_MAX = 256;
+/* For struct journal_extra and its checksum, in all releases. */
+constexpr int JOURNAL_EXTRA_MAX = 160;
+constexpr int JOURNAL_GRANT_TEXT_MAX = JOURNAL_EXTRA_MAX + JOURNAL_NOTE_MAX;
+constexpr int JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_GRANT_TEXT_MAX;
+constexpr int JOURNAL_MORE_MAX = 2; /* the most cells that continue the text of an entry */
 
 /* ------------------------------------------------------------------ layout */
 
@@ -38,9 +39,10 @@ struct journal_claim {
 	uint16_t key_len;   /* JOURNAL_KEY_HASHED: the text has the key's hash, not the key */
 };
 
-#define JOURNAL_SHARED 0x8000u /* the value is a member of a shared lock */
-#define JOURNAL_SLOTS 0x7f00u  /* bits with the mutex's number of slots; 0: one, or not known */
-#define JOURNAL_SLOTS_SHIFT 8
+constexpr unsigned JOURNAL_SHARED = 0x8000; /* the value is a member of a shared lock */
+/* Bits with the mutex's number of slots; 0: one, or not known. */
+constexpr unsigned JOURNAL_SLOTS = 0x7f00;
+constexpr int JOURNAL_SLOTS_SHIFT = 8;
 #define JOURNAL_KEY_HASHED UINT16_MAX
 
 struct journal_grant {
@@ -68,7 +70,9 @@ struct journal_grant {
  * The high bits of journal_grant.unsettled hold the size of the extra members, and a bit of
  * journal_grant.kind marks a child lock.
  */
-enum { JOURNAL_AT_QUORUM = 2, JOURNAL_EXTRA_SHIFT = 3, JOURNAL_KIND_CHILD = 0x80 };
+constexpr int JOURNAL_AT_QUORUM = 2;
+constexpr int JOURNAL_EXTRA_SHIFT = 3;
+constexpr int JOURNAL_KIND_CHILD = 0x80;
 
 /*
  * The members of a grant that most locks do not need. They follow the note, with a checksum of

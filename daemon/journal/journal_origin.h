@@ -9,7 +9,7 @@
 
 #include "journal/journal_cell.h"
 
-enum { ORIGIN_CARDS_MAX = 4 };
+constexpr int ORIGIN_CARDS_MAX = 4;
 
 /* Where a state file was written. Texts are kept as hashes. */
 struct journal_origin {

@@ -16,7 +16,9 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-enum { V1_PART_SIZE = 512, V1_BOOT_SIZE = 16, V1_NAME_MAX = 128 };
+constexpr int V1_PART_SIZE = 512;
+constexpr int V1_BOOT_SIZE = 16;
+constexpr int V1_NAME_MAX = 128;
 
 struct v1_claim {
 	uint64_t commit;  /* 0: the cell is free */

@@ -18,7 +18,7 @@
 #include "journal/state_file.h"
 
 /* Part 0 is the file's header. Each further part is a chunk of cells. */
-enum { MAPPING_PARTS_MAX = 1 + STATE_FILE_MAX_CHUNKS };
+constexpr int MAPPING_PARTS_MAX = 1 + STATE_FILE_MAX_CHUNKS;
 
 struct mapping {
 	int fd; /* borrowed */

@@ -19,13 +19,13 @@
 #include "util/path_error.h"
 
 /* How often, and at which intervals, to try to lock a file that another process has locked. */
-#define BUSY_TRIES 50
-#define BUSY_PAUSE_US 10000
+constexpr int BUSY_TRIES = 50;
+constexpr int BUSY_PAUSE_US = 10000;
 /* The most attempts to open the file, if other processes replace it meanwhile. */
-#define OPEN_TRIES 10
+constexpr int OPEN_TRIES = 10;
 
 static const char magic[] = "RMTXHELD"; /* written without its final NUL */
-enum { FORMAT_VERSION = 2 };
+constexpr int FORMAT_VERSION = 2;
 
 struct header {
 	char magic[8]; /* written last */

@@ -8,16 +8,16 @@
 
 #include "journal/journal_cell.h"
 
-enum {
-	STATE_FILE_HEADER_SIZE = 65536, /* the largest page size, so the cells are page-aligned */
-	STATE_FILE_LAST_AT = 64,	/* the offset of struct journal_last in the header */
-	STATE_FILE_ORIGIN_AT = 1024,	/* the offset of struct journal_origin in the header */
-	STATE_FILE_DRAIN_AT = 2048,	/* the offset of struct journal_drain in the header */
-	STATE_FILE_CHUNK_CELLS = 1024,	/* cells by which the file grows; they fill whole pages */
-	STATE_FILE_CHUNK_SIZE = STATE_FILE_CHUNK_CELLS * JOURNAL_CELL_SIZE,
-	STATE_FILE_MAX_CHUNKS = 1024,
-	STATE_FILE_V1_CELL_SIZE = 1536, /* in files of version 1 */
-};
+/* The largest page size, so the cells are page-aligned. */
+constexpr int STATE_FILE_HEADER_SIZE = 65536;
+constexpr int STATE_FILE_LAST_AT = 64;	   /* the offset of struct journal_last in the header */
+constexpr int STATE_FILE_ORIGIN_AT = 1024; /* the offset of struct journal_origin in the header */
+constexpr int STATE_FILE_DRAIN_AT = 2048;  /* the offset of struct journal_drain in the header */
+/* Cells by which the file grows; they fill whole pages. */
+constexpr int STATE_FILE_CHUNK_CELLS = 1024;
+constexpr int STATE_FILE_CHUNK_SIZE = STATE_FILE_CHUNK_CELLS * JOURNAL_CELL_SIZE;
+constexpr int STATE_FILE_MAX_CHUNKS = 1024;
+constexpr int STATE_FILE_V1_CELL_SIZE = 1536; /* in files of version 1 */
 
 /*
  * state_file_open - open and lock the file with that path, or make it

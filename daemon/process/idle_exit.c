@@ -9,7 +9,7 @@
 #include "server_stop.h"
 #include "util/log.h"
 
-enum { IDLE_CHECKS = 5 }; /* how often idle_cb() runs within --exit-idle-time */
+constexpr int IDLE_CHECKS = 5; /* how often idle_cb() runs within --exit-idle-time */
 
 /* Tells the next program of an upgrade that `redmutex start` has turned the timeout off. */
 #define STAY_VARIABLE "REDMUTEXD_STAY"

@@ -18,7 +18,8 @@
 /* Where systemd has the files of LoadCredential=, while the service runs. */
 #define CREDENTIALS "/run/credentials/redmutexd.service"
 
-enum { VALUE_SIZE = 4096, GROUPS_MAX = 256 };
+constexpr int VALUE_SIZE = 4096;
+constexpr int GROUPS_MAX = 256;
 
 /*
  * Asks systemd for a setting of the service, with its drop-ins.

@@ -13,7 +13,7 @@
 #include "util/keyed_hash.h"
 #include "util/log.h"
 
-enum { BLOCK_SIZE = 256 }; /* getrandom(2) fills up to this many bytes despite signals */
+constexpr int BLOCK_SIZE = 256; /* getrandom(2) fills up to this many bytes despite signals */
 
 /* Random bytes, taken from the kernel in blocks. */
 struct random {

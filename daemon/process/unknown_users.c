@@ -17,7 +17,9 @@
 #include "util/log.h"
 #include "util/thread.h"
 
-enum { PERIOD_MS = 5000, ENTRY_MIN = 1 << 16, ENTRY_MAX = 1 << 26 };
+constexpr int PERIOD_MS = 5000;
+constexpr int ENTRY_MIN = 1 << 16;
+constexpr int ENTRY_MAX = 1 << 26;
 
 /* The thread's data. */
 struct search {

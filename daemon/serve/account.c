@@ -19,7 +19,7 @@
  * default of max_waiters_per_user, the limit for open store commands. So if a store hangs, the user
  * gets errors from that lower limit, and the daemon keeps reading the user's requests.
  */
-enum { CALLS_MAX = 4096 };
+constexpr int CALLS_MAX = 4096;
 
 /* The configuration key that limits each kind, and the name of the kind in messages. */
 static const struct {

@@ -10,7 +10,8 @@
 
 #include "util/spares.h"
 
-enum { BUFFER_BLOCK = 4096, BUFFER_POOL_MAX = 1024 };
+constexpr int BUFFER_BLOCK = 4096;
+constexpr int BUFFER_POOL_MAX = 1024;
 
 /* A zero-initialized struct buffer is a valid, empty buffer. */
 struct buffer {

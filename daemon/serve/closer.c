@@ -22,13 +22,11 @@
 
 #define CONNECTIONS ((uid_t)-1) /* in place of a user */
 
-enum {
-	CLOSER_FDS_MAX = 256, /* of one user */
-	CLOSER_CONNECTIONS_MAX = 32,
-	FIRST_INTERRUPT_NS = 100000,
-	NEXT_INTERRUPT_NS = 5000000,
-	FINISH_MS = 50,
-};
+constexpr int CLOSER_FDS_MAX = 256; /* of one user */
+constexpr int CLOSER_CONNECTIONS_MAX = 32;
+constexpr int FIRST_INTERRUPT_NS = 100000;
+constexpr int NEXT_INTERRUPT_NS = 5000000;
+constexpr int FINISH_MS = 50;
 
 /* The descriptors of one user. Its thread frees it once they are all closed. */
 struct close_queue {

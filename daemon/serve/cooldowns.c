@@ -13,12 +13,10 @@
 #include "util/log.h"
 #include "util/record.h"
 
-enum {
-	REDIS_LIMIT_FACTOR = 50, /* times max_locks_per_user */
-	WARNING_PERCENT = 80,
-	ROUNDING_STEPS = 64, /* see round_end_us() */
-	WARNING_SIZE = 256,
-};
+constexpr int REDIS_LIMIT_FACTOR = 50; /* times max_locks_per_user */
+constexpr int WARNING_PERCENT = 80;
+constexpr int ROUNDING_STEPS = 64; /* see round_end_us() */
+constexpr int WARNING_SIZE = 256;
 
 constexpr int64_t LOG_INTERVAL_US = 3600 * SECOND_US;
 

@@ -14,7 +14,7 @@
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
 
-enum { ITEMS_MAX = 200 }; /* the most locks and waiters that one reply lists */
+constexpr int ITEMS_MAX = 200; /* the most locks and waiters that one reply lists */
 
 /* One reply to DRAIN status. */
 struct drain_reply {

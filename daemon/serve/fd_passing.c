@@ -29,7 +29,7 @@
  * The most descriptors that a message can have (SCM_MAX_FD). If the buffer were smaller, the kernel
  * would close the rest of them, which can block the daemon: see closer.h.
  */
-enum { MESSAGE_FDS_MAX = 253 };
+constexpr int MESSAGE_FDS_MAX = 253;
 
 /* Otherwise a read would skip a byte of MSG_OOB, and close the descriptors that came with it. */
 static void keep_urgent_data_inline(int fd)
@@ -251,10 +251,11 @@ void fd_passing_close(int fd)
  * The daemon reserves RESERVE descriptors for itself, but at most 1/RESERVE_PART of the limit.
  * Clients that run as root may use half of the reserve.
  */
-enum { RESERVE = 64, RESERVE_PART = 8 };
+constexpr int RESERVE = 64;
+constexpr int RESERVE_PART = 8;
 
 /* A user may have this many descriptors for each one that is left for the other users. */
-enum { SHARE_FACTOR = 7 };
+constexpr int SHARE_FACTOR = 7;
 
 bool descriptors_scarce(int fd, uid_t uid)
 {

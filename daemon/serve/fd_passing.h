@@ -13,8 +13,9 @@
 
 struct account;
 
-enum { PASSED_FDS_MAX = 8 }; /* descriptors that a session can have; more are closed on arrival */
-enum { SENT_FDS_MAX = 2 };   /* for fd_passing_send() */
+/* Descriptors that a session can have; more are closed on arrival. */
+constexpr int PASSED_FDS_MAX = 8;
+constexpr int SENT_FDS_MAX = 2; /* for fd_passing_send() */
 
 struct passed {
 	struct account *account; /* charged for the descriptors */

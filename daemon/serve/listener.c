@@ -33,18 +33,20 @@
 #include "util/path_error.h"
 #include "util/record.h"
 
-enum { ACCEPTS_PER_TICK = 64, CONGESTED_PAUSE_US = 1000 };
+constexpr int ACCEPTS_PER_TICK = 64;
+constexpr int CONGESTED_PAUSE_US = 1000;
 /*
  * Beyond max_clients, users with fewer than FEW_CLIENTS connections can still connect, up to
  * another 1/SPARE_PART of max_clients. So users with many connections can't keep all others out.
  */
-enum { FEW_CLIENTS = 8, SPARE_PART = 8 };
+constexpr int FEW_CLIENTS = 8;
+constexpr int SPARE_PART = 8;
 
 /* The minimum interval between two log lines about refused clients. */
 constexpr int64_t WARNING_INTERVAL_US = 10 * SECOND_US;
 
 /* The daemon listens on at most one socket file and one abstract socket. */
-enum { SOCKETS_MAX = 2 };
+constexpr int SOCKETS_MAX = 2;
 
 struct listener {
 	struct server *server;

@@ -18,29 +18,27 @@ struct server;
 struct session;
 
 /* Constants that end in _US are microseconds of processing time. */
-enum {
-	SCHEDULER_WORK_US = 4000,
-	/* Time limit for answers and timers at the end of a tick; the rest has to wait. */
-	SCHEDULER_ROUNDS_US = 10000,
-	/* Sessions with input run at once, unqueued, until they have used this in a tick. */
-	SCHEDULER_AT_ONCE_US = 2000,
-	SCHEDULER_SLICE_US = 200,
-	/*
-	 * If this many clients disconnect in one tick, thousands more may wait in epoll(7), ahead
-	 * of other clients' requests. Sessions then get only one slice, so that the loop polls
-	 * again. A tick that accepts clients gets its full time: those can come and go forever,
-	 * and the run queue would starve.
-	 */
-	SCHEDULER_MANY_CLOSED = 32,
-	/*
-	 * A session is busy if its used_us is at least this. used_us falls by 1 every
-	 * SCHEDULER_DECAY microseconds.
-	 */
-	SCHEDULER_FRESH_US = 300,
-	SCHEDULER_DECAY = 32,
-	/* How many sessions that are not busy may run before a busy one of the same user does. */
-	SCHEDULER_FRESH_IN_ROW = 16,
-};
+constexpr int SCHEDULER_WORK_US = 4000;
+/* Time limit for answers and timers at the end of a tick; the rest has to wait. */
+constexpr int SCHEDULER_ROUNDS_US = 10000;
+/* Sessions with input run at once, unqueued, until they have used this in a tick. */
+constexpr int SCHEDULER_AT_ONCE_US = 2000;
+constexpr int SCHEDULER_SLICE_US = 200;
+/*
+ * If this many clients disconnect in one tick, thousands more may wait in epoll(7), ahead
+ * of other clients' requests. Sessions then get only one slice, so that the loop polls
+ * again. A tick that accepts clients gets its full time: those can come and go forever,
+ * and the run queue would starve.
+ */
+constexpr int SCHEDULER_MANY_CLOSED = 32;
+/*
+ * A session is busy if its used_us is at least this. used_us falls by 1 every
+ * SCHEDULER_DECAY microseconds.
+ */
+constexpr int SCHEDULER_FRESH_US = 300;
+constexpr int SCHEDULER_DECAY = 32;
+/* How many sessions that are not busy may run before a busy one of the same user does. */
+constexpr int SCHEDULER_FRESH_IN_ROW = 16;
 
 /* Puts a session that has work into the run queue. Does nothing if it is queued already. */
 void scheduler_add(struct server *server, struct session *session);

@@ -15,7 +15,7 @@
 #include "util/log.h"
 
 /* The most clients that the log names, for each kind of message. */
-enum { CLIENTS_LOGGED = 20 };
+constexpr int CLIENTS_LOGGED = 20;
 
 /*
  * Libraries that expect a proof of life keep the first descriptor of any message, and let the

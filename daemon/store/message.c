@@ -9,7 +9,9 @@
 
 #include "proto/error_texts.h"
 
-enum { WHOLE_SIZE = 8192, SHORT_WORD_LEN = 32, N_DOTS = 3 };
+constexpr int WHOLE_SIZE = 8192;
+constexpr int SHORT_WORD_LEN = 32;
+constexpr int N_DOTS = 3;
 
 /* Shortens a text by @n bytes: replaces @n + N_DOTS bytes at @at by dots. */
 static void elide(char *at, size_t n)

@@ -9,7 +9,7 @@
 #include "util/alloc.h"
 
 /* The number of rows at the start of the table that have the url and the login. */
-enum { N_LOGIN_ROWS = 5 };
+constexpr int N_LOGIN_ROWS = 5;
 
 const struct record_row store_settings_rows[] = {
 	RECORD_STRING(struct store_settings, url, "url"),

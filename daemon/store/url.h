@@ -12,13 +12,11 @@ enum url_scheme {
 	URL_CLUSTER,  /* redis-cluster://host:port,host:port, or rediss-cluster:// */
 };
 
-enum {
-	URL_REDIS_PORT = 6379,
-	URL_SENTINEL_PORT = 26379,
-	URL_HOSTS_MAX = 64,
-	URL_PATH_MAX = 107,
-	URL_DB_MAX = 1000000
-};
+constexpr int URL_REDIS_PORT = 6379;
+constexpr int URL_SENTINEL_PORT = 26379;
+constexpr int URL_HOSTS_MAX = 64;
+constexpr int URL_PATH_MAX = 107;
+constexpr int URL_DB_MAX = 1000000;
 
 /* One server of several. */
 struct url_host {
@@ -68,7 +66,7 @@ struct url {
 bool url_parse(struct url *url, const char *text, char *why, size_t size);
 void url_deinit(struct url *url);
 
-enum { URL_SHOWN_NAME_MAX = 40 };
+constexpr int URL_SHOWN_NAME_MAX = 40;
 /* True if url_parse() fails for an unknown parameter, whose @name cannot be part of a password. */
 bool url_find_unknown_parameter(const char *text, char name[URL_SHOWN_NAME_MAX + 1]);
 /* Return: the names of the parameters that have an effect, separated by spaces; to be freed. */

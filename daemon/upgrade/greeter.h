@@ -16,7 +16,7 @@ struct server;
  * With fewer mutexes than this there is no greeter: saving the mutexes takes less time than adding
  * the sockets of thousands of clients to an epoll set.
  */
-enum { GREETER_MUTEXES_MIN = 10000 };
+constexpr int GREETER_MUTEXES_MIN = 10000;
 
 /*
  * @n_mutexes: about how many are saved or loaded.

@@ -22,6 +22,6 @@ extern const char *const passed_keys[];
  * Records refer to holders by numbers. Session n has the number 2n, and process n has 2n + 1.
  * HOLDER_NAME_NOBODY stands for no holder.
  */
-enum { HOLDER_NAME_NOBODY = 1 };
+constexpr int HOLDER_NAME_NOBODY = 1;
 
 #endif

@@ -11,7 +11,7 @@
 struct event_base;
 
 /* With fewer mutexes plus clients than this, a sweeper saves no time. */
-enum { SWEEPER_OBJECTS_MIN = 5000 };
+constexpr int SWEEPER_OBJECTS_MIN = 5000;
 
 struct sweeper {
 	pid_t pid;   /* 0: there is none */

@@ -41,14 +41,12 @@ constexpr int64_t QUIESCE_US = 200 * MS_US;
 /* The longest wait for a good moment to stop reading requests: see is_calm(). */
 constexpr int64_t CALM_US = SECOND_US;
 /* Added to CALM_US for each mutex, so that a LIST in progress has time to end. */
-#define LIST_US 20
+constexpr int LIST_US = 20;
 
-enum {
-	TRIAL_SECONDS = 5,
-	MUTEXES_A_SECOND = 10000,
-	TRIAL_FD = 3,
-	OUTPUT_SIZE = 4096,
-};
+constexpr int TRIAL_SECONDS = 5;
+constexpr int MUTEXES_A_SECOND = 10000;
+constexpr int TRIAL_FD = 3;
+constexpr int OUTPUT_SIZE = 4096;
 
 /* The new program prints these words and its version if it can read the state. */
 static const char ready_words[] = "ready to take over: redmutexd ";

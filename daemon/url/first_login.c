@@ -14,11 +14,9 @@
 #include "store/env.h"
 #include "util/alloc.h"
 
-enum {
-	USUAL_MS = 4000,
-	AFTER_CONNECT_MS = 3000, /* the time beyond a longer connect_timeout_ms */
-	RETRY_MS = 100,
-};
+constexpr int USUAL_MS = 4000;
+constexpr int AFTER_CONNECT_MS = 3000; /* the time beyond a longer connect_timeout_ms */
+constexpr int RETRY_MS = 100;
 
 static void start_timer(struct event *timer, int ms)
 {

@@ -15,7 +15,8 @@
 #include "serve/session_end.h"
 #include "util/alloc.h"
 
-enum { CHECK_AFTER_US = 50000, RETRY_S = 1 };
+constexpr int CHECK_AFTER_US = 50000;
+constexpr int RETRY_S = 1;
 
 /* An INFO of the daemon's own, which asks the store who holds a mutex. */
 struct inquiry {

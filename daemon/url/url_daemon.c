@@ -36,7 +36,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-enum { IDLE_S = 10 };
+constexpr int IDLE_S = 10;
 
 struct url_daemon {
 	struct control control;

@@ -10,7 +10,7 @@
 
 #include "common/process.h"
 
-enum { STAYING_MAX = 8 };
+constexpr int STAYING_MAX = 8;
 
 static bool is_sibling_daemon(const struct process *other, const struct process *self)
 {

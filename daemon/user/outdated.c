@@ -17,11 +17,10 @@
 #include "util/log.h"
 #include "util/monotonic.h"
 
-enum {
-	PAUSE_US = 10000,
-	UPGRADE_US = 7000000, /* the old daemon gives the new program five seconds for its check */
-	PROC_PATH_SIZE = 64,
-};
+constexpr int PAUSE_US = 10000;
+/* The old daemon gives the new program five seconds for its check. */
+constexpr int UPGRADE_US = 7000000;
+constexpr int PROC_PATH_SIZE = 64;
 
 /* ------------------------------------------------------------------ the old process */
 

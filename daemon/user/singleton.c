@@ -18,10 +18,8 @@
 #include "user/outdated.h"
 #include "util/log.h"
 
-enum {
-	PAUSE_US = 10000,
-	TRIES = 100, /* to bind, while another process has the socket and does not listen */
-};
+constexpr int PAUSE_US = 10000;
+constexpr int TRIES = 100; /* to bind, while another process has the socket and does not listen */
 
 /* Makes the address of the abstract socket. Return: its length. */
 static socklen_t singleton_address(struct sockaddr_un *address)

@@ -19,7 +19,7 @@
 #include "util/alloc.h"
 #include "util/text.h"
 
-enum { NUMBERS_MAX = 1000 };
+constexpr int NUMBERS_MAX = 1000;
 
 /* Reads the next valid line. @in: may be NULL. Return: false if there is none. */
 static bool read_line(FILE *in, unsigned *n_slots, char name[PROTO_LINE_MAX])

@@ -16,7 +16,8 @@
 /* The note is "PID REASON". As the target of a link, it appears whole or not at all. */
 static const char link_name[] = "upgrade-failure";
 
-enum { OUTPUT_SIZE = 16384, REASON_MAX = 1000 /* XFS allows 1024 bytes in a link */ };
+constexpr int OUTPUT_SIZE = 16384;
+constexpr int REASON_MAX = 1000; /* XFS allows 1024 bytes in a link */
 
 static const char *first_error(char *output)
 {

@@ -13,7 +13,7 @@
 #include <sys/mman.h>
 
 /* The size in bytes up to which glibc caches freed blocks per thread: see xcalloc(). */
-enum { SMALL_MAX = 1024 };
+constexpr int SMALL_MAX = 1024;
 
 static void *check(void *p)
 {
@@ -76,7 +76,9 @@ void secret_free(char *text)
 
 #ifdef __GLIBC__
 /* The size of large pages on most machines, and the defaults of malloc(3). */
-enum { LARGE_PAGE = 2 << 20, HEAP_STEP = 128 << 10, MAPPINGS_MAX = 65536 };
+constexpr int LARGE_PAGE = 2 << 20;
+constexpr int HEAP_STEP = 128 << 10;
+constexpr int MAPPINGS_MAX = 65536;
 
 /* Asks the kernel for large pages in this range. If it has none, nothing changes. */
 static void use_large_pages(const void *from, const void *to)

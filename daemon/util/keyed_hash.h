@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <uthash.h>
 
-enum { KEYED_HASH_KEY = 16 };
+constexpr int KEYED_HASH_KEY = 16;
 
 /* Sets the key, before the first table is made. Tests omit it, and get the same hashes each run. */
 void keyed_hash_seed(const unsigned char key[KEYED_HASH_KEY]);

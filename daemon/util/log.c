@@ -19,11 +19,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum {
-	TEXT_MAX = 2048, /* bytes of a formatted text; a longer one is cut */
-	WORD_MAX = 16,	 /* room for the longest prefix, "warning: ", and the LF */
-	STAMP_MAX = 64,	 /* room for the time, the name and the pid */
-};
+constexpr int TEXT_MAX = 2048; /* bytes of a formatted text; a longer one is cut */
+constexpr int WORD_MAX = 16;   /* room for the longest prefix, "warning: ", and the LF */
+constexpr int STAMP_MAX = 64;  /* room for the time, the name and the pid */
 
 static const struct {
 	const char *word;

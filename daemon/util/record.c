@@ -19,7 +19,7 @@
 #include "util/text.h"
 
 /* The writer moves its buffer to the file when the buffer has this many bytes. */
-enum { FILE_PIECE = 256 << 10 };
+constexpr int FILE_PIECE = 256 << 10;
 
 static const char header_type[] = "redmutexd_state";
 static const char end_type[] = "end";
@@ -246,7 +246,8 @@ bool record_rewind(struct record_writer *w, size_t offset, uint64_t n_records)
 
 /* ------------------------------------------------------------------ reading */
 
-enum { IN_WORD = 1, IN_VALUE = 2 };
+constexpr int IN_WORD = 1;
+constexpr int IN_VALUE = 2;
 
 static const unsigned char classes[256] = {
 	['!' ... '/'] = IN_VALUE, ['0' ... '9'] = IN_VALUE | IN_WORD,

@@ -16,9 +16,10 @@
 #include "proto/span.h"
 
 /* Raise it if older readers would misread records. */
-enum { RECORD_VERSION = 2 };
+constexpr int RECORD_VERSION = 2;
 
-enum { RECORD_FIELDS_MAX = 96, RECORD_SIZE_MAX = 1 << 30 };
+constexpr int RECORD_FIELDS_MAX = 96;
+constexpr int RECORD_SIZE_MAX = 1 << 30;
 
 /*
  * The name of a field, with a hash to find it by. The compiler computes the hash of a literal: an

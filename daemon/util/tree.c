@@ -12,7 +12,8 @@ enum { LEFT, RIGHT };
  * A subtree weighs at most IMBALANCE times as much as its sibling. ROTATE_TWICE chooses between a
  * single and a double rotation. No other pair of integers restores the balance in all cases.
  */
-enum { IMBALANCE = 3, ROTATE_TWICE = 2 };
+constexpr int IMBALANCE = 3;
+constexpr int ROTATE_TWICE = 2;
 
 static unsigned size_of(const struct tree_node *node)
 {

@@ -17,10 +17,9 @@
 #include "common/input.h"
 #include "proto/basics.h"
 
-enum {
-	LEADER_MIN_MS = 60000, /* a holder that has not lasted this long may be in a crash loop */
-	PROBLEMS_SHOWN = 3,
-};
+/* A holder that has not lasted this long may be in a crash loop. */
+constexpr int LEADER_MIN_MS = 60000;
+constexpr int PROBLEMS_SHOWN = 3;
 
 /* The exit statuses of monitoring plugins. */
 enum check_status { CHECK_OK = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_UNKNOWN = 3 };

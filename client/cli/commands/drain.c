@@ -14,15 +14,13 @@
 #include "common/input.h"
 #include "proto/basics.h"
 
-enum {
-	EXIT_NOT_DRAINED = 1,
-	POLL_MS = 200,		      /* between two questions to the daemon */
-	FIRST_ADVICE_MS = 10000,      /* until the first advice on what to stop */
-	ADVICE_PAUSE_MAX_MS = 300000, /* the pauses after that grow up to this time */
-	RESTART_WAIT_MS = 15000,      /* how long the daemon may be away */
-	/* How long to wait for nothing but Redis. A shutdown may be waiting for this command. */
-	REDIS_WAIT_MS = 60000,
-};
+constexpr int EXIT_NOT_DRAINED = 1;
+constexpr int POLL_MS = 200;		    /* between two questions to the daemon */
+constexpr int FIRST_ADVICE_MS = 10000;	    /* until the first advice on what to stop */
+constexpr int ADVICE_PAUSE_MAX_MS = 300000; /* the pauses after that grow up to this time */
+constexpr int RESTART_WAIT_MS = 15000;	    /* how long the daemon may be away */
+/* How long to wait for nothing but Redis. A shutdown may be waiting for this command. */
+constexpr int REDIS_WAIT_MS = 60000;
 
 /* ---- waiting ---- */
 

@@ -16,7 +16,7 @@
 #include "client/cli/time_zone.h"
 #include "proto/basics.h"
 
-enum { WAITERS_SHOWN = 10 };
+constexpr int WAITERS_SHOWN = 10;
 
 /* Prints a line unless @value is empty. @label: "" continues the previous field */
 static void print_field(const char *label, const char *value)

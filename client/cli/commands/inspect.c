@@ -47,7 +47,7 @@ const struct subcommand exists_subcommand = {
 
 /* ---- list ---- */
 
-enum { COOLDOWNS_SHOWN = 10 };
+constexpr int COOLDOWNS_SHOWN = 10;
 
 struct listing {
 	bool all;	    /* also locks that are free, and every cooldown */

@@ -21,7 +21,7 @@
 	"TOKEN defaults to $REDMUTEX_LOCK. With '-', it is read from standard input,\n"            \
 	"which keeps it out of ps(1).\n"
 
-enum { TOKEN_INPUT_SIZE = 256 };
+constexpr int TOKEN_INPUT_SIZE = 256;
 
 /* ---- acquire ---- */
 

@@ -18,7 +18,7 @@
 #include "common/old_daemon.h"
 #include "proto/basics.h"
 
-enum { EXIT_NOT_RUNNING = 3 /* as from systemctl status */ };
+constexpr int EXIT_NOT_RUNNING = 3; /* as from systemctl status */
 
 /* Copies of strings, without duplicates. */
 struct string_set {

@@ -17,7 +17,7 @@
 #include "client/cli/terminal.h"
 #include "proto/basics.h"
 
-enum { WAITERS_SHOWN = 3 /* below each lock */ };
+constexpr int WAITERS_SHOWN = 3; /* below each lock */
 
 /* The counters whose rates are shown. */
 static const struct {
@@ -193,7 +193,7 @@ static struct text rates_text(const struct top *top)
 /* Prints the table. On a live screen, it replaces the last one. */
 static void show_text(struct top *top, bool first)
 {
-	enum { OTHER_LINES = 5 }; /* three above the table, its heading, and "and N more" */
+	constexpr int OTHER_LINES = 5; /* three above the table, its heading, and "and N more" */
 	const int width = screen_width(STDOUT_FILENO);
 	struct top_rows rows = {.table = lock_table_init(width), .max = SIZE_MAX};
 	struct winsize window;

@@ -18,7 +18,7 @@
 #include "client/lib/login.h"
 #include "common/url_control.h"
 
-enum { REAP_MS = 1000 };
+constexpr int REAP_MS = 1000;
 
 static void print_warning(const char *text, void *)
 {

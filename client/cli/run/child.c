@@ -15,11 +15,9 @@
 #include "client/cli/message.h"
 #include "client/cli/run/program.h"
 
-enum {
-	WITNESS_STACK_SIZE = 65536,
-	FRONT_CHECK_MS = 10, /* how often the witness checks on the front */
-	AT_ONCE = 0x80,	     /* in a question to the witness: don't wait for the signal */
-};
+constexpr int WITNESS_STACK_SIZE = 65536;
+constexpr int FRONT_CHECK_MS = 10; /* how often the witness checks on the front */
+constexpr int AT_ONCE = 0x80;	   /* in a question to the witness: don't wait for the signal */
 
 /* ---- the witness ---- */
 

@@ -16,12 +16,10 @@
 	HINT "use five fields: minute, hour, day of month, month and day of week; a time zone "    \
 	     "may follow"
 
-enum {
-	NAME_LEN = 3,
-	SATURDAY = 6,
-	LAST_SUNDAY = 7,
-	WORDS_MAX = CRON_FIELDS + 2, /* the fields, a zone, and one word too many */
-};
+constexpr int NAME_LEN = 3;
+constexpr int SATURDAY = 6;
+constexpr int LAST_SUNDAY = 7;
+constexpr int WORDS_MAX = CRON_FIELDS + 2; /* the fields, a zone, and one word too many */
 
 static const struct field {
 	const char *label;

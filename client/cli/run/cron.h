@@ -10,7 +10,7 @@
 enum cron_field { CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRON_WEEKDAY, CRON_FIELDS };
 
 /* The longest name of a time zone has about 40 characters. */
-enum { CRON_ZONE_SIZE = 64 };
+constexpr int CRON_ZONE_SIZE = 64;
 
 struct cron {
 	uint64_t values[CRON_FIELDS]; /* a bit for each value; Sunday is 0 */

@@ -6,10 +6,9 @@
 #include "client/cli/run/leftovers.h"
 #include "client/cli/run/process_tree.h"
 
-enum {
-	CLEANUP_MS = 60000,
-	RELAY_MS = 500, /* by how much a signal to the group may reach the job before the guard */
-};
+constexpr int CLEANUP_MS = 60000;
+/* By how much a signal to the group may reach the job before the guard. */
+constexpr int RELAY_MS = 500;
 
 static bool is_shielded_from(const struct process *process, int signo)
 {

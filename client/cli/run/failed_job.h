@@ -10,7 +10,7 @@
  */
 #include "client/cli/run/state.h"
 
-enum { FAILED_JOB_HANDLERS_MAX = 256 };
+constexpr int FAILED_JOB_HANDLERS_MAX = 256;
 
 /* All zeros at first. */
 struct failed_job {

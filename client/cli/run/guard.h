@@ -20,7 +20,7 @@ struct guard_report {
 	int value;
 };
 
-enum { GUARD_N_LIFELINES = 2 };
+constexpr int GUARD_N_LIFELINES = 2;
 
 /* The ancillary data of GUARD_LIFELINES. */
 union guard_control {

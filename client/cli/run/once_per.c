@@ -14,14 +14,14 @@
 #include "proto/error_texts.h"
 
 /* The hosts' clocks may differ by less than this, and a scheduler may fire this much too early. */
-enum { SLACK_MS = 5000 };
+constexpr int SLACK_MS = 5000;
 /* Schedulers start a job within this time of its tick, including a pod's start or a random delay.
  */
-enum { ON_TIME_S = 5 * MINUTE_S };
+constexpr int ON_TIME_S = 5 * MINUTE_S;
 /* The daemon removes an outdated mark within this time. */
-enum { REMOVAL_MS = 5000 };
+constexpr int REMOVAL_MS = 5000;
 /* A request that the daemon reads later than this is repeated. */
-enum { UNREAD_MAX_MS = 1000 };
+constexpr int UNREAD_MAX_MS = 1000;
 
 /* ---- the period ---- */
 

@@ -14,7 +14,10 @@
 #include "client/cli/run/sessions.h"
 #include "client/cli/text.h"
 
-enum { WATCHED_MAX = 64, THREADS_MAX = 64, NOTES_MAX = 32, CHILDREN_MAX = 16 };
+constexpr int WATCHED_MAX = 64;
+constexpr int THREADS_MAX = 64;
+constexpr int NOTES_MAX = 32;
+constexpr int CHILDREN_MAX = 16;
 
 /* The children of a thread, oldest first. */
 struct children {

@@ -25,13 +25,12 @@
 #include "common/user_client.h"
 #include "proto/basics.h"
 
-enum {
-	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
-	DETACH_MS = 500, /* most processes that detach do so within this time */
-	PAUSE_MAX_MS = 500,
-	LARGE_TREE = 100,    /* from this many processes, finding and killing them takes a while */
-	PID_LIMIT = 1 << 22, /* PID_MAX_LIMIT of Linux */
-};
+constexpr int LEFT_MAX = 1024; /* the most processes that tree_leave() can exempt */
+constexpr int DETACH_MS = 500; /* most processes that detach do so within this time */
+constexpr int PAUSE_MAX_MS = 500;
+/* From this many processes, finding and killing them takes a while. */
+constexpr int LARGE_TREE = 100;
+constexpr int PID_LIMIT = 1 << 22; /* PID_MAX_LIMIT of Linux */
 
 /* The result of the last search. */
 static struct process *members;

@@ -9,10 +9,8 @@
 #include "common/input.h"
 #include "proto/basics.h"
 
-enum {
-	MONTH_S = 28 * DAY_S,
-	FIRST_MONDAY_S = 4 * DAY_S,
-};
+constexpr int MONTH_S = 28 * DAY_S;
+constexpr int FIRST_MONDAY_S = 4 * DAY_S;
 
 static const struct {
 	const char *name;

@@ -15,7 +15,7 @@
  */
 bool server_is_launched(const struct process *process, const struct process *guard, pid_t command);
 
-enum { SERVER_PIPES_MAX = 64 };
+constexpr int SERVER_PIPES_MAX = 64;
 
 /* The first pipes that a process has open. */
 struct server_pipes {

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-enum { SESSIONS_MAX = 64 };
+constexpr int SESSIONS_MAX = 64;
 
 /* The sessions that were added last. */
 struct session_set {

@@ -26,11 +26,11 @@
 #include "client/cli/wait.h"
 #include "common/process.h"
 
-enum {
-	RUN_NAMES_MAX = 64,
-	RUN_GROUP_MS = 5,     /* the time in which a signal for a group reaches all its processes */
-	RUN_ANSWER_MS = 1000, /* how long to wait for guard or witness, which may be stopped */
-};
+constexpr int RUN_NAMES_MAX = 64;
+/* The time in which a signal for a group reaches all its processes. */
+constexpr int RUN_GROUP_MS = 5;
+/* How long to wait for guard or witness, which may be stopped. */
+constexpr int RUN_ANSWER_MS = 1000;
 
 /* How to treat the work that the command leaves in the background. */
 enum background_policy {

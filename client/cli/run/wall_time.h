@@ -8,12 +8,10 @@
 #include <stdint.h>
 #include <time.h>
 
-enum {
-	MINUTE_S = 60,
-	HOUR_S = 60 * MINUTE_S,
-	DAY_S = 24 * HOUR_S,
-	WEEK_S = 7 * DAY_S,
-};
+constexpr int MINUTE_S = 60;
+constexpr int HOUR_S = 60 * MINUTE_S;
+constexpr int DAY_S = 24 * HOUR_S;
+constexpr int WEEK_S = 7 * DAY_S;
 
 /* Which tick a search finds. */
 enum direction {

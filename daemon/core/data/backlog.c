@@ -9,7 +9,7 @@
 #include "util/keyed_hash.h"
 
 /* Increase this when struct backlog_index, struct backlog_entry or the hash function changes. */
-enum { INDEX_FORMAT = 1 };
+constexpr int INDEX_FORMAT = 1;
 
 /* The buckets follow this struct, and the entries follow the buckets. */
 struct backlog_index {

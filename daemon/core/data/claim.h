@@ -11,7 +11,7 @@
 #include "core/data/token.h"
 
 /* Clients see the fence claim.fence * FENCE_STEP + claim.passes_in_lease. */
-#define FENCE_STEP 1024
+constexpr int FENCE_STEP = 1024;
 /* A mark (once.h) without a period lasts at least this long, so that all waiters get to see it. */
 constexpr int64_t MARK_MIN_US = 5 * SECOND_US;
 

@@ -18,7 +18,7 @@ static const char *const suffixes[] = {
 };
 
 static const char name_mark[] = "{name}";
-enum { NAME_MARK_LEN = sizeof(name_mark) - 1 };
+constexpr int NAME_MARK_LEN = sizeof(name_mark) - 1;
 
 static size_t count_marks(const char *template)
 {
@@ -103,7 +103,8 @@ static bool is_hex_suffix(const char *suffix, const char *word, size_t n_digits)
 /* Is this the suffix of a key about one member of a shared lock, one host, a turn or an offer? */
 static bool is_detail_suffix(const char *suffix)
 {
-	enum { DIGEST_LEN = 40, DAEMON_ID_LEN = 32 };
+	constexpr int DIGEST_LEN = 40;
+	constexpr int DAEMON_ID_LEN = 32;
 
 	return is_hex_suffix(suffix, suffixes[STORE_SHARED], DIGEST_LEN) ||
 	       is_hex_suffix(suffix, suffixes[STORE_HOST_QUEUE], DAEMON_ID_LEN) ||

@@ -40,7 +40,7 @@ struct scan_position {
 	bool is_at_end;
 };
 
-enum { STORE_SLOTS_MAX = 64 };
+constexpr int STORE_SLOTS_MAX = 64;
 
 /* Sets up the key @name and its auxiliary names. Ends the process if memory is out. */
 void store_key_init(struct store_key *key, const char *name);
@@ -76,7 +76,7 @@ bool store_key_has_tag(const char *key);
 /* Is this the queue of hosts of some mutex, or one of the keys that belong to that queue? */
 bool store_key_is_of_queue(const char *key);
 
-enum { STORE_HOSTS_MAX = 2 };
+constexpr int STORE_HOSTS_MAX = 2;
 
 /*
  * store_key_hosts - find the lock keys whose auxiliary keys collide with @key

@@ -36,7 +36,7 @@ enum request_kind {
 	N_REQUEST_KINDS
 };
 
-enum { REQUEST_TEXT_SIZE = 256 };
+constexpr int REQUEST_TEXT_SIZE = 256;
 
 /* Progress of a request. Other parts may read it; the core changes it. */
 enum request_state {
@@ -64,7 +64,7 @@ enum nest_policy {
 	NEST_ALWAYS,
 };
 
-enum { ENCLOSING_MAX = 128 };
+constexpr int ENCLOSING_MAX = 128;
 
 /* The locks of a mutex that a client runs inside of, the innermost first. Duplicates are fine. */
 struct enclosing_locks {

@@ -28,7 +28,7 @@
 constexpr int64_t STORE_UNSETTLED_US = 60000000;
 
 /* All fences are below this limit, since Lua's numbers are doubles and not exact above it. */
-#define STORE_FENCE_LIMIT INT64_C(9007199254740992) /* 2^53 */
+constexpr int64_t STORE_FENCE_LIMIT = 9007199254740992; /* 2^53 */
 
 enum store_verb {
 	/*
@@ -162,14 +162,14 @@ enum store_status {
 };
 
 /* How long a free key is kept for the host whose turn it is, and how long a gap lasts, in ms. */
-#define STORE_TURN_MS 100
+constexpr int STORE_TURN_MS = 100;
 /* The longest turn, for a distant host. */
-#define STORE_TURN_MAX_MS 1000
+constexpr int STORE_TURN_MAX_MS = 1000;
 /* The highest position that a store reports: hosts further back in the queue get it, too. */
-#define STORE_POSITION_FAR 10
+constexpr int STORE_POSITION_FAR = 10;
 
 /* A host announces the waiting times of this many of its waiters. */
-enum { STORE_WAITERS_TIMED = 8 };
+constexpr int STORE_WAITERS_TIMED = 8;
 
 /* How a command uses the queue of hosts, which host_queue.h explains. */
 struct store_queuing {
@@ -504,7 +504,7 @@ struct store_op {
  * writer's daemon may first leave the mutex to other hosts (fairness.c). That takes less time, so
  * no shared request gets ahead of the writer.
  */
-#define STORE_WRITER_LEFT_MS 300
+constexpr int STORE_WRITER_LEFT_MS = 300;
 
 /* The kind of a value. token.h describes the values of cooldowns. */
 static inline enum store_kind store_kind(const char *value)
@@ -595,7 +595,7 @@ struct store_listener {
 	void (*event)(struct store_listener *listener, struct store *store, enum store_event event);
 };
 
-enum { UNRELEASED_MAX = 10000 };
+constexpr int UNRELEASED_MAX = 10000;
 
 /* Counters for STATS and the metrics. */
 struct store_stats {

@@ -5,7 +5,8 @@
 
 #include "core/data/clock.h"
 
-enum { TOKEN_LEN = 44, TOKEN_SIZE = TOKEN_LEN + 1 };
+constexpr int TOKEN_LEN = 44;
+constexpr int TOKEN_SIZE = TOKEN_LEN + 1;
 
 /* Writes a new random token. */
 void token_make(struct entropy *entropy, char out[TOKEN_SIZE]);

@@ -15,7 +15,7 @@
  */
 #include "core/state/state.h"
 
-enum { NEST_DEPTH_MAX = 32 };
+constexpr int NEST_DEPTH_MAX = 32;
 
 /*
  * nest_take_request - handle a new ACQUIRE or WAIT that comes from inside other locks

@@ -34,7 +34,7 @@ constexpr int64_t GRID_US = 50 * MS_US;
  * up less often. The time is halved while over CHECKS_AT_ONCE comparisons would be due together.
  */
 constexpr int64_t CHECK_GRID_US = 16 * GRID_US;
-enum { CHECKS_AT_ONCE = 512 };
+constexpr int CHECKS_AT_ONCE = 512;
 /* The shortest pause before a renewal is tried again. */
 constexpr int64_t RETRY_MIN_US = 10 * MS_US;
 

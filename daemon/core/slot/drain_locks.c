@@ -10,7 +10,7 @@
 #include "util/alloc.h"
 
 /* Stands for the process of a lock without an owner, and sorts after all pids. */
-#define NO_OWNER INT32_MAX
+constexpr int NO_OWNER = INT32_MAX;
 
 struct drain_entry {
 	struct tree_node node;

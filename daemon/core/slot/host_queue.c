@@ -31,7 +31,7 @@ constexpr int64_t RETURN_MAX_US = 50 * MS_US;
  * The most turns that a turn watch gives in a row. Hosts that cannot use their turns (for example,
  * after a reload to fewer slots) must not keep the turn watch busy for ever.
  */
-enum { WATCHED_TURNS_MAX = 100 };
+constexpr int WATCHED_TURNS_MAX = 100;
 
 static bool hears_turns(const struct mutex *mutex)
 {

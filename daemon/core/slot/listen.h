@@ -12,7 +12,8 @@
 #include "core/state/state.h"
 
 /* Locks with a fixed lease may be many, and must leave room for those of long jobs. */
-enum { LISTENERS_MAX = 256, LISTENERS_UNRENEWED_MAX = 128 };
+constexpr int LISTENERS_MAX = 256;
+constexpr int LISTENERS_UNRENEWED_MAX = 128;
 
 /* How long a holder gets to stop after its lock was taken from it. */
 constexpr int64_t GRACE_US = 2 * SECOND_US;

@@ -12,7 +12,7 @@
 #include "util/alloc.h"
 
 /* Once a queue has this many users, adding a user frees one that has no waiters. */
-enum { USERS_MAX = 1024 };
+constexpr int USERS_MAX = 1024;
 
 /* The request that this node is embedded in. */
 #define REQUEST_OF(node, member) container_of(node, struct lock_request, member)

@@ -10,7 +10,7 @@
 #include "util/alloc.h"
 
 /* Longer than a reservation: a release wakes other hosts, and an expiry would not. */
-enum { LEASE_MS = PLACEHOLDER_RESERVE_MS + 2000 };
+constexpr int LEASE_MS = PLACEHOLDER_RESERVE_MS + 2000;
 
 static void placeholder_due(struct timer *timer);
 

@@ -20,7 +20,7 @@
  */
 #include "core/slot/order.h"
 
-enum { PLACEHOLDER_RESERVE_MS = 30000 };
+constexpr int PLACEHOLDER_RESERVE_MS = 30000;
 
 /* The mutex owns its placeholders. Each counts as a waiter and as a lock of its user. */
 struct placeholder {

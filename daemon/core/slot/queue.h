@@ -95,7 +95,7 @@ static inline void queue_note_wait_for_holders(struct mutex *mutex)
  * A shared claim lasts a little longer than its newest lock, so that further clients can join
  * without a command. The extra time is short, since a dead host's claim blocks other hosts.
  */
-#define SHARED_SLACK_MS 500
+constexpr int SHARED_SLACK_MS = 500;
 #define SHARED_TTL_MS(ttl_ms)                                                                      \
 	min_i64((ttl_ms) + min_i64((ttl_ms) / 2, SHARED_SLACK_MS), LEASE_MAX_MS)
 

@@ -34,7 +34,7 @@ static inline bool slot_may_be_free(const struct slot *slot)
 }
 
 /* How long one announcement of a waiting writer keeps new clients out of a shared lock. */
-#define WRITER_MS 1500
+constexpr int WRITER_MS = 1500;
 
 void slot_init(struct slot *slot, struct mutex *mutex);
 void slot_deinit(struct slot *slot);

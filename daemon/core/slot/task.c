@@ -204,7 +204,7 @@ bool task_is_extension_of(const struct task *task, const struct slot *slot)
  * Requests are refused at this many tasks of a mutex, or at max_waiters if that is larger. A small
  * max_waiters must not be the limit: a few cleanups would then block the requests of clients.
  */
-enum { MUTEX_TASKS_MAX = 1000 };
+constexpr int MUTEX_TASKS_MAX = 1000;
 
 bool request_exceeds_limit(struct mutex *mutex, struct lock_request *request)
 {

@@ -13,7 +13,7 @@
 #include "core/data/claim.h"
 
 /* Covers one second of releases at the highest rate. With long names, this takes up to 5 MB. */
-enum { RELEASED_MAX = 16384 };
+constexpr int RELEASED_MAX = 16384;
 
 struct released {
 	int64_t removed_us;    /* when the store answered */

@@ -307,7 +307,7 @@ struct drain {
 	unsigned n_busy;   /* see struct drain_progress */
 };
 
-enum { TABLE_SPARE_OPS = 64 };
+constexpr int TABLE_SPARE_OPS = 64;
 
 struct table {
 	struct table_env env;

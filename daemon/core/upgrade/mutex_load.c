@@ -30,7 +30,7 @@
  * Number of loaded locks that are compared with the store per millisecond. This takes a third of
  * the daemon's time, so that clients are served meanwhile.
  */
-enum { CHECKS_A_MS = 100 };
+constexpr int CHECKS_A_MS = 100;
 
 bool loader_refuse(struct table_loader *load, const char *format, ...)
 {

@@ -15,7 +15,7 @@
  * A mutex with more locks than this is written ahead only while half of the index is free.
  * Otherwise one shared lock that changes all the time would fill the index.
  */
-enum { CROWD = 64 };
+constexpr int CROWD = 64;
 
 /* The lists of mutexes that have no up-to-date record, see mutex->presave_list. */
 enum {

@@ -421,7 +421,7 @@ static void save_requests(struct table_saver *save, const struct request_list *r
 }
 
 /* Clients wait while the released values are saved and loaded, so only the newest are passed on. */
-enum { RELEASED_SAVED_MAX = 2048 };
+constexpr int RELEASED_SAVED_MAX = 2048;
 
 static void save_released(struct record_writer *w, const struct released_list *list, int64_t now_us)
 {

@@ -32,7 +32,7 @@ constexpr int64_t LOOK_MIN_US = 10 * MS_US;
 constexpr int64_t POLL_EVERY_US = 100 * MS_US;
 constexpr int64_t POLL_FOR_US = 10 * SECOND_US;
 /* How often an attempt at a quorum is repeated after a `contested` answer. */
-#define CONTESTED_TRIES 5
+constexpr int CONTESTED_TRIES = 5;
 /* The longest pause before an attempt is repeated after a `contested` answer. */
 constexpr int64_t CONTESTED_US = 40 * MS_US;
 

@@ -12,7 +12,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-enum { WARN_AFTER_S = 10 };
+constexpr int WARN_AFTER_S = 10;
 
 static void warn_waiter(struct session *waiter, const struct lock *job)
 {

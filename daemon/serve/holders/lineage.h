@@ -11,7 +11,7 @@
 #include "common/process.h"
 #include "serve/state.h"
 
-enum { ANCESTORS_MAX = 64 };
+constexpr int ANCESTORS_MAX = 64;
 
 /* A process, followed by its ancestors as far as the daemon's /proc shows them. */
 struct lineage {

@@ -24,7 +24,7 @@ void peer_deinit(const struct peer *peer);
 const gid_t *peer_groups(const struct peer *peer, int fd, size_t *n);
 bool peer_in_group(const struct peer *peer, int fd, gid_t group);
 
-enum { PEER_TEXT_SIZE = 64 };
+constexpr int PEER_TEXT_SIZE = 64;
 
 /* Describes the client for the log, by its user and, if visible, its process. Return: out. */
 const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE]);

@@ -22,7 +22,8 @@
  *	FILE_ID_BITS	from identify_file(), to notice that the file was replaced
  *	flags		see below
  */
-enum { RANDOM_BITS = 44, FILE_ID_BITS = 16 };
+constexpr int RANDOM_BITS = 44;
+constexpr int FILE_ID_BITS = 16;
 /* The file is one of FILES_MAX, and not of FILES_MIN. */
 constexpr uint64_t PROOF_SPREAD = UINT64_C(1) << (RANDOM_BITS + FILE_ID_BITS);
 /* The file's id also depends on its mount: see has_locks_per_mount(). */
@@ -31,7 +32,9 @@ constexpr uint64_t PROOF_OF_MOUNT = PROOF_SPREAD << 1;
 constexpr uint64_t PROOF_HASHED = PROOF_SPREAD << 2;
 
 /* Each operation walks through all locks on a file, so a user with many clients gets more files. */
-enum { FILES_MIN = 16, FILES_MAX = 1024, CLIENTS_PER_FILE = 8 };
+constexpr int FILES_MIN = 16;
+constexpr int FILES_MAX = 1024;
+constexpr int CLIENTS_PER_FILE = 8;
 
 /* The open directory of proofs. */
 struct directory {

@@ -23,7 +23,7 @@
 #define MASK "***"
 
 /* A token has 43 characters before its `=`, but a few may get lost when it is copied. */
-enum { TOKEN_LIKE_MIN = 40 };
+constexpr int TOKEN_LIKE_MIN = 40;
 
 struct debug_line {
 	struct reply_writer w;

@@ -25,7 +25,7 @@
 #include "serve/session_output.h"
 #include "util/alloc.h"
 
-enum { QUEUE_ITEMS_MAX = 200 }; /* the most waiters that one reply to QUEUE lists */
+constexpr int QUEUE_ITEMS_MAX = 200; /* the most waiters that one reply to QUEUE lists */
 
 bool describe_in_use(const struct mutex *mutex)
 {

@@ -62,7 +62,7 @@ bool describe_has_hosts(const struct mutex *mutex);
 				      const char *note, bool is_renewed, const struct holder *owner,
 				      pid_t guard);
 
-enum { DESCRIBE_GUARD_SIZE = 128 };
+constexpr int DESCRIBE_GUARD_SIZE = 128;
 
 /* Writes the word with which an announcement names a guard. No other process on any host has it. */
 void describe_guard(const struct process *guard, char word[DESCRIBE_GUARD_SIZE]);

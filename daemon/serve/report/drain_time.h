@@ -12,7 +12,7 @@ struct duration_text drain_left_text(const struct server *server);
 /* "waiting" or "done". There must be a drain. */
 const char *drain_phase_word(const struct server *server);
 
-enum { DRAIN_TEXT_SIZE = 128 };
+constexpr int DRAIN_TEXT_SIZE = 128;
 
 /* Writes why the drain holds a request back. Return: @text. */
 const char *drain_reason(const struct server *server, char text[DRAIN_TEXT_SIZE]);

@@ -9,7 +9,7 @@
 #include "proto/number.h"
 #include "proto/proto.h"
 
-enum { WAITERS_MAX = 1000000 };
+constexpr int WAITERS_MAX = 1000000;
 
 static bool parse_host(struct span line, struct remote_host *host)
 {

@@ -11,7 +11,9 @@
  */
 #include "serve/state.h"
 
-enum { GAUGES_AT_ONCE = 1000, GAUGES_BATCH = 500, GAUGES_US_PER_MUTEX = 25 };
+constexpr int GAUGES_AT_ONCE = 1000;
+constexpr int GAUGES_BATCH = 500;
+constexpr int GAUGES_US_PER_MUTEX = 25;
 
 /* Brings the gauges up to date if there are few mutexes. To be called before they are read. */
 void gauges_update(struct server *server);

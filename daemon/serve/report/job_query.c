@@ -16,7 +16,8 @@
 #include "util/keyed_hash.h"
 
 /* A store that hangs keeps a query until its commands time out, even if nobody waits any more. */
-enum { OWN_QUERIES_MAX = 16, QUERIES_MAX = 256 };
+constexpr int OWN_QUERIES_MAX = 16;
+constexpr int QUERIES_MAX = 256;
 /* A scrape must end within a second, and its page takes some of that. */
 static const struct timeval own_query_limit = {.tv_usec = 900000};
 

@@ -16,7 +16,8 @@
 #include "util/log.h"
 
 /* Limits the open calls of a user. A call about one job counts 1, and a call about all more. */
-enum { USER_LOAD_MAX = 64, ALL_JOBS_LOAD = 8 };
+constexpr int USER_LOAD_MAX = 64;
+constexpr int ALL_JOBS_LOAD = 8;
 
 struct job_call {
 	LIST_ENTRY(job_call) entry;

@@ -15,7 +15,7 @@
 #include "util/text_hash.h"
 
 /* Half of the shortest period. The end of a lock's period is known only within seconds. */
-enum { SAME_PERIOD_MS = 30000 };
+constexpr int SAME_PERIOD_MS = 30000;
 /* The ids of two stores' jobs are the same once in a trillion. */
 constexpr int64_t ID_MASK = (INT64_C(1) << 40) - 1;
 

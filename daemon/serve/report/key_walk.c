@@ -13,9 +13,9 @@
 #include "util/keyed_hash.h"
 
 /* Further names are not remembered, so they may be listed more than once. */
-enum { NAMES_NOTED_MAX = 100000 };
+constexpr int NAMES_NOTED_MAX = 100000;
 /* The pattern of a scan tests at most this many bytes of a key. */
-enum { PREFIX_MAX = 64 };
+constexpr int PREFIX_MAX = 64;
 
 struct noted_name {
 	UT_hash_handle hh;

@@ -24,11 +24,9 @@
 #include "util/alloc.h"
 #include "util/record.h"
 
-enum {
-	LIST_LOOKS = 16,	/* the most INFO requests to stores that a LIST has open */
-	LIST_STEP_MUTEXES = 32, /* mutexes that one list_step() visits */
-	LIST_QUIET_MAX = 100,	/* mutexes without waiters that are cheap enough to ask about */
-};
+constexpr int LIST_LOOKS = 16;	      /* the most INFO requests to stores that a LIST has open */
+constexpr int LIST_STEP_MUTEXES = 32; /* mutexes that one list_step() visits */
+constexpr int LIST_QUIET_MAX = 100; /* mutexes without waiters that are cheap enough to ask about */
 
 /* While a LIST searches stores, it sends EVENT SCANNING this often. */
 constexpr int64_t SCANNING_US = SECOND_US;

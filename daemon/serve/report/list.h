@@ -25,7 +25,7 @@ struct request;
 struct session;
 
 /* The most scanning LISTs that a user can have open, since each remembers its names. */
-enum { LIST_SCANS_MAX = 4 };
+constexpr int LIST_SCANS_MAX = 4;
 
 /* Starts the walk for a LIST call. */
 void list_open(struct call *call, const struct request *request);

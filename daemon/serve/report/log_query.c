@@ -14,11 +14,9 @@
 #include "serve/session_output.h"
 #include "util/alloc.h"
 
-enum {
-	LOG_QUERIES_MAX = 16, /* of one user */
-	/* A query has about this many reads open, since the commands of locks wait behind them. */
-	LOG_READS_MAX = 64,
-};
+constexpr int LOG_QUERIES_MAX = 16; /* of one user */
+/* A query has about this many reads open, since the commands of locks wait behind them. */
+constexpr int LOG_READS_MAX = 64;
 
 /* Freed when the stores have answered all its commands. */
 struct log_query {

@@ -9,7 +9,7 @@
 #include "history/history.h"
 #include "serve/state.h"
 
-enum { LOG_ITEMS_MAX = 100 }; /* in one page */
+constexpr int LOG_ITEMS_MAX = 100; /* in one page */
 
 /* Answers the request, now or later. */
 void log_query_start(struct session *session, const struct request *request);

@@ -12,12 +12,10 @@
 #include "serve/scheduler.h"
 #include "util/alloc.h"
 
-enum {
-	/* A longer batch loses half of its lines. A key has no room for more. */
-	SHARED_BATCH_BYTES = 65536,
-	/* The server may read the whole key for a write. So after a burst, writes are paced. */
-	BURST_WRITES = 20,
-};
+/* A longer batch loses half of its lines. A key has no room for more. */
+constexpr int SHARED_BATCH_BYTES = 65536;
+/* The server may read the whole key for a write. So after a burst, writes are paced. */
+constexpr int BURST_WRITES = 20;
 constexpr int64_t PACE_US = SECOND_US;
 constexpr int64_t RETRY_US = 5 * SECOND_US;
 constexpr int64_t BACKLOG_WAIT_US = 3600 * SECOND_US;

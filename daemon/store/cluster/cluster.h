@@ -12,7 +12,7 @@
 
 struct url;
 
-enum { N_HASH_SLOTS = 16384 };
+constexpr int N_HASH_SLOTS = 16384;
 
 /*
  * hash_slot_of_key - the hash slot of a key

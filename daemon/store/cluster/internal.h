@@ -18,17 +18,16 @@
 #include "store/url.h"
 #include "util/alloc.h"
 
-enum {
-	NODES_MAX = 1024,    /* the largest number of nodes with a connection */
-	CANDIDATES_MAX = 16, /* the most known nodes to ask for the map in one round */
-	REFRESH_INTERVAL_MS = 10000,
-	REFRESH_SOON_MS = 100, /* the shortest time between two rounds of asking for the map */
-	ROUND_RETRY_MS = 500,  /* pause after a round in which no node sent the map */
-	PAUSE_MS = 5,	       /* pause before an op for a moving hash slot is sent again */
-	QUICK_TRIES = 6,       /* parked ops are sent this many times without a pause */
-	NAME_SHOWN = 100,      /* the most characters of a url that a message shows */
-	IDLE_NODE_US = 10 * 1000000,
-};
+constexpr int NODES_MAX = 1024;	   /* the largest number of nodes with a connection */
+constexpr int CANDIDATES_MAX = 16; /* the most known nodes to ask for the map in one round */
+constexpr int REFRESH_INTERVAL_MS = 10000;
+/* The shortest time between two rounds of asking for the map. */
+constexpr int REFRESH_SOON_MS = 100;
+constexpr int ROUND_RETRY_MS = 500; /* pause after a round in which no node sent the map */
+constexpr int PAUSE_MS = 5;	    /* pause before an op for a moving hash slot is sent again */
+constexpr int QUICK_TRIES = 6;	    /* parked ops are sent this many times without a pause */
+constexpr int NAME_SHOWN = 100;	    /* the most characters of a url that a message shows */
+constexpr int IDLE_NODE_US = 10 * 1000000;
 
 #define WARNING_NO_VIEWS                                                                           \
 	"CLUSTER NODES is not allowed, so a failed replica stops grants until the node timeout; "  \
@@ -38,7 +37,7 @@ struct cluster;
 struct judge;
 
 /* The most replicas of one master that are asked about their link. */
-enum { ASKED_REPLICAS_MAX = 16 };
+constexpr int ASKED_REPLICAS_MAX = 16;
 
 /* A node that serves hash slots, or that served some until a moment ago. */
 struct node {

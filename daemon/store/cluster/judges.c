@@ -22,12 +22,10 @@
 #include "proto/basics.h"
 #include "store/message.h"
 
-enum {
-	PING_OVERDUE_MS = 1000,
-	JUDGE_LATE_MS = 200,	 /* after this time, another master is asked too */
-	JUDGE_PAUSE_MS = 1000,	 /* before a master that has not vouched is asked again */
-	JUDGE_UNUSED_MS = 10000, /* after this time, the connection is closed */
-};
+constexpr int PING_OVERDUE_MS = 1000;
+constexpr int JUDGE_LATE_MS = 200;     /* after this time, another master is asked too */
+constexpr int JUDGE_PAUSE_MS = 1000;   /* before a master that has not vouched is asked again */
+constexpr int JUDGE_UNUSED_MS = 10000; /* after this time, the connection is closed */
 
 struct judge {
 	struct conn conn;

@@ -21,7 +21,8 @@
  * connection each time would overload the other nodes. So the connection to a node with many
  * clients is reused, but not for long, since that node may have an outdated map.
  */
-enum { REUSE_PER_CLIENT_MS = 10, REUSE_MAX_MS = 3000 };
+constexpr int REUSE_PER_CLIENT_MS = 10;
+constexpr int REUSE_MAX_MS = 3000;
 
 /* CRC16 with polynomial 0x1021, start value 0, most significant bit first; four bits at a time. */
 static uint16_t crc16(const char *bytes, size_t len)

@@ -33,7 +33,7 @@ struct quorum_env {
 	void *arg;
 };
 
-enum { QUORUM_MEMBERS_MAX = 15 };
+constexpr int QUORUM_MEMBERS_MAX = 15;
 
 /*
  * quorum_new - a quorum without members

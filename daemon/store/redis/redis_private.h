@@ -16,7 +16,7 @@
 #include "store/url.h"
 #include "util/alloc.h"
 
-enum { ENDLESS_TOLD_MAX = 256 };
+constexpr int ENDLESS_TOLD_MAX = 256;
 
 struct redis {
 	struct store store;

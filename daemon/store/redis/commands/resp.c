@@ -12,7 +12,8 @@
 
 #include "util/alloc.h"
 
-enum { RESP_FIRST_SIZE = 4096, RESP_KEEP_SIZE = 1 << 20 };
+constexpr int RESP_FIRST_SIZE = 4096;
+constexpr int RESP_KEEP_SIZE = 1 << 20;
 
 void resp_deinit(struct resp *resp)
 {

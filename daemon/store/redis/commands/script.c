@@ -569,7 +569,8 @@ static void write_glance(struct resp *out, const struct store_op *op)
  * The number of keys that one SCAN visits. A server needs about a microsecond for each, and serves
  * nobody else meanwhile. With a distant server, larger batches save most of the time.
  */
-enum { SCAN_COUNT_MIN = 1000, SCAN_COUNT_MAX = 10000 };
+constexpr int SCAN_COUNT_MIN = 1000;
+constexpr int SCAN_COUNT_MAX = 10000;
 
 static void write_scan(struct resp *out, const struct store_op *op, int64_t round_trip_us)
 {

@@ -67,7 +67,7 @@ enum script_outcome {
 };
 
 /* A refusal has this many bytes of the key's value. */
-enum { SCRIPT_PREFIX_LEN = 45 };
+constexpr int SCRIPT_PREFIX_LEN = 45;
 static_assert(SCRIPT_PREFIX_LEN == TOKEN_LEN + 1, "see store_value_is_foreign()");
 
 /* The byte of a selected slot in a mask. */
@@ -77,7 +77,7 @@ static_assert(SCRIPT_PREFIX_LEN == TOKEN_LEN + 1, "see store_value_is_foreign()"
 
 extern const char *const script_texts[N_SCRIPTS];
 
-enum { SCRIPT_SHA_LEN = 40 };
+constexpr int SCRIPT_SHA_LEN = 40;
 
 /* The digests by which the server knows the scripts; empty: send the script's text. */
 struct script_names {
@@ -138,7 +138,7 @@ bool script_needs_replicas(const struct store_op *op);
 
 /* Is the op written as a transaction? Then SCRIPT_N_QUEUED replies come before its answer. */
 bool script_is_transaction(const struct store_op *op);
-enum { SCRIPT_N_QUEUED = 3 };
+constexpr int SCRIPT_N_QUEUED = 3;
 
 /* Memory for the parts of an answer that can't point into the reply. */
 struct script_room {

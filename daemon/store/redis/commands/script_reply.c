@@ -17,8 +17,11 @@
 /* Ten years. A longer time is cut to this. */
 static const int64_t PTTL_MAX_MS = INT64_C(315360000000);
 
-enum { HOLDER_MAX = 1024, BROKEN_MAX = 512, HOSTS_MAX = 1 << 18, KEY_MAX = 1024 };
-enum { HISTORY_MAX = 1 << 18 };
+constexpr int HOLDER_MAX = 1024;
+constexpr int BROKEN_MAX = 512;
+constexpr int HOSTS_MAX = 1 << 18;
+constexpr int KEY_MAX = 1024;
+constexpr int HISTORY_MAX = 1 << 18;
 
 /* Reads member i of an array. Return: false unless it is an integer or a string of digits. */
 static bool reply_integer(const redisReply *reply, size_t i, int64_t *integer)

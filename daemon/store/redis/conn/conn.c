@@ -24,13 +24,11 @@
 #include "util/alloc.h"
 #include "util/path_error.h"
 
-enum {
-	ADDRESS_SIZE = 64, /* room for the longest IPv6 address with its interface */
-	/* Limits for replies. Replies to this daemon's commands are much smaller. */
-	REPLY_MAX = 1 << 24,	      /* bytes */
-	REPLY_LINE_MAX = 1 << 16,     /* bytes of a line that has not ended yet */
-	REPLY_ELEMENTS_MAX = 1 << 18, /* array members in one reply */
-};
+constexpr int ADDRESS_SIZE = 64; /* room for the longest IPv6 address with its interface */
+/* Limits for replies. Replies to this daemon's commands are much smaller. */
+constexpr int REPLY_MAX = 1 << 24;	    /* bytes */
+constexpr int REPLY_LINE_MAX = 1 << 16;	    /* bytes of a line that has not ended yet */
+constexpr int REPLY_ELEMENTS_MAX = 1 << 18; /* array members in one reply */
 
 /* hiredis allocates as many members as a server announces, so their number is checked first. */
 #if HIREDIS_MAJOR >= 1
@@ -39,7 +37,7 @@ typedef size_t reply_count;
 typedef int reply_count;
 #endif
 /* How often parts of a reply restart the timeout of conn_open(). A trickling server is late. */
-enum { STEPS_MAX = 8 };
+constexpr int STEPS_MAX = 8;
 
 static redisReplyObjectFunctions of_hiredis;
 

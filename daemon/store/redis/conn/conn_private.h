@@ -4,7 +4,7 @@
 /* Shared by conn.c and conn_timeout.c. They call each other, since a probe is a connection too. */
 #include "store/redis/conn/conn.h"
 
-enum { WHY_SIZE = 256 };
+constexpr int WHY_SIZE = 256;
 
 /* conn.c */
 /* Closes the connection, because a server that should use TLS has replied without it. */

@@ -18,7 +18,7 @@ static void hide_tokens(char *text)
 	/* With the asterisk, since a token may contain a short password that is already masked. */
 	static const char base64[] =
 		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=*";
-	enum { SUSPICIOUS_LEN = 32 };
+	constexpr int SUSPICIOUS_LEN = 32;
 	size_t len;
 
 	for (char *word = text; *word; word += len ? len : 1) {

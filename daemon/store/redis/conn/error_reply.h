@@ -7,7 +7,7 @@
  */
 struct login;
 
-enum { ERROR_REPLY_SIZE = 512 };
+constexpr int ERROR_REPLY_SIZE = 512;
 
 /* Both texts have the same length. */
 struct error_reply {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* The first REASONS_AT_ONCE reasons are logged immediately. Later, one is logged per PAUSE_US. */
-#define REASONS_AT_ONCE 4
+constexpr int REASONS_AT_ONCE = 4;
 constexpr int64_t PAUSE_US = 60000000;
 
 bool log_throttle_note(struct log_throttle *log_throttle, const char *text, int64_t now_us)

@@ -15,7 +15,7 @@
 #include "store/url.h"
 #include "util/text.h"
 
-enum { PASSWORD_MAX = 4096 };
+constexpr int PASSWORD_MAX = 4096;
 
 struct login login_of(const struct url *url, const struct store_settings *settings)
 {

@@ -7,13 +7,11 @@
 #include "core/data/clock.h"
 #include "proto/basics.h"
 
-enum {
-	INTERVAL_MAX_MS = 8000,
-	INTERVAL_PER_CLIENT_MS = 50,
-	PROBES_PER_LEASE = 10,
-	/* The next wait may be this many times as long as an earlier one. */
-	GROWTH = 4,
-};
+constexpr int INTERVAL_MAX_MS = 8000;
+constexpr int INTERVAL_PER_CLIENT_MS = 50;
+constexpr int PROBES_PER_LEASE = 10;
+/* The next wait may be this many times as long as an earlier one. */
+constexpr int GROWTH = 4;
 
 /* doc/internals/reconnecting.md explains these four rules. */
 static int64_t probe_interval_ms(const struct patience *patience,

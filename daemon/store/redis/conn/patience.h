@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 /* The most extra round trips in which a new connection waits for the server to become prompt. */
-enum { PATIENCE_ROUND_TRIPS_MAX = 8 };
+constexpr int PATIENCE_ROUND_TRIPS_MAX = 8;
 
 /* What the owner of the connection knows. */
 struct patience_facts {

@@ -31,13 +31,10 @@
 #define HOSTS_NOTE "; hint: try the full name; without getent(1), this build has no NSS plugins"
 #endif
 
-enum {
-	ADDRESSES_MAX = 64,
-	/* How long an answer that has come between two attempts to connect waits for the next one.
-	 */
-	KEEP_S = 3,
-	SLOW_S = 1, /* a running look-up is noted as a delay at this interval */
-};
+constexpr int ADDRESSES_MAX = 64;
+/* How long an answer that has come between two attempts to connect waits for the next one. */
+constexpr int KEEP_S = 3;
+constexpr int SLOW_S = 1; /* a running look-up is noted as a delay at this interval */
 
 /* A look-up, shared by the loop and the thread. The last of them to finish frees it. */
 struct lookup {

@@ -14,7 +14,7 @@ struct lookup;
 struct resolver;
 
 /* Stays below TasksMax= of the systemd unit. While this many look-ups hang, further ones fail. */
-enum { LOOKUPS_MAX = 48 };
+constexpr int LOOKUPS_MAX = 48;
 
 /* The distinct addresses of a host. Unused bytes are 0, so memcmp() can compare addresses. */
 struct addresses {

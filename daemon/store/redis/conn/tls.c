@@ -22,7 +22,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-enum { N_FILES = 3 };
+constexpr int N_FILES = 3;
 
 /* Shows whether a file has changed since it was read. */
 struct stamp {

@@ -62,7 +62,7 @@ enum tls_progress { TLS_DONE, TLS_WANTS_READ, TLS_WANTS_WRITE, TLS_FAILED };
 TLS_FUNCTION enum tls_progress tls_handshake(struct tls_session *session);
 
 /* The most bytes in a TLS record (RFC 8446, section 5.1). */
-enum { TLS_RECORD_MAX = 16384 };
+constexpr int TLS_RECORD_MAX = 16384;
 
 /*
  * Reads one whole record, so that OpenSSL keeps no data that the event loop can't see.

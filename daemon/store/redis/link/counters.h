@@ -17,8 +17,10 @@
 #include "core/data/clock.h"
 #include "proto/basics.h"
 
-enum { COUNTERS_MAX = 2500, URL_LONG_COUNTERS_MAX = 100 };
-enum { COUNTER_N_TTLS = 5, COUNTER_N_LONG_TTLS = 2 };
+constexpr int COUNTERS_MAX = 2500;
+constexpr int URL_LONG_COUNTERS_MAX = 100;
+constexpr int COUNTER_N_TTLS = 5;
+constexpr int COUNTER_N_LONG_TTLS = 2;
 
 struct counters {
 	bool is_for_url;

@@ -14,7 +14,8 @@
 #include "store/redis/conn/error_reply.h"
 #include "store/redis/replicas/census.h"
 
-enum { SERVER_ID_SIZE = 41, HANDSHAKE_TEXT_SIZE = 256 };
+constexpr int SERVER_ID_SIZE = 41;
+constexpr int HANDSHAKE_TEXT_SIZE = 256;
 
 struct handshake {
 	unsigned step, last_step; /* the command whose reply comes next, and the last command */

@@ -11,21 +11,19 @@
 #include "proto/basics.h"
 #include "util/alloc.h"
 
-enum {
-	/* After a failure such as a wrong password, the pause grows with the outage. */
-	LASTING_PAUSE_MIN_MS = 2000,
-	LASTING_PAUSE_MAX_MS = 10000,
-	/*
-	 * If an op waits, the link connects again after ASKED_PAUSE_US. After a long outage, the
-	 * pause is 1/ASKED_SHARE of the outage, so that many daemons don't keep the server busy.
-	 */
-	ASKED_PAUSE_US = 100000,
-	ASKED_SHARE = 10,
-	WHERE_WAIT_MS = 5, /* pause before where() is called again */
-	IDLE_AFTER_US = 1000000,
-	/* Upper limit of link_jitter_ms(), so that a waiting op usually does not time out. */
-	JITTER_MAX_MS = 500,
-};
+/* After a failure such as a wrong password, the pause grows with the outage. */
+constexpr int LASTING_PAUSE_MIN_MS = 2000;
+constexpr int LASTING_PAUSE_MAX_MS = 10000;
+/*
+ * If an op waits, the link connects again after ASKED_PAUSE_US. After a long outage, the
+ * pause is 1/ASKED_SHARE of the outage, so that many daemons don't keep the server busy.
+ */
+constexpr int ASKED_PAUSE_US = 100000;
+constexpr int ASKED_SHARE = 10;
+constexpr int WHERE_WAIT_MS = 5; /* pause before where() is called again */
+constexpr int IDLE_AFTER_US = 1000000;
+/* Upper limit of link_jitter_ms(), so that a waiting op usually does not time out. */
+constexpr int JITTER_MAX_MS = 500;
 
 static struct link *link_of(struct conn *conn)
 {

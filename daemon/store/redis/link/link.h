@@ -24,7 +24,9 @@ struct link_setup;
 
 TAILQ_HEAD(link_ops, store_op);
 
-enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 };
+constexpr int LINK_TEXT_SIZE = 256;
+constexpr int LINK_FIRST_PAUSE_MS = 20;
+constexpr int LINK_MAX_PAUSE_MS = 1000;
 
 /*
  * The members of op->link:

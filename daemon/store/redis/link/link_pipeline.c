@@ -15,7 +15,7 @@
 
 #include "proto/basics.h"
 
-enum { WAITS_MAX = 3 };
+constexpr int WAITS_MAX = 3;
 
 /* Enough for WAITS_MAX that an idle Redis ends late, and then for a verdict of the judges. */
 constexpr int64_t LEAST_LEFT_US = 900 * MS_US;

@@ -9,10 +9,8 @@
 #include "proto/basics.h"
 #include "util/keyed_hash.h"
 
-enum {
-	BATCH_MAX = 2048, /* the most ops that share one WAIT */
-	BATCH_FILTER_BITS = 8 * BATCH_MAX,
-};
+constexpr int BATCH_MAX = 2048; /* the most ops that share one WAIT */
+constexpr int BATCH_FILTER_BITS = 8 * BATCH_MAX;
 
 /* Notes whether the server will count this daemon among the channel's subscribers. */
 static void link_note_listens(struct link *link, struct store_op *op)

@@ -9,15 +9,14 @@
 #include "core/data/clock.h"
 #include "proto/basics.h"
 
-enum {
-	/*
-	 * A holder's daemon needs up to 1.5 s to reconnect, and its job a second to stop. That
-	 * counts from when the server can be reached, which may be long after its start: it loads
-	 * its data first, and a proxy may wait for a health check.
-	 */
-	DOUBT_S = 3,
-	YOUNG_S = 300, /* the start of an older server is not why a first attempt has failed */
-};
+/*
+ * A holder's daemon needs up to 1.5 s to reconnect, and its job a second to stop. That
+ * counts from when the server can be reached, which may be long after its start: it loads
+ * its data first, and a proxy may wait for a health check.
+ */
+constexpr int DOUBT_S = 3;
+/* The start of an older server is not why a first attempt has failed. */
+constexpr int YOUNG_S = 300;
 
 static bool has_info(const struct restart_facts *facts)
 {

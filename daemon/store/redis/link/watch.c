@@ -16,18 +16,16 @@
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 
-enum {
-	/* After this much silence, send a PING; after twice as much, close the connection. */
-	PING_INTERVAL_MS = 3000,
-	IDLE_CLOSE_US = 30 * 1000000,
-	LONG_PAUSE_MIN_MS = 500,
-	LONG_PAUSE_MAX_MS = 120000,
-	/* A connection that has lasted this long resets the long pause. */
-	LASTING_US = 600 * 1000000,
-	/* The pause of watcher_note_restored(), as a multiple of the link's delay. */
-	RESTORED_PAUSE_FACTOR = 10,
-	RESTORED_PAUSE_MAX_MS = 10000,
-};
+/* After this much silence, send a PING; after twice as much, close the connection. */
+constexpr int PING_INTERVAL_MS = 3000;
+constexpr int IDLE_CLOSE_US = 30 * 1000000;
+constexpr int LONG_PAUSE_MIN_MS = 500;
+constexpr int LONG_PAUSE_MAX_MS = 120000;
+/* A connection that has lasted this long resets the long pause. */
+constexpr int LASTING_US = 600 * 1000000;
+/* The pause of watcher_note_restored(), as a multiple of the link's delay. */
+constexpr int RESTORED_PAUSE_FACTOR = 10;
+constexpr int RESTORED_PAUSE_MAX_MS = 10000;
 
 struct watcher_channel {
 	UT_hash_handle hh;

@@ -7,7 +7,8 @@
 
 #include "store/redis/replicas/replica_rule.h"
 
-enum { CENSUS_NAMED_MAX = 8, CENSUS_ADDRESS_SIZE = 64 };
+constexpr int CENSUS_NAMED_MAX = 8;
+constexpr int CENSUS_ADDRESS_SIZE = 64;
 
 struct census_replica {
 	char address[CENSUS_ADDRESS_SIZE];

@@ -32,7 +32,7 @@ constexpr int64_t JOINING_US = 12 * SECOND_US;
 /* The pause after a verdict that has changed nothing. Hundreds of daemons may be asking. */
 constexpr int64_t VERDICT_PAUSE_US = SECOND_US;
 /* The first such verdicts get no pause, since a cluster may show a dead replica as connected. */
-#define UNPAUSED_VERDICTS 3
+constexpr int UNPAUSED_VERDICTS = 3;
 /* The pause between the tries of a replica that was too slow. */
 constexpr int64_t RETRY_US = 10 * SECOND_US;
 /* The most time that counts between two shortfalls, since nobody knows what happened in between. */

@@ -31,13 +31,11 @@
  */
 #include <stdint.h>
 
-enum {
-	/* A replica reports every second. The judges notice a silent master within this time. */
-	REPLICA_LAG_S = 3,
-	/* This exceeds a cluster's usual node timeout, and leaves time to renew a usual lease. */
-	REPLICA_PATIENCE_S = 25,
-	REPLICA_SET_MAX = 8,
-};
+/* A replica reports every second. The judges notice a silent master within this time. */
+constexpr int REPLICA_LAG_S = 3;
+/* This exceeds a cluster's usual node timeout, and leaves time to renew a usual lease. */
+constexpr int REPLICA_PATIENCE_S = 25;
+constexpr int REPLICA_SET_MAX = 8;
 
 /* The hashes of some replicas' addresses. Further ones are left out. */
 struct replica_set {

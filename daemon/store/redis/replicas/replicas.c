@@ -11,7 +11,7 @@
 #include "store/redis/conn/error_reply.h"
 
 /* The longest pause between probes. Half of it exceeds the second in which replicas report. */
-enum { PROBE_PAUSE_MS = 4000 };
+constexpr int PROBE_PAUSE_MS = 4000;
 
 /*
  * The pause between two censuses, and the same for a plain server that never had a replica. A

@@ -22,7 +22,7 @@
 struct link;
 struct login;
 
-enum { REPLICAS_TEXT_SIZE = 256 };
+constexpr int REPLICAS_TEXT_SIZE = 256;
 
 /* Those who decide promotions: the sentinels, or the masters of a cluster. */
 struct judges {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PORT_MAX = 65535 };
+constexpr int PORT_MAX = 65535;
 
 static const char *text_of(const redisReply *reply)
 {

@@ -5,7 +5,7 @@
 #include <hiredis/hiredis.h>
 #include <stdint.h>
 
-enum { TOPOLOGY_HOST_SIZE = 256 };
+constexpr int TOPOLOGY_HOST_SIZE = 256;
 
 struct named_server {
 	char host[TOPOLOGY_HOST_SIZE]; /* in a cluster, "" is the node that has replied */

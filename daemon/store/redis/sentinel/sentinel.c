@@ -44,17 +44,15 @@
 	"replace the master; hint: check that all sentinels run, and may use the master's " \
 	"channel __sentinel__:hello"
 
-enum {
-	PEERS_MAX = 2 * URL_HOSTS_MAX,
-	/* Once views are needed, all questions include them for this long: until the next probe. */
-	VIEW_MS = 5000,
-	/* Too few votes are reported after this time. Before, a sentinel's PING may be pending. */
-	TOO_FEW_TOLD_MS = 2000,
-	TOO_FEW_KEPT_MS = 15000, /* longer than an idle daemon takes between two verdicts */
-	SEARCH_PAUSE_MAX_MS = 4000,
-	SEARCH_ENDS_MS = 10000, /* after its last step */
-	WHY_SIZE = 256,
-};
+constexpr int PEERS_MAX = 2 * URL_HOSTS_MAX;
+/* Once views are needed, all questions include them for this long: until the next probe. */
+constexpr int VIEW_MS = 5000;
+/* Too few votes are reported after this time. Before, a sentinel's PING may be pending. */
+constexpr int TOO_FEW_TOLD_MS = 2000;
+constexpr int TOO_FEW_KEPT_MS = 15000; /* longer than an idle daemon takes between two verdicts */
+constexpr int SEARCH_PAUSE_MAX_MS = 4000;
+constexpr int SEARCH_ENDS_MS = 10000; /* after its last step */
+constexpr int WHY_SIZE = 256;
 
 /* A time in which too few sentinels vouch for the master. */
 struct too_few {

@@ -13,10 +13,8 @@
  */
 #include "store/redis/sentinel/sentinel_opinion.h"
 
-enum {
-	CHOICE_FIRST_MS = 400,	 /* how long the first choice waits for better answers */
-	CHOICE_DOUBT_MS = 10000, /* how long a chosen master is kept against weak answers */
-};
+constexpr int CHOICE_FIRST_MS = 400;   /* how long the first choice waits for better answers */
+constexpr int CHOICE_DOUBT_MS = 10000; /* how long a chosen master is kept against weak answers */
 
 /* Starts zeroed. */
 struct choice {

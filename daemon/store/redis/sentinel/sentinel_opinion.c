@@ -11,16 +11,14 @@
 #include "proto/basics.h"
 #include "util/keyed_hash.h"
 
-enum {
-	/*
-	 * A sentinel sends a PING every second. A new sentinel says its first hello after this
-	 * time, so one that was stopped before its replacement started is not counted beside that.
-	 */
-	SILENCE_MS = 2000,
-	REPLICA_SILENCE_MS = 5000, /* after this, a sentinel does not promote the replica */
-	SAME_AGE_MS = 20,	   /* less than any pause between a reply and the next PING */
-	COMPARED_MAX = 64, /* the most replicas among which a second address is looked for */
-};
+/*
+ * A sentinel sends a PING every second. A new sentinel says its first hello after this
+ * time, so one that was stopped before its replacement started is not counted beside that.
+ */
+constexpr int SILENCE_MS = 2000;
+constexpr int REPLICA_SILENCE_MS = 5000; /* after this, a sentinel does not promote the replica */
+constexpr int SAME_AGE_MS = 20;		 /* less than any pause between a reply and the next PING */
+constexpr int COMPARED_MAX = 64; /* the most replicas among which a second address is looked for */
 
 /* Return: the value of a field, from 0 to INT32_MAX. */
 static unsigned read_number(const redisReply *server, const char *name)

@@ -12,12 +12,11 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-enum {
-	ASK_INTERVAL_MS = 2000, /* the questions also show whether the sentinel still answers */
-	ASK_SOON_MS = 100,	/* the least time between two questions */
-	RETRY_MIN_MS = 50,
-	RETRY_MAX_MS = 2000,
-};
+/* The questions also show whether the sentinel still answers. */
+constexpr int ASK_INTERVAL_MS = 2000;
+constexpr int ASK_SOON_MS = 100; /* the least time between two questions */
+constexpr int RETRY_MIN_MS = 50;
+constexpr int RETRY_MAX_MS = 2000;
 
 static int64_t peer_now_us(const struct sentinel_peer *peer)
 {
