@@ -281,9 +281,10 @@ START_TEST(verbs_are_found_in_any_case)
 		ck_assert_int_eq(verb_find(span_of(word)), verb);
 		word[0] &= ~0x20;
 		ck_assert_int_eq(verb_find(span_of(word)), verb);
-		ck_assert_int_eq(verb_find((struct span){word, strlen(word) - 1}), -1);
+		ck_assert_int_eq(verb_find((struct span){word, strlen(word) - 1}),
+				 verb == VERB_JOBS ? VERB_JOB : -1);
 		strcat(word, "S");
-		ck_assert_int_eq(verb_find(span_of(word)), -1);
+		ck_assert_int_eq(verb_find(span_of(word)), verb == VERB_JOB ? VERB_JOBS : -1);
 	}
 	ck_assert_int_eq(verb_find(S("")), -1);
 	ck_assert_int_eq(verb_find(S("PIN\x07")), -1);
