@@ -167,7 +167,8 @@ static const struct {
 	{"$R check nope >/dev/null", 3},
 	{"$R -s /nonexistent/sock check m >/dev/null", 3},
 	{"$R check broken >/dev/null", 2},
-	{"$R check 2>/dev/null", 3},
+	{"$R check >/dev/null", 2}, /* the store of `broken` may have jobs */
+	{"$R check m m 2>/dev/null", 3},
 	{"$R check m --max-held soon 2>/dev/null", 3},
 	{"$R check m --max-hled 5 2>/dev/null", 3},
 	{"$R check --help >/dev/null", 0},
