@@ -48,6 +48,7 @@ class RecordsCase(JobsCase):
     def user_daemon(self, url: str) -> Any:
         home = Path(own_machine.HOMES, "me")
         self.addCleanup(own_machine.remove, "/tmp/redmutexd-*", "/dev/shm/redmutexd-*", f"{home}/.*")
+        self.addCleanup(own_machine.end_daemons)  # first, or the daemon writes its history again
         (home / ".config").mkdir(0o700, exist_ok=True)
         settings = "[redmutexd]\n" + section(url, "" if url == "local:" else PATIENT)
         (home / ".config/redmutexd.ini").touch(0o600)
