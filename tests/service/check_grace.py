@@ -233,7 +233,7 @@ class Deletion(GraceCase):
 
 
 class Restart(GraceCase):
-    """The jobs have shared locks, because an exclusive one would be restored: see check_forgotten.py."""
+    """The jobs have no fences, because their locks would be restored otherwise: see check_forgotten.py."""
 
     def crash(self) -> None:
         self.redis.kill()
@@ -241,7 +241,7 @@ class Restart(GraceCase):
             self.redis.start()
 
     def test_empty_server_and_a_running_daemon(self) -> None:
-        job = self.start_job(URL, "-s", mode="-s")
+        job = self.start_job(f"{URL}?fence=no")
         self.command("acquire", "--detach", "other", url=OTHER_HOST)  # keeps the daemon
         self.crash()
         self.assertRegex(self.assert_try_follows(job), f"{NOTICE}: Redis has just started.*hint: .*listen_for_loss=no")
@@ -251,7 +251,7 @@ class Restart(GraceCase):
             self.skipTest("this server does not tell whether it has loaded keys")
         self.command("run", "a", "true")
         self.redis.ask("SAVE")
-        job = self.start_job(URL, "-s", mode="-s")
+        job = self.start_job(f"{URL}?fence=no")
         self.crash()
         self.assert_try_follows(job)
 
