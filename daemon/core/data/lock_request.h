@@ -98,7 +98,7 @@ struct lock_request {
 	bool defers_deadlock;
 	bool lacks_deadlock; /* the client knows no such error, so it gets an ordinary timeout */
 	pid_t job_pid;	     /* ACQUIRE: see struct lock */
-	bool is_exempt;	     /* ACQUIRE: a drain does not hold it back, see drain.h */
+	bool is_exempt;	     /* ACQUIRE: a drain does not hold it back, see table_drain.h */
 	/* RELEASE, EXTEND: names the lock. ACQUIRE, WAIT: the core notes an enclosing lock here. */
 	char token[TOKEN_SIZE];
 	/*

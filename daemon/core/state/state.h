@@ -238,7 +238,7 @@ struct pending {
 	int64_t rival_seen_us;
 };
 
-/* See drain.h. */
+/* See table_drain.h. */
 enum drain_phase : uint8_t { DRAIN_NONE, DRAIN_WAITING, DRAIN_DONE };
 
 struct mutex {
@@ -296,7 +296,7 @@ struct ended_lock {
 	char name[PROTO_NAME_MAX + 1]; /* "": none has ended yet */
 };
 
-/* See drain.h. */
+/* See table_drain.h. */
 struct drain {
 	int64_t until_us; /* 0: there is no drain */
 	bool is_waiting;  /* it is not done yet */

@@ -2,9 +2,9 @@
 #ifndef REDMUTEXD_CORE_VERBS_PARK_H
 #define REDMUTEXD_CORE_VERBS_PARK_H
 /*
- * What a drain (drain.h) does to one mutex. The waiters that it holds back are parked: they keep
- * their order and their timeouts, but the rest of the core serves the queue as if they were not
- * there (order.h). So the daemon makes no attempt for them, and leaves the queue of hosts.
+ * What a drain (table_drain.h) does to one mutex. The waiters that it holds back are parked: they
+ * keep their order and their timeouts, but the rest of the core serves the queue as if they were
+ * not there (order.h). So the daemon makes no attempt for them, and leaves the queue of hosts.
  *
  * A parked waiter with once= must still learn of a success on another host, or it would repeat the
  * work after the mark has expired. So the daemon looks at the key once a second. It does not
