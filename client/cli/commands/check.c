@@ -357,7 +357,7 @@ static struct verdict add_jobs(redmutex_t *rm, const char *pattern,
 	if (pattern == NULL && findings.n_judged == 0)
 		return (struct verdict){CHECK_UNKNOWN,
 					text_of("no job has been started with 'run --once-per'")};
-	return (struct verdict){CHECK_OK};
+	return (struct verdict){.status = CHECK_OK};
 }
 
 /* ---- the command ---- */
