@@ -27,8 +27,8 @@ class Copy(NamedTuple):
 PYTHON = "client/python/redmutex"
 COPIES = (
     Copy("daemon/core/data/lease.h", "5 * SECOND_US", r"(\d+) \* SECOND_US\);", unit_ms=1000),
-    Copy("client/cli/run/lease_watch.c", "MARGIN_MS", r"\tMARGIN_MS = (\d+),"),
-    Copy("client/lib/lease.c", "NOTICE_MS * 1000", r"\tNOTICE_MS = (\d+),"),
+    Copy("client/cli/run/lease_watch.c", "MARGIN_MS", r" MARGIN_MS = (\d+);"),
+    Copy("client/lib/lease.c", "NOTICE_MS * 1000", r" NOTICE_MS = (\d+);"),
     Copy("client/node/lib/lock.js", "MAX_NOTICE_MS", r"MAX_NOTICE_MS = (\d+);"),
     Copy("client/node/lib/memory/mutex.js", "MAX_NOTICE_MS", r"MAX_NOTICE_MS = (\d+);"),
     Copy(f"{PYTHON}/_memory/broker.py", "NOTICE_NS", r"NOTICE_NS = (\d+) \* MS_NS", 1, f"{PYTHON}/_clock.py"),
