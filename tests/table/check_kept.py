@@ -76,6 +76,7 @@ class Holders(KeptCase):
         keeper = self.keepers("plain")["plain"]
         with self.paused(keeper.process.pid):
             self.replace_daemon(CRASH)
+            self.command("run", "other", "true")  # it has to know the server, to see so short an outage
             self.crash_redis()
             world.until("the restored key", lambda: self.is_held("plain"))
         world.until("the loss", lambda: keeper.ask("check") == "lost")
