@@ -50,6 +50,7 @@ EXTRA_DIST += \
 	bench/fleet \
 	bench/forgetting \
 	bench/host-fairness \
+	bench/job-records \
 	bench/last-release \
 	bench/lock-cost \
 	bench/marks \
