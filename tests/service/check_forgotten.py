@@ -434,9 +434,12 @@ class LateReplicas(ForgottenCase):
             self.assertRegex(self.owner.read_line(), "^EVENT CAUSE a .*restart")
             time.sleep(3.1)  # longer than a daemon tries to restore a key
             self.daemon.signal(signal.SIGSTOP)
-        world.until("the replica", lambda: b"min_slaves_good_slaves:1" in self.redis.ask("INFO", "replication"))
-        self.redis.ask("SET", KEY, "a value that is not offered yet", "PX", 1500)
+        self.redis.ask("CONFIG", "SET", "min-replicas-to-write", 0)  # a sync would use up the stopped daemon's patience
+        self.redis.ask("SET", KEY, "a value that is not offered yet")
+        self.redis.ask("CONFIG", "RESETSTAT")
         self.daemon.signal(signal.SIGCONT)
+        world.until("an attempt", lambda: b"cmdstat_eval" in self.redis.ask("INFO", "commandstats"))
+        self.redis.ask("DEL", KEY)
         self.await_restored()
         self.assert_kept_until_released(self.owner, self.rival)
 
