@@ -66,11 +66,6 @@ static const struct section *section_of(const struct job_query *query, const cha
 										      : NULL;
 }
 
-static const char *stem_of(const struct section *section)
-{
-	return ((const struct section_access *)section->access)->history_stem;
-}
-
 static unsigned *counter_of(const struct job_query *query)
 {
 	struct server_report *report = &query->server->report;
@@ -81,7 +76,7 @@ static unsigned *counter_of(const struct job_query *query)
 static struct job_group *group_of(struct job_query *query, const struct section *section)
 {
 	char *id = xasprintf("%p %s", (void *)section->store,
-			     stem_of(section) ? stem_of(section) : "");
+			     shared_history_stem(section) ? shared_history_stem(section) : "");
 	struct job_group *group;
 
 	HASH_FIND_STR(query->groups, id, group);
@@ -301,7 +296,7 @@ static void ask_stores(struct job_query *query)
 	}
 	shared_history_flush(query->server->report.shared_history);
 	for (struct job_group *group = query->groups; group; group = group->hh.next) {
-		if (stem_of(group->section))
+		if (shared_history_stem(group->section))
 			submit_records(group, group->section, NULL);
 		else
 			look_at_locks(group);

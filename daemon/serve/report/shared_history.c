@@ -45,7 +45,7 @@ struct shared_history {
 
 /* ------------------------------------------------------------------ sections */
 
-static const char *stem_of(const struct section *section)
+const char *shared_history_stem(const struct section *section)
 {
 	return ((const struct section_access *)section->access)->history_stem;
 }
@@ -54,7 +54,8 @@ int shared_history_compare(const struct section *a, const struct section *b)
 {
 	if (a->store != b->store)
 		return (uintptr_t)a->store < (uintptr_t)b->store ? -1 : 1;
-	return strcmp(stem_of(a) ? stem_of(a) : "", stem_of(b) ? stem_of(b) : "");
+	return strcmp(shared_history_stem(a) ? shared_history_stem(a) : "",
+		      shared_history_stem(b) ? shared_history_stem(b) : "");
 }
 
 struct key_set *shared_history_key(const struct section *section, enum shared_history_part part)
@@ -65,7 +66,7 @@ struct key_set *shared_history_key(const struct section *section, enum shared_hi
 		[SHARED_HISTORY_SUCCESSES] = "successes",
 		[SHARED_HISTORY_RECORDS] = "records",
 	};
-	char *name = xasprintf("%s:%s", stem_of(section), suffixes[part]);
+	char *name = xasprintf("%s:%s", shared_history_stem(section), suffixes[part]);
 	struct key_set *key = key_set_new_at((struct section *)section, name, 1);
 
 	free(name);
@@ -244,7 +245,7 @@ void shared_history_add_record(struct shared_history *log, const struct section 
 {
 	char line[JOB_LINE_MAX];
 
-	if (stem_of(section))
+	if (shared_history_stem(section))
 		queue_line(log, section, SHARED_HISTORY_RECORDS, line,
 			   job_state_format_shared(job, line));
 }

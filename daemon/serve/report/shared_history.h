@@ -26,6 +26,8 @@ static inline bool shared_history_covers(const struct section *section)
 	return ((const struct section_access *)section->access)->shares_history;
 }
 
+/* The beginning of the keys of the section's shared history; NULL: its locks are local. */
+const char *shared_history_stem(const struct section *section);
 /* Orders sections that have a shared history, as for qsort(3). Return: 0 if it is the same one. */
 int shared_history_compare(const struct section *a, const struct section *b);
 /* The key of a part of the section's history. Return: for key_set_unref(). */
