@@ -27,7 +27,7 @@ QUORUM = " ".join(f"redis://127.0.0.1:{port}" for port in QUORUM_PORTS)
 NOTICE = "so that an earlier holder can stop"
 LOST = 76
 # Holds a file lock, and takes half a second to stop.
-SLOW_JOB = 'exec 9<"$0"; flock -n $1 9 || exit 1; trap "sleep 0.5; exit" TERM; echo; while :; do sleep 0.05; done'
+SLOW_JOB = 'exec 9<"$0"; flock -n -x 9 || exit 1; trap "sleep 0.5; exit" TERM; echo; while :; do sleep 0.05; done'
 
 
 def service(settings: str = "", url: str = URL) -> Any:
@@ -46,8 +46,8 @@ class GraceCase(UrlCase):
     def await_armed(self) -> None:
         world.until("the armed counter", lambda: self.redis.ask("GET", COUNTER).startswith(b"00"))
 
-    def start_job(self, url: str = URL, *options: str, mode: str = "-x") -> subprocess.Popen[bytes]:
-        argv = ["redmutex", "run", *options, "a", "--", "sh", "-c", SLOW_JOB, self.redis.directory, mode]
+    def start_job(self, url: str = URL, *options: str) -> subprocess.Popen[bytes]:
+        argv = ["redmutex", "run", *options, "a", "--", "sh", "-c", SLOW_JOB, self.redis.directory]
         job = subprocess.Popen(argv, env=environment(url), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         assert job.stdout is not None
         self.assertEqual(job.stdout.readline(), b"\n")
