@@ -47,7 +47,8 @@ async function work(lock) {
 
 async function hold() {
     if (form.endsWith("plain")) {
-        const lock = await client.acquire(name);
+        const [granted] = Array.from({ length: form.startsWith("batch") ? 2 : 1 }, () => client.acquire(name));
+        const lock = await granted;
         await work(lock);
         await lock.release();
     } else if (form.endsWith("using")) {
