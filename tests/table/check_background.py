@@ -10,6 +10,7 @@ from url_case import UrlCase, daemons, key_of, world
 
 ONCE_PER = ("run", "--once-per", "0 0 1 1 *", "--quiet")
 SERVER = "sleep 600 >/dev/null 2>&1"
+NESTED = ("--", "redmutex", "run", "--quiet", "--grace=10ms", "--nested", "a")
 
 
 class FinalAmpersand(UrlCase):
@@ -91,6 +92,15 @@ class EndOfLease(LossCase):
 
     def test_a_time_limit_spares_the_work(self) -> None:
         self.assert_outlives_guard(self.leave("-t", "6s", "a"))
+
+    def test_the_time_limit_of_an_enclosing_lock_spares_the_work(self) -> None:
+        # With --on-lost=ignore, the outer lock stays to its end, so the inner guard always meets the limit.
+        self.assert_outlives_guard(self.leave("--on-lost=ignore", "-t", "4s", "a", *NESTED))
+
+    def test_an_outage_stops_the_work_of_a_nested_lock(self) -> None:
+        work = self.leave("--on-lost=ignore", "-t", "4s", "--renew", "a", *NESTED)
+        self.redis.kill()
+        self.await_end(work)
 
     def test_the_death_of_a_url_daemon_stops_the_work(self) -> None:
         work = self.leave("a")

@@ -37,8 +37,8 @@ struct lease_watch {
  */
 bool lease_watch_check(struct lease_watch *watch);
 
-/* lease_watch_is_renewed - false if the lease is a time limit */
-bool lease_watch_is_renewed(const struct lease_watch *watch);
+/* lease_watch_is_time_limit - true if a lease that has run out was meant to, as with -t */
+bool lease_watch_is_time_limit(const struct lease_watch *watch);
 /* lease_watch_reason - why the command has to stop, to follow the lock's name */
 const char *lease_watch_reason(const struct lease_watch *watch);
 /* lease_watch_details - the end of that message: its cause and a hint, as far as they are known */
