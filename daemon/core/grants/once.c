@@ -89,7 +89,7 @@ static bool is_outdated(const struct mutex *mutex, int64_t period)
 	return false;
 }
 
-void once_note_holder(struct mutex *mutex)
+static void note_holder(struct mutex *mutex)
 {
 	struct queue *queue = &mutex_pending(mutex)->queue;
 	struct lock_request *request;
@@ -98,12 +98,14 @@ void once_note_holder(struct mutex *mutex)
 		request->has_met_holder |= queue_has_answered(queue, request);
 }
 
-void once_remove_outdated_mark(struct mutex *mutex, const struct store_op *denied)
+void once_note_denial(struct mutex *mutex, const struct store_op *denied)
 {
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
 	const int64_t now_us = mutex_now_us(mutex);
 	struct task *task;
 
+	if (denied->kind == STORE_KIND_LOCK)
+		note_holder(mutex);
 	if (denied->kind != STORE_KIND_DONE || !is_outdated(mutex, denied->period)) {
 		wait->outdated_seen_us = 0;
 		return;

@@ -28,10 +28,8 @@ void once_note_end(struct lock *lock, const struct lock_request *release);
 void once_refuse_waiters(struct mutex *mutex, int64_t period);
 /* The same for parked waiters. @looked_us: when the LOOK was sent that has found the mark */
 void once_refuse_parked(struct mutex *mutex, int64_t period, int64_t looked_us);
-/* Called if an attempt has found another daemon's lock. */
-void once_note_holder(struct mutex *mutex);
-/* Called for each attempt that the store has denied. break_done() handles the removal's answer. */
-void once_remove_outdated_mark(struct mutex *mutex, const struct store_op *denied);
+/* Notes what an attempt has found, and removes an outdated mark. break_done() gets that answer. */
+void once_note_denial(struct mutex *mutex, const struct store_op *denied);
 bool once_has_waiters(const struct mutex *mutex);
 
 #endif

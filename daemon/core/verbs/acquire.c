@@ -218,13 +218,18 @@ static bool blocks_any_mode(const struct store_op *op)
 	return !op->writer_waits && op->kind != STORE_KIND_SHARED;
 }
 
+/* A `contested` mutex may be free: it counts as locked only after CONTESTED_TRIES. */
+static bool is_still_contested(const struct mutex *mutex, const struct store_op *op)
+{
+	return op->acquire.contested && mutex->pending->wait.n_contested < CONTESTED_TRIES;
+}
+
 /* Records that the store has denied an attempt, for the waiters' timeouts and for fairness. */
 static void note_denied_attempt(struct mutex *mutex, const struct store_op *op)
 {
 	struct queue *queue = &mutex_pending(mutex)->queue;
 
-	/* A `contested` mutex may be free: count it as locked only after CONTESTED_TRIES. */
-	if (!op->acquire.contested || mutex->pending->wait.n_contested >= CONTESTED_TRIES)
+	if (!is_still_contested(mutex, op))
 		note_denied(queue, op->shared, blocks_any_mode(op));
 	queue->denied_n_slots = op->acquire.n_slots;
 	queue->n_contested += op->acquire.contested;
@@ -271,7 +276,7 @@ static bool retry_if_contested(struct mutex *mutex, const struct store_op *op, i
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
 	struct entropy *entropy = mutex->table->env.entropy;
 
-	if (!op->acquire.contested || wait->n_contested >= CONTESTED_TRIES)
+	if (!is_still_contested(mutex, op))
 		return false;
 	wait->n_contested++;
 	wait->retry_until_us = now_us + CONTESTED_US;
@@ -298,6 +303,13 @@ static void accept_denial(struct mutex *mutex, const struct store_op *op, int64_
 	wait_elsewhere(mutex, look_us);
 }
 
+/* Did the attempt meet only another host's turn or attempt? At a quorum, these can hide a mark. */
+static bool has_met_only_waiters(const struct mutex *mutex, const struct store_op *op)
+{
+	return op->kind == STORE_KIND_LOCK &&
+	       (store_other_is_turn(op->acquire.other) || is_still_contested(mutex, op));
+}
+
 static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 {
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
@@ -309,11 +321,10 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	}
 	note_denied_attempt(mutex, op);
 	note_cooldown(wait, op, now_us);
-	if (op->kind == STORE_KIND_LOCK)
-		once_note_holder(mutex);
 	if (op->kind == STORE_KIND_DONE)
 		once_refuse_waiters(mutex, op->period);
-	once_remove_outdated_mark(mutex, op);
+	if (!has_met_only_waiters(mutex, op))
+		once_note_denial(mutex, op);
 	if (retry_if_lingering(mutex, op, now_us))
 		return;
 	if (retry_if_contested(mutex, op, now_us))
