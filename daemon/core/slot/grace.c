@@ -50,7 +50,7 @@ bool grace_keeps(const struct lock_request *request)
 	       view_slot_limit(mutex) > 1;
 }
 
-static bool has_met_holder(const struct lock_request *request)
+static bool has_waited_for_holder(const struct lock_request *request)
 {
 	const struct mutex *mutex = request->mutex;
 	const int64_t local_loss_us = listen_work_end_us(mutex) - GRACE_US;
@@ -69,7 +69,7 @@ void grace_tell(const struct lock_request *request)
 	if (left_us <= 0 || !session || !session->class->delayed || !grace_keeps(request))
 		return;
 	/* A request that has waited for a holder expects no quick grant. */
-	if (!has_met_holder(request))
+	if (!has_waited_for_holder(request))
 		session->class->delayed(request, wait->grace_cause, left_us / MS_US);
 }
 
