@@ -10,6 +10,8 @@
 
 #include <string.h>
 
+#include "proto/error_texts.h"
+
 /* When the outage ends that has made this command fail; 0: only its connection has failed. */
 static int64_t outage_end_us(const struct sim_server *server, const struct store_op *op)
 {
@@ -73,6 +75,9 @@ static void check_outage_reported(const struct sim_request *request)
 
 	/* Outages end early when the world calms down. An upgraded daemon has a new store. */
 	if (world->calm || request->was)
+		return;
+	/* The store has shown a mark, which ends the wait early. oracle_once.c checks that. */
+	if (strcmp(request->request.text, PROTO_TEXT_OTHER_SCHEDULE) == 0)
 		return;
 	/* A shorter outage may have replaced the one that the request has met. */
 	if (world->now_us < request->outage_end_us && has_outage(request))
