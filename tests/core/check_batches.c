@@ -338,6 +338,23 @@ START_TEST(removal_for_a_requested_mutex_comes_first_but_not_early)
 }
 END_TEST
 
+START_TEST(claims_are_taken_more_slowly_while_many_commands_are_open)
+{
+	recover_many(0);
+	world_pass_ms(999);
+	calls = calloc(TABLE_BATCH, sizeof(*calls));
+	for (int i = 0; i < TABLE_BATCH; i++)
+		world_acquire_in(member(MANY + i), &calls[i], &a, (struct lock_request){0});
+	world_pass_ms(20);
+	ck_assert_uint_eq(table_n_mutexes(table), 2 * TABLE_BATCH);
+	world_pass_ms(1);
+	ck_assert_uint_eq(table_n_mutexes(table), 3 * TABLE_BATCH);
+	for (int i = 0; i < TABLE_BATCH; i++)
+		world_answer_ok(STORE_ACQUIRE, i + 1);
+	end();
+}
+END_TEST
+
 START_TEST(slow_store_gets_no_more_removals_than_it_answers)
 {
 	recover_many(MANY);
@@ -453,6 +470,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, removals_after_a_crash_are_spread);
 	tcase_add_test(tc, urgent_entries_do_not_wait_for_the_grace);
 	tcase_add_test(tc, removal_for_a_requested_mutex_comes_first_but_not_early);
+	tcase_add_test(tc, claims_are_taken_more_slowly_while_many_commands_are_open);
 	tcase_add_test(tc, slow_store_gets_no_more_removals_than_it_answers);
 	tcase_add_test(tc, unanswered_removals_hold_up_others_for_20_ms);
 	tcase_add_test(tc, hung_store_holds_up_no_removal_at_another);
