@@ -589,7 +589,6 @@ START_TEST(a_monitor_learns_when_a_slot_has_no_known_start)
 {
 	char command[256], line[256] = "";
 	FILE *said;
-	int status;
 
 	free(take_slot(client1, "s", 1));
 	free(take_slot(remote, "s", 2));
@@ -598,10 +597,9 @@ START_TEST(a_monitor_learns_when_a_slot_has_no_known_start)
 	said = popen(command, "r");
 	ck_assert_ptr_nonnull(said);
 	ck_assert_ptr_nonnull(fgets(line, sizeof(line), said));
-	status = pclose(said);
-	ck_assert_int_eq(WEXITSTATUS(status), 3);
-	ck_assert_msg(strncmp(line, "UNKNOWN: s: ", 12) == 0 && strstr(line, "; hold time unknown"),
-		      "%s", line);
+	ck_assert_int_eq(pclose(said), 0);
+	ck_assert_msg(strncmp(line, "OK: s: ", 7) == 0 && strstr(line, "; hold time unknown"), "%s",
+		      line);
 }
 END_TEST
 

@@ -300,6 +300,22 @@ class Locks(VerdictCase):
         with self.outage():
             self.check(CRITICAL, "'a*'", service)
 
+    def test_service_leaves_a_holder_of_unknown_age_to_its_own_host(self) -> None:
+        first, second = self.host(), self.host()
+        self.hold("a", first)
+        self.advance(HOUR)
+        self.assertIn("hold time unknown", self.check(OK, "--max-held 30m a", second))
+        self.check(CRITICAL, "--max-held 30m a", first)
+
+    def test_record_tells_the_age_of_a_job_on_another_host(self) -> None:
+        first, second = self.host(), self.host()
+        self.hold("a", first, "--once-per", "0 3 * * *")
+        world.until("the record", lambda: "unknown" not in self.check(OK, "--max-held 30m a", second))
+        self.advance(HOUR)
+        for daemon in second, URL:
+            self.check(OK, "--max-held 2h a", daemon)
+            self.assertIn("held longer than 30m", self.check(CRITICAL, "--max-held 30m a", daemon))
+
     def test_name_with_a_star_is_checked_on_other_hosts_too(self) -> None:
         self.hold("cert:*.example.org")
         service = self.host(settings="announce = yes")

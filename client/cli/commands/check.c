@@ -27,7 +27,8 @@ enum check_status { CHECK_OK = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_U
 /* INT64_MAX: no limit */
 struct check_limits {
 	int64_t held_ms, waiters, age_ms;
-	bool counts_all_hosts; /* for `waiters` */
+	/* Otherwise each host checks its own waiters, and a holder that does not tell its age. */
+	bool counts_all_hosts;
 	bool needs_leader;
 };
 
@@ -165,7 +166,7 @@ static struct verdict judge_lock(const struct check_limits *limits,
 	else if (status == CHECK_WARNING)
 		text_add(&text, "; more than %jd waiting", limits->waiters);
 	else if (untimed && !info_in_cooldown(info) && limits->held_ms != INT64_MAX)
-		return (struct verdict){CHECK_UNKNOWN,
+		return (struct verdict){limits->counts_all_hosts ? CHECK_UNKNOWN : CHECK_OK,
 					text_of("%s; hold time unknown, since the holder's host "
 						"lacks 'announce = yes'",
 						text.s)};
@@ -214,6 +215,13 @@ static struct verdict judge_age(redmutex_t *rm, const char *name, int64_t max_ag
 	return verdict;
 }
 
+static void take_hold_time(redmutex_t *, const struct redmutex_job *job, void *arg)
+{
+	struct redmutex_info *info = arg;
+
+	info->held_ms = job->held_ms;
+}
+
 static struct verdict check_lock(struct connection *conn, const char *name,
 				 const struct check_limits *limits)
 {
@@ -228,6 +236,9 @@ static struct verdict check_lock(struct connection *conn, const char *name,
 	n_slots = connection_list_slots(conn, &info, &slots);
 	if (n_slots < 0)
 		return verdict_of_error(name, n_slots);
+	/* A scheduled job's record has the start of its run, even without `announce`. */
+	if (limits->held_ms != INT64_MAX && info_is_held(&info) && info.held_ms < 0)
+		redmutex_jobs(conn->rm, name, take_hold_time, &info);
 	lock = judge_lock(limits, &info, slots, n_slots);
 	if (limits->needs_leader)
 		judge_leader(&info, &lock);
