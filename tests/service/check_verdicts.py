@@ -263,13 +263,13 @@ class Schedules(VerdictCase):
         self.check(OK, "a")
         self.assertIn("too many", self.check(OK, "backup"))
 
-    def test_records_that_cannot_be_read_spoil_no_check_of_a_limit(self) -> None:
+    def test_records_that_cannot_be_read_spoil_no_check_of_a_lock(self) -> None:
         service = self.host()
         self.call(self.daily, daemon=service)
         self.redis.ask("ACL", "SETUSER", "app", "-zrevrange")
         self.assertIn("cannot read the records", self.check(CRITICAL, daemon=service))
-        self.assertIn("cannot read the records", self.check(UNKNOWN, "a", service))
-        self.assertIn("cannot read the records", self.check(OK, "--max-held 1h a", service))
+        for arguments in "backup", "--max-held 1h a":
+            self.assertIn("cannot read the records", self.check(OK, arguments, service))
 
 
 class Locks(VerdictCase):

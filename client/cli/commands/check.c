@@ -329,12 +329,6 @@ static void add_store(redmutex_t *rm, const char *job_name, struct verdict *verd
 		verdict_add(verdict, CHECK_CRITICAL, store_trouble(&info).s);
 }
 
-static bool has_limits(const struct check_limits *limits)
-{
-	return limits->held_ms != INT64_MAX || limits->waiters != INT64_MAX ||
-	       limits->age_ms != INT64_MAX || limits->needs_leader;
-}
-
 /*
  * Adds the verdicts on the jobs that match. @pattern: NULL for all
  * Return: why some jobs may be unchecked, and the status that this calls for.
@@ -361,7 +355,7 @@ static struct verdict add_jobs(redmutex_t *rm, const char *pattern,
 					text_of("redmutexd is too old to check scheduled jobs")};
 	/* A lock that is critical or unknown has usually failed for the same reason. */
 	if (result < 0 && (pattern == NULL || verdict->status <= CHECK_WARNING))
-		return (struct verdict){has_limits(limits) ? gap : CHECK_UNKNOWN,
+		return (struct verdict){gap,
 					verdict_of_error(is_exact ? pattern : "*", result).text};
 	if (result > 0 && !(is_exact && findings.n_judged > 0))
 		return (struct verdict){gap, text_of("there are too many jobs to check them all")};
