@@ -111,10 +111,14 @@ static int64_t idle_limit_ms(const struct job_fact facts[static N_JOB_FACTS], in
 {
 	const struct job_fact called = facts[JOB_CALLED], late = facts[JOB_LATE];
 	const int64_t late_ms = due_ms < late.end_ms ? late.late_ms : 0;
+	int64_t since_ms = max_i64(called.at_ms, facts[JOB_FAILED].at_ms);
 
+	/* If the job has moved to another hour, its call waits until the old period ends. */
+	if (facts[JOB_DONE].end_ms < called.end_ms && facts[JOB_BEGAN].at_ms < called.at_ms)
+		since_ms = max_i64(since_ms, facts[JOB_DONE].end_ms);
 	/* A job whose host has died records no failure. But it was called, and is not running. */
 	if (called.at_ms != 0)
-		return max_i64(called.at_ms, facts[JOB_FAILED].at_ms) + FAILED_MS + late_ms;
+		return since_ms + FAILED_MS + late_ms;
 	if (facts[JOB_CRON].at_ms != 0 && facts[JOB_CRON].start_ms >= facts[JOB_DONE].start_ms)
 		return due_ms + LATE_MS + late_ms;
 	return INT64_MAX;
