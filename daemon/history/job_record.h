@@ -17,7 +17,7 @@
 enum job_fact_kind {
 	JOB_FORGOTTEN, /* voids all earlier facts; from job_fact_at() */
 	JOB_DONE,      /* the latest period that has succeeded */
-	JOB_PRIOR,     /* the one before that */
+	JOB_PRIOR,     /* the one before that; the same if that is unknown */
 	JOB_CALLED,    /* the first period after JOB_DONE for which the job was called */
 	JOB_ID,	       /* a random id, which tells the job from a namesake in another store */
 	JOB_CRON,      /* start_ms of the latest period whose calls were due at its start */

@@ -197,6 +197,21 @@ class Hosts(RecordsCase):
         self.assert_state(new, "ok", "03:30")
         self.assert_state(URL, "ok", "04:29")
 
+    def test_periods_of_the_last_release_that_nobody_saw_are_not_missed(self) -> None:
+        new, old = self.host(), self.host()
+        old.stop()
+        old.program = f"{releases.prefix(releases.last())}/sbin/redmutexd"
+        old.start()
+        self.run_job(new)
+        for time in "04:00", "05:00":
+            self.advance_to(f"2037-01-05 {time}")
+            self.expire_mark(old)
+            self.run_job(old)
+        self.advance_to("2037-01-05 05:05")
+        for daemon in URL, new, URL:
+            self.assertEqual(self.states(daemon), {"a": "ok"})
+        self.assert_state(new, "missed", "07:03")
+
     def test_host_that_was_down_learns_of_forget(self) -> None:
         daemon = self.host()
         self.run_job(daemon, 1)

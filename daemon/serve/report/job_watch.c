@@ -203,6 +203,7 @@ static void note_done(struct server *server, const char *name, int64_t began_ms,
 void job_watch_note_mark(struct server *server, struct job_state *job, int64_t period)
 {
 	struct job_fact done = job->record.facts[JOB_CALLED];
+	struct job_record news = {0};
 	struct period_span mark;
 	int64_t start_ms, end_ms;
 
@@ -216,7 +217,11 @@ void job_watch_note_mark(struct server *server, struct job_state *job, int64_t p
 	if (start_ms >= done.end_ms)
 		done = (struct job_fact){0, {start_ms}, end_ms, 2 * end_ms - start_ms};
 	done.at_ms = stamp_ms(job);
-	share(server, job, &(struct job_record){{[JOB_DONE] = done}});
+	news.facts[JOB_DONE] = done;
+	/* Hosts with 1.2.0 record no calls. So they may have succeeded in the gap before, too. */
+	if (job->record.facts[JOB_CALLED].at_ms == 0)
+		news.facts[JOB_PRIOR] = done;
+	share(server, job, &news);
 }
 
 void job_watch_learn(struct server *server, const struct job_state *found)
