@@ -211,6 +211,15 @@ class Schedules(VerdictCase):
         self.go_to("12 03:31")
         self.check(WARNING)
 
+    def test_manual_avoids_that_false_alarm_for_a_later_hour(self) -> None:
+        self.call(self.daily)
+        self.go_to("05 14:00")
+        self.shell("redmutex break a && redmutex run --once-per '0 5 * * *' a true")
+        self.go_to("06 05:29")
+        self.check(OK)
+        self.go_to("06 05:31")
+        self.check(WARNING)
+
     def test_late_call_gets_a_warning_until_the_option_is_added(self) -> None:
         self.go_to("05 03:50")
         self.assertIn("on purpose, use --late\n", self.call(self.daily, "plain"))
