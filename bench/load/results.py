@@ -35,6 +35,11 @@ def redis_py(python: str) -> str:
     return f"redis-py {version.strip()}"
 
 
+def require_node_peers() -> None:
+    if not all((NODE_MODULES / name).is_dir() for name in ("redlock", "ioredis")):
+        sys.exit("node-redlock is not installed\nhint: `scripts/test tests/store/check_redlock.sh` installs it")
+
+
 def node_package(name: str) -> str:
     version = json.loads((NODE_MODULES / name / "package.json").read_text())["version"]
     return f"{name} {version.lstrip('v')}"
