@@ -47,6 +47,8 @@ void server_restore_socket_file(struct server *server);
 /* While the server is quiescing, it reads no requests apart from PING and HELLO. */
 void server_quiesce(struct server *server, bool is_quiescing);
 
+/* Opens the socket of metrics_listen, which server_run() would otherwise do. */
+void server_open_metrics(struct server *server);
 /* Runs the event loop until the daemon has stopped. */
 void server_run(struct server *server);
 

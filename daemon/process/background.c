@@ -127,7 +127,7 @@ void background_start(const char *path, char *const *argv)
 	reset_limits();
 }
 
-void background_ready(void)
+void background_end_output(void)
 {
 	int null;
 
@@ -140,6 +140,12 @@ void background_ready(void)
 		dup2(null >= 0 ? null : ready_fd, fd);
 	if (null >= 0)
 		close(null);
+}
+
+void background_ready(void)
+{
+	if (ready_fd < 0)
+		return;
 	if (write(ready_fd, "", 1) < 0)
 		log_warning("the command that started the daemon has exited");
 	close(ready_fd);

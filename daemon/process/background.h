@@ -12,7 +12,9 @@
  * status if the child ends first.
  */
 void background_start(const char *path, char *const *argv);
-/* After background_start(): redirects the standard streams to /dev/null; the parent then exits. */
+/* After background_start(): redirects the standard streams to /dev/null. */
+void background_end_output(void);
+/* After background_end_output(): lets the parent exit. */
 void background_ready(void);
 
 /*
