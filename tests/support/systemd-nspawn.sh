@@ -365,7 +365,7 @@ ok "booted"
 if [ $# = 0 ]; then
 	set -- service restart user url samples schedule boot
 	# The root for the packages has neither Python nor a compiler.
-	[ -n "${DEBS:-}" ] || set -- "$@" shutdown drain_unit job_needs rebooting
+	[ -n "${DEBS:-}" ] || set -- "$@" shutdown drain_unit job_needs patch_night rebooting
 fi
 for part; do
 	# shellcheck source=/dev/null

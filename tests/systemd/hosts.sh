@@ -40,14 +40,19 @@ finish()
 	done
 }
 
+start_shared_redis()
+{
+	redis-server --port 0 --unixsocket "$shared/redis.sock" --unixsocketperm 777 --save '' --dir "$shared" >/dev/null &
+	shared_redis=$!
+	await "the shared Redis" test -S "$shared/redis.sock"
+}
+
 add_second_host()
 {
 	local first_root=$root
 
 	command -v redis-server >/dev/null || skip "redis-server is not installed"
-	redis-server --port 0 --unixsocket "$shared/redis.sock" --unixsocketperm 777 --save '' --dir "$shared" >/dev/null &
-	shared_redis=$!
-	await "the shared Redis" test -S "$shared/redis.sock"
+	start_shared_redis
 
 	cat >"$root$conf" <<-'END'
 		[defaults]
