@@ -152,12 +152,14 @@ ok "in turn: two hosts reboot by themselves, and every job and each of $(grep -c
 # assert_refuses PATTERN: this host does not reboot, and its journal says why
 assert_refuses()
 {
-	local run
+	local journal='journalctl --unit=reboot-in-turn.service' cursor
 
+	# Not by the invocation's id, which the journal omits if it reads a line after the unit has ended.
+	inside journalctl --sync
+	cursor=$(inside journalctl --lines=1 --show-cursor | sed -n 's/^-- cursor: //p')
 	inside touch /run/reboot-required
 	inside systemctl start reboot-in-turn.service 2>/dev/null && fail "$host_name reboots"
-	run=$(inside systemctl show --value --property=InvocationID reboot-in-turn.service)
-	await "the journal has '$1'" inside sh -c "journalctl _SYSTEMD_INVOCATION_ID=$run | grep -q \"$1\""
+	await "the journal has '$1'" inside sh -c "$journal --cursor='$cursor' | grep -q '$1'"
 	inside systemctl reset-failed
 }
 
