@@ -134,6 +134,32 @@ START_TEST(start_of_the_server_explains_a_loss)
 }
 END_TEST
 
+/* The daemon listens because of an earlier loss, whose grace period then ends. */
+START_TEST(young_lock_is_not_restored_after_its_removal_was_heard)
+{
+	struct store_watch *watch;
+
+	hold(true);
+	watch = &world_mutex()->listener->watch;
+	watch->message(watch, STORE_MESSAGE_FREE);
+	world_pass_ms(0);
+	world_reply(STORE_CHECK, STORE_GONE);
+	world_pass_ms(GRACE_US / MS_US - 200);
+	world_acquire_as(call_of(1), client_of(1),
+			 (struct lock_request){.options.outlasts_loss = true});
+	world_answer_ok(STORE_ACQUIRE, 8);
+	expect_done(1, OUTCOME_OK);
+	world_pass_ms(100);
+	watch->message(watch, STORE_MESSAGE_FREE);
+	world_pass_ms(200);
+	release_again_store_event(table, &world_store, STORE_EVENT_CHANGED);
+	world_pass_ms(0);
+	while (world_n_open() > 0)
+		world_reply(STORE_CHECK, STORE_GONE);
+	ck_assert_ptr_null(view_first_lock(world_mutex()));
+}
+END_TEST
+
 START_TEST(restore_without_an_answer_is_not_repeated_after_a_break)
 {
 	struct store_watch *watch;
@@ -175,6 +201,7 @@ int main(void)
 	tcase_add_test(tc, taken_key_is_tried_for_three_seconds);
 	tcase_add_test(tc, time_in_which_the_store_refuses_does_not_count);
 	tcase_add_loop_test(tc, start_of_the_server_explains_a_loss, 0, 2);
+	tcase_add_test(tc, young_lock_is_not_restored_after_its_removal_was_heard);
 	tcase_add_test(tc, restore_without_an_answer_is_not_repeated_after_a_break);
 	tcase_add_test(tc, waiter_offers_the_key_only_during_a_grace_period);
 	suite_add_tcase(suite, tc);

@@ -144,9 +144,13 @@ static bool is_needed(const struct mutex *mutex)
 {
 	const struct slot *slot;
 
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		if (needed_from_us(slot) <= mutex_now_us(mutex))
 			return true;
+		/* Only the listener knows that this lock must not be restored. */
+		if (slot->n_locks > 0 && listen_heard_removal(slot))
+			return true;
+	}
 	return listen_grace_due_us(mutex) != CLOCK_NEVER;
 }
 
