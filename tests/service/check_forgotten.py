@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 from once_case import WORK, OnceCase, crash, host, section, upgrade
-from url_case import OTHER_HOST, PORT, PYTHON, URL, Holder, environment, for_clients, key_of, not_with, world
+from url_case import OTHER_HOST, PORT, PYTHON, URL, Holder, environment, for_clients, key_of, not_with, url_only, world
 from connection import Connection
 from table_daemons import Service
 from versions import need_channel_rules
@@ -270,6 +270,16 @@ class Blocks(BlockCase):
         else:
             own_machine.end_daemons()
         self.assert_freed_at_its_end(holder)
+
+    @url_only("the other daemons are restarted by somebody else, and have a state file")
+    def test_lock_ends_although_its_daemon_crashes_before_it_reads_the_release(self) -> None:
+        holder = self.lost_block()
+        self.assertEqual(holder.ask("notice"), "noticed")
+        self.redis.ask("PERSIST", KEY)
+        with world.paused(*own_machine.daemons()):
+            self.assertEqual(holder.ask(""), "lost")
+            own_machine.end_daemons()
+        world.until("the release", lambda: not self.is_held("a"))
 
 
 class PythonBlocks(BlockCase):
