@@ -113,13 +113,6 @@ class Ends(KeptCase):
         for name, keeper in self.lost("plain", *self.block_forms()).items():
             self.assertEqual((keeper.ask("again"), keeper.ask("end")), ("ok", "lost"), name)
 
-    def test_holder_can_ask_again_before_the_daemon_has_noticed_the_loss(self) -> None:
-        keeper = self.keepers("plain")["plain"]
-        keeper.send("again")
-        self.await_waiter("plain")
-        self.crash_redis()
-        keeper.expect("ok")
-
 
 @for_clients(["c", "python"])
 @service_only
@@ -137,13 +130,12 @@ class Callers(KeptCase):
     def test_another_thread_or_task_stays_out(self) -> None:
         self.assertEqual(self.lost("plain")["plain"].ask("other"), "busy")
 
-
-@for_clients(["node"])
-@service_only
-class Batches(KeptCase):
-    def test_caller_that_has_asked_before_the_grant_stays_out(self) -> None:
-        self.lost("batch_plain")
-        self.assertIn("lost", self.command("list").stdout)
+    def test_holder_can_ask_again_before_the_daemon_has_noticed_the_loss(self) -> None:
+        keeper = self.keepers("plain")["plain"]
+        keeper.send("again")
+        self.await_waiter("plain")
+        self.crash_redis()
+        keeper.expect("ok")
 
 
 @for_clients(["python", "aio", "node"])

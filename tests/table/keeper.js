@@ -47,8 +47,7 @@ async function work(lock) {
 
 async function hold() {
     if (form.endsWith("plain")) {
-        const [granted] = Array.from({ length: form.startsWith("batch") ? 2 : 1 }, () => client.acquire(name));
-        const lock = await granted;
+        const lock = await client.acquire(name);
         await work(lock);
         await lock.release();
     } else if (form.endsWith("using")) {

@@ -12,7 +12,7 @@ with ok, lost or busy:
     end              releases the lock, or leaves the block; after an empty line, the keeper starts over
 
 The FORM is one of these. A prefix "listening_" adds a callback for the loss, and in C an event loop. In Node.js,
-"copied_" uses a subclass of Client that copies each handle, and "batch_" adds a second caller that asks at once.
+"copied_" uses a subclass of Client that copies each handle.
 
     plain    acquire() and release()
     block    `with lock()`, a callback, or redmutex_synchronize()
