@@ -306,7 +306,7 @@ static void accept_denial(struct mutex *mutex, const struct store_op *op, int64_
 /* Did the attempt meet only another host's turn or attempt? At a quorum, these can hide a mark. */
 static bool has_met_only_waiters(const struct mutex *mutex, const struct store_op *op)
 {
-	return op->kind == STORE_KIND_LOCK &&
+	return store_is_quorum(mutex->key_set->store) && op->kind == STORE_KIND_LOCK &&
 	       (store_other_is_turn(op->acquire.other) || is_still_contested(mutex, op));
 }
 
