@@ -205,7 +205,7 @@ class Intervals(CalendarCase):
             chance = random.Random(zone.key)
             samples = {}
             for near, (period, length) in itertools.product(
-                changed * (10 if world.TEST_ALL else 4) + others, LENGTHS.items()
+                changed * (10 if world.TEST_EXHAUSTIVE else 4) + others, LENGTHS.items()
             ):
                 at_night = chance.choice([0, 6 * DAY]) + chance.randrange(8) * 30 * MINUTE
                 offset = chance.choice([0, at_night % length, chance.randrange(length)])
@@ -237,7 +237,7 @@ class Fields(CalendarCase):
         for zone, changed, others in self.zones():
             chance = random.Random(zone.key)
             samples = {}
-            for near in changed * (30 if world.TEST_ALL else 4) + others:
+            for near in changed * (30 if world.TEST_EXHAUSTIVE else 4) + others:
                 time = near + chance.randrange(-2 * HOUR, 2 * HOUR)
                 crontab = Crontab(chance, wall(zone, near))
                 if period := crontab.period(zone, time):

@@ -58,7 +58,7 @@ SETUPS = {
 }
 RECORDS = "REDMUTEX_RECORD" in os.environ
 # Each setup takes over a minute, and these tests run alone. So the others are left to `.ci/run setups`.
-SELECTED_SETUPS = list(SETUPS) if RECORDS or os.environ.get("SETUPS") == "all" else ["new_daemon", "both_new"]
+SELECTED_SETUPS = list(SETUPS) if RECORDS or os.environ.get("SETUPS") == "all" else ["both_new"]
 ALWAYS_RUN = {"c_library", "json", "node_locks", "python_locks", "statuses", "stored_files", "url_jobs"}
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Each recipe of recipes.py meets each bad day, unless that row says why it does not apply.
 
-Without TEST_ALL=1, a row runs only with the recipes that it names.
+Without TEST_EXHAUSTIVE=1, a row runs only with the recipes that it names.
 """
 
 from __future__ import annotations
@@ -45,10 +45,10 @@ names_by_row: dict[Test, list[str]] = {}
 
 
 def row(*always: str, unless: str = "") -> Callable[[Test], Test]:
-    """always: patterns for the recipes that run without TEST_ALL=1. unless: one of REASONS."""
+    """always: patterns for the recipes that run without TEST_EXHAUSTIVE=1. unless: one of REASONS."""
     names = [name for name, recipe in RECIPES.items() if not (unless and REASONS[unless](recipe))]
     assert all(fnmatch.filter(names, pattern) for pattern in always)
-    if not world.TEST_ALL:
+    if not world.TEST_EXHAUSTIVE:
         names = [name for pattern in always for name in fnmatch.filter(names, pattern)]
 
     def add(test: Test) -> Test:

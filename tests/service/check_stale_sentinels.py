@@ -8,7 +8,7 @@ import world
 from holders import WAIT_MS
 from sentinel_case import NAME, Host, Relay, SentinelCase, empty, url_of
 
-N_STARTS = 15 if world.TEST_ALL else 3
+N_STARTS = 15 if world.TEST_EXHAUSTIVE else 3
 NO_WAIT = "wait_replicas = 0"  # so that only the choice of the master prevents a second holder
 
 

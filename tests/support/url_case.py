@@ -285,11 +285,17 @@ def url_only(because: str) -> Callable[[Rows], Rows]:
 
 
 def clients_of_row(tests: type, row: str, kind: str, clients: Sequence[str]) -> Sequence[str]:
-    if any(kind in getattr(each, "excluded_daemons", ()) for each in (tests, getattr(tests, row))):
+    excluded = {name for each in (tests, getattr(tests, row)) for name in getattr(each, "excluded_daemons", ())}
+    if kind in excluded:
         return []
-    if world.TEST_ALL:
+    if world.TEST_EXHAUSTIVE:
         return clients
-    position = zlib.crc32(row.encode()) + DAEMONS.index(kind)
+    first = zlib.crc32(row.encode())
+    if world.TEST_ALL:
+        kinds = [each for each in DAEMONS if each not in excluded]
+        turns = range(kinds.index(kind), max(len(clients), len(kinds)), len(kinds))
+        return [clients[(first + turn) % len(clients)] for turn in turns]
+    position = first + DAEMONS.index(kind)
     positions = (position, position - 1) if kind == "url" else (position,)
     return [clients[each % len(clients)] for each in positions]
 
@@ -298,7 +304,8 @@ def for_clients(clients: Sequence[str] = tuple(HOLDERS)) -> Callable[[type], Non
     """Replace a class of tests by one for each client and each of DAEMONS, such as Exit_python_service.
 
     Each test is a row of the table, and runs with every daemon, unless not_with() or url_only() says why not.
-    Without TEST_ALL=1, a row runs with two fixed clients of the URL daemon, and with one of each other daemon.
+    It runs with two fixed clients of the URL daemon, and with one of each other daemon. With TEST_ALL=1, the daemons
+    share all clients between them. With TEST_EXHAUSTIVE=1, each daemon gets all clients.
     """
 
     def define(tests: type) -> None:

@@ -32,7 +32,8 @@ SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
 BUILD = os.getcwd()
 DAEMON = os.environ.get("REDMUTEXD") or os.path.join(BUILD, "daemon", "redmutexd")
 REDIS = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or shutil.which("valkey-server")
-TEST_ALL = os.environ.get("TEST_ALL") == "1"  # run all seeds and combinations, as .ci/run does
+TEST_ALL = os.environ.get("TEST_ALL") == "1"  # run all seeds and most cases, as .ci/run does
+TEST_EXHAUSTIVE = os.environ.get("TEST_EXHAUSTIVE") == "1"  # also each cell of a table, as `.ci/run all` does
 SKIPPED = 77  # exit status of a test that can't run here
 PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
