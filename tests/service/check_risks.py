@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import re
 import signal
 import socket
 import subprocess
@@ -91,6 +92,9 @@ class Failover(RiskCase):
         self.start_service(f"[mutex *]\nurl = {PLAIN_URL}\n")
         self.assert_named(FAILOVER, 0)
         add_replica(self.redis)
+        # The hint offers a number only for a replica that has reported its offset.
+        self.redis.ask("SET", "other", 1)
+        world.until("the report", lambda: re.search(rb",offset=[1-9]\d*,lag=0", self.redis.ask("INFO", "replication")))
         self.redis.ask("CLIENT", "KILL", "TYPE", "normal")
         self.service.until_it_logs(FAILOVER)
         self.assert_named(FAILOVER, 1)
