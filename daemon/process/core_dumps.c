@@ -4,6 +4,7 @@
 #include "process/core_dumps.h"
 
 #include <signal.h>
+#include <stddef.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
