@@ -20,6 +20,8 @@ for top in /*/; do mkdir "$root$top" && mount --rbind "$top" "$root$top"; done
 exec chroot "$root" "$@"
 """
 OWN_ROOT = ["unshare", "--mount", "env", "--default-signal", "sh", "-c", NEW_ROOT, "-"]
+# ASan would catch these signals, and exit with 1.
+KEEP_FATAL_SIGNALS = ["env", "ASAN_OPTIONS=handle_segv=0:handle_sigbus=0"]
 
 
 class CoreCase(UrlCase):
@@ -42,7 +44,7 @@ class CoreCase(UrlCase):
 
 class Service(CoreCase):
     def start(self, sections: str) -> world.Daemon:
-        return world.Daemon(sections, before=OWN_ROOT)
+        return world.Daemon(sections, before=OWN_ROOT + KEEP_FATAL_SIGNALS)
 
     def test_no_signal_dumps_a_password(self) -> None:
         for number in (signal.SIGABRT, signal.SIGBUS, signal.SIGSEGV, signal.SIGQUIT):
