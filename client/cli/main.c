@@ -78,7 +78,6 @@ static void print_overview(FILE *to)
 	      "      --url URL      Use the Redis server at URL (default: $REDMUTEX_URL)\n"
 	      "  -s, --socket PATH  Use the daemon at PATH (default: $REDMUTEX_SOCKET, or\n"
 	      "                     " REDMUTEX_DEFAULT_SOCKET ")\n"
-	      "  -h, --help         Show this help\n"
 	      "  -V, --version      Show the version\n"
 	      "\nExamples:\n"
 	      "  redmutex --user run build -- make test     One build at a time\n"
