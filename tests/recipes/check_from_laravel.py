@@ -4,8 +4,10 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import time
+from pathlib import Path
 
 from original_case import UNAVAILABLE, OriginalCase, Row, rows
 from url_case import OTHER_HOST, URL, Holder, world
@@ -95,9 +97,12 @@ class Laravel(OriginalCase):
         self.assert_page_says("A killed job does not block")
 
     @rows("a lock inside")
-    def test_lock_with_a_date_succeeds_once_for_that_date(self, row: Row) -> None:
+    def test_lock_with_a_date_succeeds_once_for_that_date(self, _: Row) -> None:
+        self.assert_page_says("(python.md#a-scheduler-in-each-process)")
+        guide = Path(world.SRCDIR, "doc/python.md").read_text("utf-8")
+        [call] = re.findall(r"redmutex\.lock\(.*\{due\}.*\)", guide)
         first, second = (self.python("redmutex", url) for url in (URL, OTHER_HOST))
-        job = f"for date in [DAY]: exec({f'with {row.new[0]}: pass'!r})"
+        job = f"for due in [DAY]: exec({f'with {call}: pass'!r})"
         first(job.replace("DAY", "1"))
         self.assertEqual(second.error_of(job.replace("DAY", "1")), "AlreadyDone")
         second(job.replace("DAY", "2"))
